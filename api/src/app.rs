@@ -1,4 +1,5 @@
-//! What all faces share: the use cases, the authenticator, and how a request becomes a caller.
+//! The state that all protocol front ends share: the service, the authenticator and the budgets. It
+//! also turns a request's credentials into a [`Caller`].
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
@@ -11,35 +12,35 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::auth::authenticator::{Asking, Authenticator};
+use crate::auth::authenticator::{Authenticator, SignInContext};
 use crate::auth::credentials::Credentials;
-use crate::budget::{Budget, Held, network_of};
+use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::refusals::Refusals;
 use crate::request_context::RequestContext;
-use crate::service::{Parts, Service};
+use crate::service::{Service, ServiceParts};
 
 mod caller;
 
 pub use caller::Caller;
 pub(crate) use caller::Proofs;
 
-/// Settings of the faces; the node fills them from its configuration.
+/// API settings, which the node fills in from its configuration.
 #[derive(Clone, Debug)]
 pub struct AppOptions {
-    /// The version that clients are told.
+    /// The server version reported to clients.
     pub version: String,
-    /// The URL under which clients reach the cluster; none: the `Host` of each request.
+    /// The URL at which clients reach the cluster. If `None`, each request's `Host` is used.
     pub public_url: Option<String>,
-    /// Proxies that are believed when they name the address of a client in `X-Forwarded-For`.
+    /// Proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<IpNet>,
-    /// Bytes of a JSON body.
+    /// The maximum size of one JSON body.
     pub json_body_bytes: usize,
-    /// Bytes of all JSON bodies together.
+    /// The maximum total size of all buffered JSON bodies.
     pub bodies_bytes: usize,
-    /// `/metrics` answers without signing in.
+    /// If true, `/metrics` requires no authentication.
     pub metrics_public: bool,
 }
 
@@ -56,17 +57,17 @@ impl Default for AppOptions {
     }
 }
 
-/// What the node hands in.
+/// The dependencies that the node provides to the API.
 pub struct AppParts {
-    /// The only door to metadata.
+    /// The handle for all metadata access.
     pub metadata: Metadata,
-    /// Contents.
+    /// Reads and writes file contents.
     pub chunks: Arc<dyn ChunkIo>,
-    /// The node.
+    /// Reports readiness, metrics and cluster status.
     pub node: Arc<dyn NodePort>,
     /// Wall-clock time.
     pub clock: Arc<dyn Clock>,
-    /// Unpredictable bytes.
+    /// A cryptographically secure random source.
     pub random: Arc<dyn Random>,
 }
 
@@ -76,43 +77,46 @@ impl std::fmt::Debug for AppParts {
     }
 }
 
-/// The faces' shared state; cheap to clone.
+/// The state shared by all front ends. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct App {
-    inner: Arc<Inner>,
+    inner: Arc<AppState>,
 }
 
 #[derive(Debug)]
-struct Inner {
+struct AppState {
     service: Service,
     authenticator: Authenticator,
     options: AppOptions,
     draining: CancellationToken,
-    /// Bytes of bodies in memory.
+    /// Bytes of buffered request bodies, per user.
     bodies: Budget<RecordId>,
-    /// Streams, sockets and waiting requests for changes.
+    /// Open change streams, sockets and long polls, per user.
     feeds: Budget<RecordId>,
-    /// Sockets whose clients have not said who they are.
-    greeted: Budget<IpAddr>,
+    /// Sockets that have not authenticated yet, per address.
+    anonymous_sockets: Budget<IpAddr>,
     metrics: Mutex<Option<(Instant, Bytes)>>,
     refusals: Refusals,
 }
 
 impl App {
-    /// Puts the faces together.
+    /// Creates the shared state.
     #[must_use]
     pub fn new(parts: AppParts, options: AppOptions) -> Self {
         let AppParts { metadata, chunks, node, clock, random } = parts;
         let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
-        let service = Service::from_parts(Parts { metadata, chunks, node, clock, random });
+        let service = Service::from_parts(ServiceParts { metadata, chunks, node, clock, random });
         let refusals = Refusals::new(service.metadata().clone());
-        let inner = Inner {
+        let inner = AppState {
             service,
             authenticator,
             draining: CancellationToken::new(),
             bodies: Budget::new(options.bodies_bytes, options.json_body_bytes),
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST),
-            greeted: Budget::new(limits::SOCKETS_GREETED, limits::SOCKETS_GREETED_MODEST),
+            anonymous_sockets: Budget::new(
+                limits::ANONYMOUS_SOCKETS,
+                limits::ANONYMOUS_SOCKETS_MODEST,
+            ),
             metrics: Mutex::default(),
             options,
             refusals,
@@ -120,19 +124,19 @@ impl App {
         Self { inner: Arc::new(inner) }
     }
 
-    /// The use cases, for the node's worker and its shell.
+    /// Returns the service, which the node's job worker and admin commands also use.
     #[must_use]
     pub fn service(&self) -> &Service {
         &self.inner.service
     }
 
-    /// The authenticator, whose hasher the node's shell needs to set passwords.
+    /// Returns the authenticator. Admin commands need its hasher to set passwords.
     #[must_use]
     pub fn authenticator(&self) -> &Authenticator {
         &self.inner.authenticator
     }
 
-    /// Returns true if clients reach the cluster by HTTPS, also if a proxy ends TLS.
+    /// Returns true if clients reach the cluster over HTTPS, even if a proxy terminates TLS.
     pub(crate) fn is_https(&self, transport_is_secure: bool) -> bool {
         transport_is_secure
             || self.options().public_url.as_ref().is_some_and(|url| url.starts_with("https://"))
@@ -146,7 +150,7 @@ impl App {
         &self.inner.draining
     }
 
-    /// The metrics of now. Anybody may ask for them, so answers within a moment share one text.
+    /// Renders the current metrics. The text is cached briefly, because anyone may request it.
     pub(crate) fn metrics(&self) -> Bytes {
         let mut latest = self.inner.metrics.lock().expect("no holder of this lock panics");
         match &*latest {
@@ -159,36 +163,37 @@ impl App {
         }
     }
 
-    /// The memory for whole bodies.
+    /// Returns the memory budget for buffered request bodies.
     pub(crate) fn bodies(&self) -> &Budget<RecordId> {
         &self.inner.bodies
     }
 
-    /// Counts a stream, socket or waiting request for changes of a user as open until what it gives is dropped.
-    pub(crate) fn open_feed(&self, user: RecordId) -> Result<Held<RecordId>, Failure> {
+    /// Reserves a slot for a user's change stream, socket or long poll until the permit is dropped.
+    pub(crate) fn open_feed(&self, user: RecordId) -> Result<BudgetPermit<RecordId>, Failure> {
         self.inner.feeds.try_take(&user, 1).ok_or_else(|| {
-            let why = "too many streams of changes are open on this node, or too many of them are yours; try again, or at another node";
+            let why = "too many change streams are open on this node or for your account; try \
+                       again later or use another node";
             Failure::new(ErrorCode::TooBusy, why)
         })
     }
 
-    /// Counts a socket as open whose client has yet to say who it is.
-    pub(crate) fn greet(&self, remote: IpAddr) -> Result<Held<IpAddr>, Failure> {
-        self.inner.greeted.try_take(&network_of(remote), 1).ok_or_else(|| {
-            Failure::new(
-                ErrorCode::TooBusy,
-                "too many sockets are open whose clients have not said who they are; try again",
-            )
+    /// Reserves a slot for a socket that has not authenticated yet.
+    pub(crate) fn open_anonymous_socket(
+        &self,
+        remote: IpAddr,
+    ) -> Result<BudgetPermit<IpAddr>, Failure> {
+        self.inner.anonymous_sockets.try_take(&network_of(remote), 1).ok_or_else(|| {
+            Failure::new(ErrorCode::TooBusy, "too many unauthenticated sockets are open; try again")
         })
     }
 
-    /// Waits until every stream and socket has ended; after the node has begun to stop.
+    /// Waits until every stream and socket has closed. Called during shutdown.
     pub(crate) async fn feeds_closed(&self) {
         self.inner.feeds.emptied().await;
-        self.inner.greeted.emptied().await;
+        self.inner.anonymous_sockets.emptied().await;
     }
 
-    /// Refusals on their way into the audit.
+    /// Returns the queue of refusals that have yet to be written to the audit log.
     #[must_use]
     pub fn refusals(&self) -> &Refusals {
         &self.inner.refusals
@@ -198,7 +203,7 @@ impl App {
         self.inner.service.random()
     }
 
-    /// Who sends a request, by its `Authorization` header.
+    /// Authenticates a request by its `Authorization` header.
     pub(crate) async fn caller(
         &self,
         headers: &HeaderMap,
@@ -207,7 +212,7 @@ impl App {
         self.caller_by(&Credentials::from_headers(headers)?, context).await
     }
 
-    /// Who has these credentials, over a view read for this request.
+    /// Authenticates credentials against a freshly read system view.
     pub(crate) async fn caller_by(
         &self,
         credentials: &Credentials,
@@ -218,18 +223,18 @@ impl App {
         }
         context.asked_as(credentials.login());
         let view = self.service().metadata().system(context.deadline()).await?;
-        let asking = Asking { view: &view, remote: context.remote };
+        let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().sign_in(credentials, asking).await?;
         context.asked_by(who.actor());
         if let Err(failure) = self.service().extend_if_sliding(&who, &view, context).await {
-            // The token is good now; it is extended at one of its next uses.
+            // The token is still valid, and a later request will extend it.
             tracing::debug!(%failure, "a sliding token was not extended");
         }
-        // Checking a password takes its time, which is not the metadata's.
+        // Restart the deadline: time spent hashing a password must not count against it.
         Ok(Caller::new(self.clone(), Arc::new(who), view, context.continued()))
     }
 
-    /// Who has this login and password, for opening a session.
+    /// Authenticates a login and password in order to open a session.
     pub(crate) async fn caller_by_password(
         &self,
         login: &str,
@@ -238,14 +243,14 @@ impl App {
     ) -> Result<Caller, Failure> {
         context.asked_as(login);
         let view = self.service().metadata().system(context.deadline()).await?;
-        let asking = Asking { view: &view, remote: context.remote };
+        let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().by_password(login, password, asking).await?;
         context.asked_by(who.actor());
         Ok(Caller::new(self.clone(), Arc::new(who), view, context.continued()))
     }
 }
 
-/// The address a request is counted under.
+/// Returns the address that a request is attributed to, or `0.0.0.0` if it is unknown.
 pub(crate) fn remote_or_unspecified(remote: Option<IpAddr>) -> IpAddr {
     remote.unwrap_or(IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED))
 }

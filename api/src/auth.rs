@@ -1,6 +1,7 @@
-//! Who asks, and whether it may: passwords, tokens, and the proof of a decision.
+//! Authentication and authorization: passwords, tokens and proofs of rights.
 //!
-//! Secrets live in [`secret::Secret`], which prints as nothing. Everything is denied unless a rule allows it.
+//! Secrets are wrapped in [`secret::Secret`], which is redacted when printed. Everything is denied
+//! unless a rule allows it.
 
 pub mod attempts;
 pub mod authenticator;
@@ -9,5 +10,5 @@ pub mod password;
 pub mod remembered;
 pub mod rights;
 pub mod secret;
-mod sign_in_line;
+mod sign_in_queue;
 pub mod token;

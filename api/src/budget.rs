@@ -1,12 +1,15 @@
-//! A fixed number of units (bytes of memory, connections, slots) that many holders share, so that nobody can take everything.
+//! A fixed pool of units (bytes of memory, connections, slots), shared so that no single holder can
+//! exhaust it.
 //!
 //! Invariants:
-//! - The units held and the free ones together are always the total, whoever is dropped when.
-//! - A part of a budget can always get the units that are reserved for it, whatever the other parts hold.
-//! - A holder gets more only while he then holds at most [`GREED`] times what is left free for his part. So one greedy holder leaves a quarter
-//!   free, two leave a seventh, and the next one still finds room.
+//! - Held and free units always add up to the total, regardless of cancellation.
+//! - Each part of a budget can always get its reserved units, whatever the other parts hold.
+//! - A holder gets more units only if it then holds at most [`GREED`] times what remains free for
+//!   its part. One greedy holder leaves a quarter free and two leave a seventh, so the next holder
+//!   still finds room.
 //!
-//! Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches", 1998.
+//! Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
+//! Switches", 1998.
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
@@ -18,13 +21,14 @@ use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
-/// How many times as much as what stays free a holder may hold.
+/// The maximum ratio of one holder's units to the units that remain free.
 const GREED: usize = 3;
 
-/// Requests that wait for units of one budget; more are refused at once.
+/// The maximum number of waiters per budget. Further requests fail immediately.
 const WAITING_MAX: usize = 4_096;
 
-/// The holder that an address counts as: of IPv6, whoever has one address has the 2^64 around it.
+/// Maps an address to its holder. IPv6 addresses are grouped by /64, because one client usually
+/// controls the whole prefix.
 #[must_use]
 pub fn network_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
@@ -35,41 +39,41 @@ pub fn network_of(address: IpAddr) -> IpAddr {
 
 /// One part of a budget. Clones share the same units.
 pub struct Budget<K: Clone + Eq + Hash> {
-    shared: Arc<Shared<K>>,
+    shared: Arc<BudgetState<K>>,
     part: usize,
 }
 
-struct Shared<K: Clone + Eq + Hash> {
+struct BudgetState<K: Clone + Eq + Hash> {
     ledger: Mutex<Ledger<K>>,
-    /// Told when all units are free again.
+    /// Notified when all units are free again.
     emptied: Notify,
 }
 
 struct Ledger<K: Clone + Eq + Hash> {
     total: usize,
     free: usize,
-    /// What every holder may have, however little is left free.
+    /// The number of units per holder that are exempt from the fairness rule.
     modest: usize,
-    parts: Vec<Part<K>>,
+    parts: Vec<BudgetPart<K>>,
     /// First come, first served within a part.
-    waiting: VecDeque<Waiting<K>>,
+    waiting: VecDeque<BudgetWaiter<K>>,
 }
 
-struct Part<K> {
+struct BudgetPart<K> {
     reserved: usize,
     used: usize,
     held: HashMap<K, usize>,
 }
 
-struct Waiting<K: Clone + Eq + Hash> {
+struct BudgetWaiter<K: Clone + Eq + Hash> {
     part: usize,
     holder: K,
     units: usize,
-    granted: oneshot::Sender<Held<K>>,
+    granted: oneshot::Sender<BudgetPermit<K>>,
 }
 
-/// Units that are given back when this is dropped.
-pub struct Held<K: Clone + Eq + Hash> {
+/// Units taken from a [`Budget`]. They are returned on drop.
+pub struct BudgetPermit<K: Clone + Eq + Hash> {
     budget: Budget<K>,
     holder: K,
     units: usize,
@@ -87,21 +91,22 @@ impl<K: Clone + Eq + Hash> fmt::Debug for Budget<K> {
     }
 }
 
-impl<K: Clone + Eq + Hash> fmt::Debug for Held<K> {
+impl<K: Clone + Eq + Hash> fmt::Debug for BudgetPermit<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Held").field("units", &self.units).finish_non_exhaustive()
     }
 }
 
 impl<K: Clone + Eq + Hash> Budget<K> {
-    /// A budget of one part. Whoever holds at most `modest` units is never refused for the sake of fairness.
+    /// Creates a budget with one part. The fairness rule does not apply to holders of at most
+    /// `modest` units.
     #[must_use]
     pub fn new(total: usize, modest: usize) -> Self {
         let [budget] = Self::in_parts(total, modest, [0]);
         budget
     }
 
-    /// A budget whose parts each have some units reserved. What is not reserved is open to all parts.
+    /// Creates a budget with units reserved for each part. All parts share the remainder.
     #[must_use]
     pub fn in_parts<const N: usize>(
         total: usize,
@@ -109,19 +114,19 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         reserved: [usize; N],
     ) -> [Self; N] {
         let parts =
-            reserved.map(|reserved| Part { reserved, used: 0, held: HashMap::new() }).into();
+            reserved.map(|reserved| BudgetPart { reserved, used: 0, held: HashMap::new() }).into();
         let ledger =
             Mutex::new(Ledger { total, free: total, modest, parts, waiting: VecDeque::new() });
-        let shared = Arc::new(Shared { ledger, emptied: Notify::new() });
+        let shared = Arc::new(BudgetState { ledger, emptied: Notify::new() });
         std::array::from_fn(|part| Self { shared: Arc::clone(&shared), part })
     }
 
-    /// Takes units if they are there now and nobody in this part waits for free ones.
+    /// Takes units if they are available and no request in this part is waiting for free units.
     #[must_use]
-    pub fn try_take(&self, holder: &K, units: usize) -> Option<Held<K>> {
+    pub fn try_take(&self, holder: &K, units: usize) -> Option<BudgetPermit<K>> {
         let mut ledger = self.ledger();
         let units = units.min(ledger.total);
-        if ledger.is_anybody_short(self.part) || !ledger.admits(self.part, holder, units) {
+        if ledger.has_blocked_waiter(self.part) || !ledger.admits(self.part, holder, units) {
             return None;
         }
         ledger.take(self.part, holder, units);
@@ -129,13 +134,19 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         Some(self.held(holder.clone(), units))
     }
 
-    /// Takes units, and waits for them if need be. `None`: they did not come free in time, or too many wait already.
+    /// Takes units, waiting if necessary. Returns `None` on timeout or if the queue is full.
     ///
-    /// Whoever waits here while he holds other units of the same part must give those back when this fails, so that somebody goes on.
+    /// A caller that already holds units of the same part must release them if this fails, so that
+    /// others can make progress.
     ///
     /// # Cancel safety
-    /// Dropped, it takes nothing.
-    pub async fn take(&self, holder: &K, units: usize, patience: Duration) -> Option<Held<K>> {
+    /// Dropping the future takes no units.
+    pub async fn take(
+        &self,
+        holder: &K,
+        units: usize,
+        wait_max: Duration,
+    ) -> Option<BudgetPermit<K>> {
         if let Some(held) = self.try_take(holder, units) {
             return Some(held);
         }
@@ -146,19 +157,19 @@ impl<K: Clone + Eq + Hash> Budget<K> {
                 return None;
             }
             let units = units.min(ledger.total);
-            ledger.waiting.push_back(Waiting {
+            ledger.waiting.push_back(BudgetWaiter {
                 part: self.part,
                 holder: holder.clone(),
                 units,
                 granted,
             });
         }
-        // Units may have come free before this request stood in the queue.
+        // Units may have been released before this request was queued.
         self.serve_waiting();
-        timeout(patience, answer).await.ok()?.ok()
+        timeout(wait_max, answer).await.ok()?.ok()
     }
 
-    /// Waits until nothing is held any more.
+    /// Waits until all units are free.
     pub async fn emptied(&self) {
         loop {
             let emptied = self.shared.emptied.notified();
@@ -173,27 +184,27 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         self.shared.ledger.lock().expect("no holder of this lock panics")
     }
 
-    fn held(&self, holder: K, units: usize) -> Held<K> {
-        Held { budget: self.clone(), holder, units }
+    fn held(&self, holder: K, units: usize) -> BudgetPermit<K> {
+        BudgetPermit { budget: self.clone(), holder, units }
     }
 
     fn serve_waiting(&self) {
         let granted = self.ledger().grant();
-        for Waiting { part, holder, units, granted } in granted {
+        for BudgetWaiter { part, holder, units, granted } in granted {
             let budget = Self { shared: Arc::clone(&self.shared), part };
-            // Whoever has gone meanwhile gives the units back by dropping them.
+            // If the waiter has given up, the permit is dropped here, which returns its units.
             let _gone = granted.send(budget.held(holder, units));
         }
     }
 }
 
-impl<K: Clone + Eq + Hash> Held<K> {
-    /// Joins units that the same holder took from the same budget.
+impl<K: Clone + Eq + Hash> BudgetPermit<K> {
+    /// Merges in a permit that the same holder took from the same budget.
     pub fn join(&mut self, mut more: Self) {
         self.units += std::mem::take(&mut more.units);
     }
 
-    /// Splits off at most so many units, which are then given back on their own.
+    /// Splits off up to `units` units into a separate permit.
     #[must_use]
     pub fn split(&mut self, units: usize) -> Self {
         let units = units.min(self.units);
@@ -202,13 +213,13 @@ impl<K: Clone + Eq + Hash> Held<K> {
     }
 }
 
-impl<K: Clone + Eq + Hash> Drop for Held<K> {
+impl<K: Clone + Eq + Hash> Drop for BudgetPermit<K> {
     fn drop(&mut self) {
         if self.units == 0 {
             return;
         }
         let mut ledger = self.budget.ledger();
-        ledger.give_back(self.budget.part, &self.holder, self.units);
+        ledger.release(self.budget.part, &self.holder, self.units);
         let (is_unused, is_awaited) = (ledger.is_unused(), !ledger.waiting.is_empty());
         drop(ledger);
         if is_unused {
@@ -225,7 +236,8 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         self.free == self.total
     }
 
-    /// What a part could take now: all that is free, but for what other parts have not used of theirs.
+    /// Returns the units available to a part: all free units minus the other parts' unused
+    /// reserves.
     fn free_for(&self, part: usize) -> usize {
         let others = self.parts.iter().enumerate().filter(|(other, _)| *other != part);
         let kept: usize = others.map(|(_, other)| other.reserved.saturating_sub(other.used)).sum();
@@ -240,8 +252,9 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         held <= self.modest || held <= left.saturating_mul(GREED)
     }
 
-    /// True if somebody in this part waits because too little is free, and not because he has too much.
-    fn is_anybody_short(&self, part: usize) -> bool {
+    /// Returns true if a request in this part is waiting for lack of free units, as opposed to
+    /// exceeding its fair share.
+    fn has_blocked_waiter(&self, part: usize) -> bool {
         let free = self.free_for(part);
         self.waiting.iter().any(|waiting| {
             waiting.part == part && waiting.units > free && !waiting.granted.is_closed()
@@ -249,7 +262,7 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
     }
 
     fn take(&mut self, part: usize, holder: &K, units: usize) {
-        // Nothing is given back for no units, so a holder of none would be listed for good.
+        // An empty permit releases nothing on drop, so its holder would never leave the map.
         if units == 0 {
             return;
         }
@@ -259,7 +272,7 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         *part.held.entry(holder.clone()).or_default() += units;
     }
 
-    fn give_back(&mut self, part: usize, holder: &K, units: usize) {
+    fn release(&mut self, part: usize, holder: &K, units: usize) {
         self.free += units;
         let part = &mut self.parts[part];
         part.used -= units;
@@ -271,9 +284,10 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         }
     }
 
-    /// Takes units for those who waited longest. Whoever has too much himself is passed over; whoever finds too little free has all behind him in
-    /// his part wait, so that small requests do not starve large ones.
-    fn grant(&mut self) -> Vec<Waiting<K>> {
+    /// Grants units to waiters in FIFO order. A waiter that exceeds its fair share is skipped. A
+    /// waiter that lacks free units blocks those behind it in its part, so that small requests do
+    /// not starve large ones.
+    fn grant(&mut self) -> Vec<BudgetWaiter<K>> {
         self.waiting.retain(|waiting| !waiting.granted.is_closed());
         let mut granted = Vec::new();
         let mut short = vec![false; self.parts.len()];
@@ -298,11 +312,11 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::{Budget, GREED, Held, network_of};
+    use super::{Budget, BudgetPermit, GREED, network_of};
 
     const LONG: Duration = Duration::from_secs(20);
 
-    fn take_all(budget: &Budget<u8>, holder: u8) -> Vec<Held<u8>> {
+    fn take_all(budget: &Budget<u8>, holder: u8) -> Vec<BudgetPermit<u8>> {
         std::iter::from_fn(|| budget.try_take(&holder, 1)).collect()
     }
 
@@ -312,13 +326,13 @@ mod tests {
         let first = take_all(&budget, 1);
         assert_eq!(first.len(), 1_000 * GREED / (GREED + 1));
         let others: Vec<_> = (2..6).map(|holder| take_all(&budget, holder)).collect();
-        assert!(others.iter().all(|held| !held.is_empty()), "each next one found room");
+        assert!(others.iter().all(|held| !held.is_empty()), "every later holder found room");
         drop(first);
         assert!(budget.try_take(&9, 300).is_some());
     }
 
     #[test]
-    fn what_is_reserved_for_a_part_is_there_for_it() {
+    fn reserved_units_stay_available_to_their_part() {
         let [small, large] = Budget::in_parts(100, 100, [20, 0]);
         let held = take_all(&large, 1);
         assert_eq!(held.len(), 80);
@@ -326,14 +340,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_is_served_in_order_and_never_starved_by_smaller_ones() {
+    async fn small_requests_do_not_starve_a_waiter() {
         let budget = Budget::new(10, 10);
         let first = budget.try_take(&1, 8).expect("free");
         let waiting = tokio::spawn({
             let budget = budget.clone();
             async move { budget.take(&2, 6, LONG).await }
         });
-        while !budget.ledger().is_anybody_short(0) {
+        while !budget.ledger().has_blocked_waiter(0) {
             tokio::task::yield_now().await;
         }
         assert!(budget.try_take(&3, 1).is_none(), "somebody waits for more");
@@ -344,12 +358,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_does_not_get_any_in_time_is_told_so_and_takes_none() {
+    async fn a_waiter_that_times_out_takes_no_units() {
         let budget = Budget::new(10, 10);
         let held = budget.try_take(&1, 10).expect("free");
         assert!(budget.take(&2, 1, Duration::from_millis(1)).await.is_none());
         drop(held);
-        assert!(budget.try_take(&3, 10).is_some(), "nobody is waited for who has gone");
+        assert!(budget.try_take(&3, 10).is_some(), "an expired waiter does not block others");
     }
 
     #[test]
@@ -364,18 +378,26 @@ mod tests {
 
     proptest! {
         #[test]
-        fn units_are_neither_lost_nor_made(steps in prop::collection::vec((0..2_usize, 0..4_u8, 0..40_usize, any::<bool>()), 0..200)) {
+        fn units_are_conserved(
+            steps in prop::collection::vec(
+                (0..2_usize, 0..4_u8, 0..40_usize, any::<bool>()),
+                0..200,
+            )
+        ) {
             let parts = Budget::in_parts(100, 10, [30, 20]);
-            let mut held: Vec<(usize, usize, Held<u8>)> = Vec::new();
+            let mut held: Vec<(usize, usize, BudgetPermit<u8>)> = Vec::new();
             for (part, holder, units, gives) in steps {
                 if gives && !held.is_empty() {
                     held.swap_remove(units % held.len());
                 } else if let Some(taken) = parts[part].try_take(&holder, units) {
                     held.push((part, units, taken));
                 }
-                let used = |part: usize| held.iter().filter(|(of, ..)| *of == part).map(|(_, units, _)| *units).sum::<usize>();
+                let used = |part: usize| {
+                    let permits = held.iter().filter(|(of, ..)| *of == part);
+                    permits.map(|(_, units, _)| *units).sum::<usize>()
+                };
                 prop_assert_eq!(parts[0].ledger().free, 100 - used(0) - used(1));
-                prop_assert!(used(0) <= 80 && used(1) <= 70, "the other part's reserve was touched");
+                prop_assert!(used(0) <= 80 && used(1) <= 70, "a part used another's reserve");
             }
             held.clear();
             prop_assert_eq!(parts[0].ledger().free, 100);

@@ -1,6 +1,7 @@
-//! The address of the client behind proxies that the operator trusts.
+//! Determines the client's IP address behind trusted proxies.
 //!
-//! Invariant: nobody chooses the address that they are counted under. Only what a trusted proxy has added to `X-Forwarded-For` is believed.
+//! Invariant: a client cannot choose the address that its limits are counted against. Only
+//! `X-Forwarded-For` entries that a trusted proxy added are used.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -9,11 +10,12 @@ use ipnet::IpNet;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 
-/// Finds the last address on the way here that is not a trusted proxy's: the connection's own, or one that such a proxy has named.
+/// Returns the nearest address in the proxy chain that is not a trusted proxy: either the peer
+/// itself, or an address that a trusted proxy reported.
 pub(crate) fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: &[IpNet]) -> IpAddr {
     let is_trusted = |address: &IpAddr| trusted.iter().any(|network| network.contains(address));
     let mut client = peer.to_canonical();
-    // Each proxy appends the address that it was called from.
+    // Each proxy appends the address of its own peer.
     let named: Vec<&str> = headers
         .get_all(FORWARDED_FOR)
         .iter()
@@ -30,7 +32,7 @@ pub(crate) fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: &[IpNet
     client
 }
 
-/// An address with or without a port.
+/// Parses an IP address with an optional port.
 fn address_of(text: &str) -> Option<IpAddr> {
     let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
     let address =
@@ -55,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_trusted_proxies_say_is_believed() {
+    fn only_trusted_proxies_can_forward_an_address() {
         let proxies = ["10.0.0.0/8", "2001:db8::/32"];
         assert_eq!(
             found("192.0.2.1", &["198.51.100.7"], &[]),

@@ -1,7 +1,9 @@
-//! The WebDAV face: `/dav/<workspace>/<path>`, classes 1, 2 and 3. Source: RFC 4918.
+//! The WebDAV API at `/dav/<workspace>/<path>`, compliance classes 1, 2 and 3.
 //!
-//! Each method goes to the use cases in one call where it can. Locks and conditions are decided where a change is applied. Bodies of XML are small and without
-//! document types.
+//! Where possible, each method maps to a single service call. Locks and preconditions are checked
+//! by the state machine when it applies the change. XML bodies must be small and have no DTD.
+//!
+//! Source: RFC 4918.
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -19,7 +21,7 @@ use crate::refusals::Refused;
 use crate::request_context::RequestContext;
 use crate::rest::body::read_whole;
 use crate::rest::wire::log;
-use crate::service::locks::Hold;
+use crate::service::locks::ConditionCheck;
 use crate::service::user_path::UserPath;
 
 pub(crate) mod conditions;
@@ -47,7 +49,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/dav", any(handle))
         .route("/dav/", any(handle))
         .route("/dav/{*path}", any(handle))
-        // A browser gets the web page there.
+        // `GET /` belongs to the web UI. WebDAV handles the other methods.
         .route("/", MethodRouter::new().fallback(handle_root))
 }
 
@@ -55,16 +57,16 @@ async fn handle(State(app): State<App>, request: Request) -> Response {
     let method = request.method().clone();
     match dispatch(app, request).await {
         Ok(response) => response,
-        Err(failure) => refused(&failure, &method),
+        Err(failure) => error_response(&failure, &method),
     }
 }
 
-/// Windows looks at the root of a server before it opens a folder there.
+/// Handles requests for `/`, which Windows probes before it opens a folder on the server.
 async fn handle_root(State(app): State<App>, request: Request) -> Response {
     let method = request.method().clone();
     match dispatch_root(app, request).await {
         Ok(response) => response,
-        Err(failure) => refused(&failure, &method),
+        Err(failure) => error_response(&failure, &method),
     }
 }
 
@@ -73,7 +75,7 @@ async fn dispatch_root(app: App, request: Request) -> Result<Response, Failure> 
     match parts.method.as_str() {
         "OPTIONS" => Ok(options()),
         "PROPFIND" => {
-            let caller = signed_in(&app, &parts).await?;
+            let caller = authenticate(&app, &parts).await?;
             propfind::propfind_root(
                 &caller,
                 &parts.headers,
@@ -83,12 +85,12 @@ async fn dispatch_root(app: App, request: Request) -> Result<Response, Failure> 
         }
         other => Err(Failure::new(
             ErrorCode::MethodNotAllowed,
-            format!("{other} is not served here; the files are at /dav"),
+            format!("{other} is not supported on /; the files are at /dav"),
         )),
     }
 }
 
-async fn signed_in(app: &App, parts: &Parts) -> Result<Caller, Failure> {
+async fn authenticate(app: &App, parts: &Parts) -> Result<Caller, Failure> {
     let context = parts.extensions.get::<RequestContext>().cloned();
     let context =
         context.ok_or_else(|| Failure::new(ErrorCode::Internal, "the request has no context"))?;
@@ -97,25 +99,25 @@ async fn signed_in(app: &App, parts: &Parts) -> Result<Caller, Failure> {
 
 async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     let (parts, body) = request.into_parts();
-    // What a server can do is told before anybody signs in; some clients ask so.
+    // OPTIONS needs no authentication, because some clients send it without credentials.
     if parts.method == Method::OPTIONS {
         return Ok(options());
     }
-    let caller = signed_in(&app, &parts).await?;
+    let caller = authenticate(&app, &parts).await?;
     let path = path::of_uri(parts.uri.path())?;
-    let caller = if_header::stated_by(caller, &path, &parts)?;
+    let caller = if_header::attach_to_caller(caller, &path, &parts)?;
     if matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
         check_states(&caller, &path).await?;
     }
     match parts.method.as_str() {
-        "GET" => entry::get(&caller, &path, &parts, entry::Wanted::Body).await,
-        "HEAD" => entry::get(&caller, &path, &parts, entry::Wanted::HeadOnly).await,
+        "GET" => entry::get(&caller, &path, &parts, entry::DownloadMode::Body).await,
+        "HEAD" => entry::get(&caller, &path, &parts, entry::DownloadMode::HeadOnly).await,
         "PUT" => put::put(&caller, &path, &parts, body).await,
         "DELETE" => transfer::delete(&caller, &path, &parts.headers).await,
         "COPY" => transfer::copy(&caller, &path, &parts).await,
         "MOVE" => transfer::rename(&caller, &path, &parts).await,
         "UNLOCK" => locking::unlock(&caller, &path, &parts.headers).await,
-        "MKCOL" => folder::make(&caller, &path, &parts.headers, body).await,
+        "MKCOL" => folder::create(&caller, &path, &parts.headers, body).await,
         "PROPFIND" | "PROPPATCH" | "LOCK" => {
             let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
             match parts.method.as_str() {
@@ -126,7 +128,7 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
         }
         other => Err(Failure::new(
             ErrorCode::MethodNotAllowed,
-            format!("{other} is not served here; {ALLOWED} are"),
+            format!("{other} is not supported; use one of {ALLOWED}"),
         )),
     }
 }
@@ -141,25 +143,25 @@ fn options() -> Response {
     (StatusCode::OK, headers).into_response()
 }
 
-/// Has the lists of states judged of a request that changes nothing by which they would be.
+/// Evaluates the `If` header of a read request. Writes have it evaluated with their command.
 async fn check_states(caller: &Caller, path: &UserPath) -> Result<(), Failure> {
-    if caller.context().stated.lists.is_empty() {
+    if caller.context().conditions.lists.is_empty() {
         return Ok(());
     }
     if path.slug().is_none() {
         return Err(Failure::new(
             ErrorCode::PreconditionFailed,
-            "If: the list of workspaces has no states",
+            "If: the list of workspaces has no lock or ETag to match",
         ));
     }
     caller
         .service()
-        .states_hold(caller.at::<ReadTree>(path)?, Hold::default(), &context(caller))
+        .check_conditions(caller.at::<ReadTree>(path)?, ConditionCheck::default(), &context(caller))
         .await
 }
 
-/// A failure as WebDAV says it: a status and a sentence.
-pub(crate) fn refused(failure: &Failure, method: &Method) -> Response {
+/// Converts a failure to a WebDAV error response with a plain-text body.
+pub(crate) fn error_response(failure: &Failure, method: &Method) -> Response {
     log(failure);
     let status = match (failure.code, method.as_str()) {
         // Source: RFC 4918, section 9.3.1.
@@ -190,35 +192,35 @@ pub(crate) fn refused(failure: &Failure, method: &Method) -> Response {
     response
 }
 
-/// The path of a place as an absolute URL path.
+/// Returns the absolute URL path for `path`.
 fn href(path: &UserPath) -> String {
     path::href(path)
 }
 
-/// Refuses the root above all workspaces, where nothing can be made or changed.
+/// Rejects the virtual root that lists the workspaces, because it is read-only.
 fn refuse_root(path: &UserPath) -> Result<(), Failure> {
     if path.slug().is_none() {
         return Err(Failure::new(
             ErrorCode::Forbidden,
-            "the list of workspaces itself is not changed here",
+            "the list of workspaces is read-only; use a path inside a workspace",
         ));
     }
     Ok(())
 }
 
-/// Refuses a workspace itself.
+/// Rejects the virtual root and the root of any workspace.
 fn refuse_workspace(path: &UserPath) -> Result<(), Failure> {
     refuse_root(path)?;
     if path.below().is_empty() {
         return Err(Failure::new(
             ErrorCode::Forbidden,
-            format!("{path}: a workspace itself is not changed here"),
+            format!("{path}: a workspace root cannot be changed through WebDAV"),
         ));
     }
     Ok(())
 }
 
-/// Shared with the caller's methods.
+/// Returns a copy of the caller's request context.
 fn context(caller: &Caller) -> RequestContext {
     caller.context().clone()
 }
@@ -227,11 +229,11 @@ fn context(caller: &Caller) -> RequestContext {
 mod tests {
     use http::Method;
 
-    use super::{options, refused};
+    use super::{error_response, options};
     use crate::error_code::{ErrorCode, Failure};
 
     #[test]
-    fn only_what_is_served_is_advertised() {
+    fn options_advertises_only_supported_methods() {
         let response = options();
         assert_eq!(response.headers()["dav"], "1, 2, 3");
         let allowed = response.headers()["allow"].to_str().expect("ASCII");
@@ -242,10 +244,10 @@ mod tests {
     }
 
     #[test]
-    fn refusals_have_the_statuses_of_the_protocol() {
+    fn failures_map_to_webdav_statuses() {
         let status = |code, method: &str| {
             let method = Method::from_bytes(method.as_bytes()).expect("a method");
-            refused(&Failure::new(code, "why"), &method).status().as_u16()
+            error_response(&Failure::new(code, "why"), &method).status().as_u16()
         };
         assert_eq!(status(ErrorCode::AlreadyExists, "MKCOL"), 405);
         assert_eq!(status(ErrorCode::AlreadyExists, "MOVE"), 412);
@@ -260,13 +262,14 @@ mod tests {
         );
         assert_eq!(status(ErrorCode::NoSpace, "PUT"), 507);
         assert_eq!(status(ErrorCode::Unknown, "PUT"), 504);
-        let unauthorized = refused(&Failure::new(ErrorCode::Unauthorized, "why"), &Method::GET);
+        let unauthorized =
+            error_response(&Failure::new(ErrorCode::Unauthorized, "why"), &Method::GET);
         assert_eq!(
             unauthorized.headers()["www-authenticate"],
             "Basic realm=\"Skep\", charset=\"UTF-8\""
         );
         assert!(
-            refused(&Failure::new(ErrorCode::Unavailable, "why"), &Method::PUT)
+            error_response(&Failure::new(ErrorCode::Unavailable, "why"), &Method::PUT)
                 .headers()
                 .contains_key("retry-after")
         );

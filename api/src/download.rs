@@ -1,4 +1,5 @@
-//! A file as an HTTP answer: its head, conditions, one range, and what keeps a browser from running what users stored.
+//! Serves a file over HTTP, with conditional requests, a single byte range, and headers that stop
+//! browsers from executing uploaded content.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -9,55 +10,56 @@ use http::header::{
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::dav::conditions::{Current, Verdict, for_read, range_holds};
+use crate::dav::conditions::{ReadDecision, Validators, for_read, if_range_matches};
 use crate::dav::http_date;
-use crate::dav::range::{Served, asked, served};
+use crate::dav::range::{ResolvedRange, parse_range, resolve_range};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::rest::node::media_type;
 use crate::rest::wire::seconds;
 use crate::service::content::OpenFile;
 
-/// What is wanted of a file.
+/// Distinguishes a GET response from a HEAD response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum DownloadMode {
     Body,
     HeadOnly,
 }
 
-/// How a browser is to take a file.
+/// How a browser should handle a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disposition {
-    /// Shown, unless it could run.
-    AsSafe,
-    /// Saved.
+    /// Display it inline, unless it could contain scripts.
+    InlineIfSafe,
+    /// Always save it as a download.
     Attachment,
 }
 
-/// Answers with a file or a part of it.
-pub(crate) async fn answer(
+/// Builds the response for a file or a range of it.
+pub(crate) async fn file_response(
     file: OpenFile,
     request: &HeaderMap,
-    (wanted, disposition): (Wanted, Disposition),
+    mode: DownloadMode,
+    disposition: Disposition,
     context: &RequestContext,
 ) -> Result<Response, Failure> {
     let (etag, modified, size) = (file.etag(), seconds(file.mtime()), file.size());
-    let current = Current { etag: &etag, modified };
-    let mut headers = head(&file, disposition);
+    let current = Validators { etag: &etag, modified };
+    let mut headers = response_headers(&file, disposition);
     match for_read(request, current)? {
-        Verdict::Proceed => {}
-        Verdict::NotModified => return Ok((StatusCode::NOT_MODIFIED, headers).into_response()),
-        Verdict::Failed => {
+        ReadDecision::Proceed => {}
+        ReadDecision::NotModified => return Ok((StatusCode::NOT_MODIFIED, headers).into_response()),
+        ReadDecision::Failed => {
             return Err(Failure::new(
                 ErrorCode::PreconditionFailed,
                 format!("{}: it has changed; its ETag is \"{etag}\" now", file.place().path()),
             ));
         }
     }
-    let range = if range_holds(request, current) { asked(request) } else { None };
-    let (status, offset, length) = match served(range, size) {
-        Served::Whole => (StatusCode::OK, 0, size),
-        Served::Part { offset, length } => {
+    let range = if if_range_matches(request, current) { parse_range(request) } else { None };
+    let (status, offset, length) = match resolve_range(range, size) {
+        ResolvedRange::Whole => (StatusCode::OK, 0, size),
+        ResolvedRange::Part { offset, length } => {
             insert(
                 &mut headers,
                 CONTENT_RANGE,
@@ -65,22 +67,22 @@ pub(crate) async fn answer(
             );
             (StatusCode::PARTIAL_CONTENT, offset, length)
         }
-        Served::Outside => {
+        ResolvedRange::Unsatisfiable => {
             insert(&mut headers, CONTENT_RANGE, &format!("bytes */{size}"));
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-            let why = format!("the file has {size} bytes; the range lies outside\n");
+            let why = format!("the file has {size} bytes; the requested range is outside it\n");
             return Ok((StatusCode::RANGE_NOT_SATISFIABLE, headers, why).into_response());
         }
     };
     headers.insert(CONTENT_LENGTH, HeaderValue::from(length));
-    let body = match wanted {
-        Wanted::HeadOnly => Body::empty(),
-        Wanted::Body => Body::from_stream(file.read(offset, length, context).await?),
+    let body = match mode {
+        DownloadMode::HeadOnly => Body::empty(),
+        DownloadMode::Body => Body::from_stream(file.read(offset, length, context).await?),
     };
     Ok((status, headers, body).into_response())
 }
 
-fn head(file: &OpenFile, disposition: Disposition) -> HeaderMap {
+fn response_headers(file: &OpenFile, disposition: Disposition) -> HeaderMap {
     let mut headers = HeaderMap::new();
     let name = file.place().name().unwrap_or_default();
     let kind = media_type(&file.version.media_type, name);
@@ -93,14 +95,14 @@ fn head(file: &OpenFile, disposition: Disposition) -> HeaderMap {
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
     headers
         .insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox; default-src 'none'"));
-    if disposition == Disposition::Attachment || could_run(&kind) {
+    if disposition == Disposition::Attachment || may_run_scripts(&kind) {
         insert(&mut headers, CONTENT_DISPOSITION, &attachment(name));
     }
     headers
 }
 
-/// True for what a browser might run in the name of this server.
-fn could_run(media_type: &str) -> bool {
+/// Returns true if a browser might run scripts from this media type under this server's origin.
+fn may_run_scripts(media_type: &str) -> bool {
     let essence = media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     let runs = [
         "text/html",
@@ -114,39 +116,39 @@ fn could_run(media_type: &str) -> bool {
     runs.contains(&essence.as_str()) || essence.ends_with("+xml")
 }
 
-/// Source: RFC 6266 with the extended notation of RFC 8187.
+/// Formats a `Content-Disposition` value. Source: RFC 6266, with the encoding of RFC 8187.
 fn attachment(name: &str) -> String {
     format!("attachment; filename*=UTF-8''{}", utf8_percent_encode(name, NON_ALPHANUMERIC))
 }
 
-/// Sets a header; a value that cannot be one (a media type as some client sent it) is left out.
+/// Sets a header, or omits it if the value is invalid, as a client-supplied media type can be.
 fn insert(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     match HeaderValue::from_str(value) {
         Ok(value) => {
             headers.insert(name, value);
         }
-        Err(error) => tracing::debug!(%name, %error, "a header was left out"),
+        Err(error) => tracing::debug!(%name, %error, "omitted an invalid response header"),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{attachment, could_run};
+    use super::{attachment, may_run_scripts};
 
     #[test]
-    fn what_could_run_is_saved_and_not_shown() {
+    fn scriptable_media_types_are_detected() {
         for kind in
             ["text/html", "text/HTML; charset=utf-8", "image/svg+xml", "application/xhtml+xml"]
         {
-            assert!(could_run(kind), "{kind}");
+            assert!(may_run_scripts(kind), "{kind}");
         }
         for kind in ["image/png", "text/plain", "video/mp4"] {
-            assert!(!could_run(kind), "{kind}");
+            assert!(!may_run_scripts(kind), "{kind}");
         }
     }
 
     #[test]
-    fn names_cannot_leave_their_header() {
+    fn file_names_cannot_inject_headers() {
         assert_eq!(attachment("a\"\r\nb.txt"), "attachment; filename*=UTF-8''a%22%0D%0Ab%2Etxt");
     }
 }

@@ -1,6 +1,7 @@
-//! The closed list of what can go wrong for a client, and its one mapping to the protocols' answers.
+//! The closed list of client-facing errors, and their mapping to REST and WebDAV statuses.
 //!
-//! A [`Failure`] says what went wrong, where, and what to do; each face writes it in its own form. Failures are logged once, where they are answered.
+//! A [`Failure`] explains what went wrong, where, and what to do. Each front end renders it in its
+//! own format. Failures are logged once, when the response is built.
 
 use std::time::Duration;
 
@@ -8,46 +9,46 @@ use http::StatusCode;
 
 mod from_raft;
 
-/// What went wrong, as clients may tell it apart.
+/// The kinds of error that clients can distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ErrorCode {
     /// The request is malformed.
     BadRequest,
-    /// A name or path that cannot be.
+    /// A name or path is invalid.
     NameInvalid,
-    /// The checksum sent is not that of the bytes.
+    /// The client's checksum does not match the bytes received.
     ChecksumMismatch,
-    /// The body was shorter or longer than announced, or broke off.
+    /// The body did not have the declared length, or was interrupted.
     BodyIncomplete,
-    /// The client was silent for too long.
+    /// The client sent nothing for too long.
     BodyTooSlow,
-    /// The body or the number of items is beyond a limit.
+    /// The body size or the number of items exceeds a limit.
     TooLarge,
-    /// No or wrong credentials.
+    /// The credentials are missing or wrong.
     Unauthorized,
     /// Too many failed sign-ins.
     TooManyAttempts,
-    /// Not allowed.
+    /// The caller is not allowed to do this.
     Forbidden,
-    /// Nothing there, or nothing the caller may see.
+    /// The resource does not exist, or is hidden from the caller.
     NotFound,
-    /// The folder to put it into is missing.
+    /// The parent folder does not exist.
     ParentNotFound,
-    /// A file where a folder must be.
+    /// A folder was expected, but the entry is a file.
     NotAFolder,
-    /// A folder where a file must be.
+    /// A file was expected, but the entry is a folder.
     IsAFolder,
-    /// Something there already.
+    /// The name is already taken.
     AlreadyExists,
-    /// What was asked about has changed in between.
+    /// The resource was changed concurrently.
     Conflict,
-    /// A folder would go below itself.
+    /// A folder would be moved or copied into itself.
     IntoItself,
-    /// The folder has members.
+    /// The folder is not empty.
     NotEmpty,
     /// A condition of the request does not hold.
     PreconditionFailed,
-    /// The range lies outside the file.
+    /// The requested range is outside the file.
     RangeNotSatisfiable,
     /// The quota of the workspace, user or datasource is used up.
     QuotaExceeded,
@@ -55,31 +56,31 @@ pub enum ErrorCode {
     LimitReached,
     /// The version's content was pruned.
     Gone,
-    /// Another holds a lock.
+    /// Someone else holds a lock.
     Locked,
-    /// The lock that the caller relied on is over.
+    /// The lock that the caller relied on has expired or was released.
     LockLost,
-    /// An idempotency key came with another request.
+    /// The idempotency key was already used for a different request.
     KeyReused,
     /// The file has no such version.
     VersionNotFound,
-    /// History does not reach back to the instant.
+    /// The instant is older than the retained history.
     OutsideRetention,
-    /// The method is not for this place.
+    /// The resource does not support this method.
     MethodNotAllowed,
-    /// This server does not do that.
+    /// The server does not support this feature.
     Unsupported,
-    /// The two ends lie in different datasources.
+    /// The source and the target are in different datasources.
     AcrossDatasources,
     /// No device has room.
     NoSpace,
-    /// No quorum, no leader, too few devices: nothing was changed.
+    /// There is no quorum or no leader, or too few devices are up. Nothing was changed.
     Unavailable,
-    /// Too much is going on: nothing was changed.
+    /// The server is overloaded. Nothing was changed.
     TooBusy,
     /// The change may or may not have happened.
     Unknown,
-    /// A fault of the server.
+    /// An internal server error.
     Internal,
 }
 
@@ -123,7 +124,7 @@ impl ErrorCode {
         Self::Internal,
     ];
 
-    /// The name that clients see in `Meta.code`; never changed.
+    /// Returns the name that clients see in `Meta.code`. These names must never change.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -165,13 +166,13 @@ impl ErrorCode {
         }
     }
 
-    /// The code of a name; none of one that this version does not know.
+    /// Looks up a code by name. Returns `None` if this version does not know the name.
     #[must_use]
     pub fn of_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|code| code.name() == name)
     }
 
-    /// A short title for people.
+    /// Returns a short, human-readable title.
     #[must_use]
     pub fn title(self) -> &'static str {
         match self {
@@ -213,7 +214,7 @@ impl ErrorCode {
         }
     }
 
-    /// The status of a REST answer.
+    /// Returns the HTTP status for a REST response.
     #[must_use]
     pub fn rest_status(self) -> StatusCode {
         match self {
@@ -248,7 +249,7 @@ impl ErrorCode {
         }
     }
 
-    /// The status of a WebDAV answer. Source: RFC 4918, sections 9 and 11.
+    /// Returns the HTTP status for a WebDAV response. Source: RFC 4918, sections 9 and 11.
     #[must_use]
     pub fn dav_status(self) -> StatusCode {
         match self {
@@ -265,7 +266,8 @@ impl ErrorCode {
         }
     }
 
-    /// True for what somebody wanted and was refused: by rights, by a condition, a lock or a limit. Not for what is malformed, missing or failed.
+    /// Returns true if the request was refused because of rights, a condition, a lock or a limit.
+    /// Malformed requests, missing resources and server errors are not refusals.
     #[must_use]
     pub fn is_refusal(self) -> bool {
         matches!(
@@ -285,7 +287,7 @@ impl ErrorCode {
         )
     }
 
-    /// When to try again, where the failure does not say itself.
+    /// Returns the retry delay for failures that do not set their own.
     fn retry_after_default(self) -> Option<Duration> {
         match self {
             Self::Unavailable | Self::TooBusy => Some(Duration::from_secs(2)),
@@ -294,51 +296,51 @@ impl ErrorCode {
     }
 }
 
-/// What went wrong with one request.
+/// The error of one request, as reported to the client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {detail}", code.title())]
 pub struct Failure {
-    /// What.
+    /// The kind of error.
     pub code: ErrorCode,
-    /// A sentence: where, why, and what to do.
+    /// A message that explains where and why the request failed, and what to do.
     pub detail: String,
-    /// When to try again.
+    /// The delay after which the client may retry.
     pub retry_after: Option<Duration>,
-    /// What the audit has of it.
-    pub(crate) heard: Heard,
+    /// Controls whether the failure is written to the audit log.
+    pub(crate) audit: AuditRule,
 }
 
-/// What the audit has of a failure.
+/// The rule for writing a failure to the audit log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Heard {
-    /// Nothing; it gets a line if the code is that of a refusal.
+pub(crate) enum AuditRule {
+    /// Record the failure if its code is a refusal.
     ByCode,
-    /// Nothing; it gets a line whatever the code is.
+    /// Record the failure regardless of its code.
     Always,
-    /// The group that refused the command has written the line.
+    /// The group that rejected the command has already recorded it.
     Already,
 }
 
 impl Failure {
-    /// A failure of that kind with a sentence for the client.
+    /// Creates a failure with a message for the client.
     #[must_use]
     pub fn new(code: ErrorCode, detail: impl Into<String>) -> Self {
         Self {
             code,
             detail: detail.into(),
             retry_after: code.retry_after_default(),
-            heard: Heard::ByCode,
+            audit: AuditRule::ByCode,
         }
     }
 
-    /// The same with a time to try again after.
+    /// Sets the delay after which the client may retry.
     #[must_use]
     pub fn retry_after(mut self, wait: Duration) -> Self {
         self.retry_after = Some(wait);
         self
     }
 
-    /// The same with the place it is about in front, if the sentence does not name it yet.
+    /// Prefixes the message with `place`, unless the message already contains it.
     #[must_use]
     pub fn at(mut self, place: &str) -> Self {
         if !place.is_empty() && !self.detail.contains(place) {
@@ -347,13 +349,13 @@ impl Failure {
         self
     }
 
-    /// The same, of which the audit is to hear this.
+    /// Sets the audit rule.
     #[must_use]
-    pub(crate) fn heard(self, heard: Heard) -> Self {
-        Self { heard, ..self }
+    pub(crate) fn audit(self, audit: AuditRule) -> Self {
+        Self { audit, ..self }
     }
 
-    /// `Retry-After` in whole seconds, at least one.
+    /// Returns `Retry-After` in whole seconds, rounded up to at least one.
     #[must_use]
     pub fn retry_after_seconds(&self) -> Option<u64> {
         self.retry_after
@@ -361,16 +363,16 @@ impl Failure {
             .map(|seconds| seconds.max(1))
     }
 
-    /// Nothing is there, or nothing that the caller may see.
+    /// Creates the failure for a resource that does not exist or is hidden from the caller.
     #[must_use]
     pub fn not_found(place: &str) -> Self {
         Self::new(
             ErrorCode::NotFound,
-            format!("{place}: there is nothing of this name, or you have no right to see it"),
+            format!("{place}: it does not exist, or you are not allowed to see it"),
         )
     }
 
-    /// True if the server is at fault, so that it is worth a line in the log.
+    /// Returns true if the server is at fault, in which case the failure should be logged.
     #[must_use]
     pub fn is_fault(&self) -> bool {
         matches!(

@@ -1,4 +1,6 @@
-//! `/healthz`, `/readyz` and `/metrics`: for machines that watch a node. They need no sign-in and tell no secret.
+//! The monitoring endpoints `/healthz`, `/readyz` and `/metrics`.
+//!
+//! They reveal no secrets and need no authentication, unless the metrics are configured as private.
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -19,12 +21,12 @@ pub(crate) fn routes() -> Router<App> {
         .route("/metrics", get(metrics))
 }
 
-/// The process runs and answers.
+/// Reports that the process is alive.
 async fn healthz() -> impl IntoResponse {
     ([(CACHE_CONTROL, "no-store")], "ok\n")
 }
 
-/// Whether a balancer should send requests here; 503 with the reasons if not.
+/// Reports whether a load balancer should send requests here. If not, returns 503 with the reasons.
 async fn readyz(State(app): State<App>) -> Response {
     let mut readiness: Readiness = app.service().node().ready();
     if app.draining().is_cancelled() {

@@ -1,7 +1,20 @@
-//! Every face of Skep that a client sees: REST, WebDAV, the web page, the event socket; under them the use cases, which know no HTTP.
+//! Skep's client-facing layer: REST, WebDAV, the web page and the event socket, on top of use cases
+//! that do not depend on HTTP.
 //!
-//! The invariant of this crate: nothing is read or changed without an [`auth::rights::Authorized`] proof, which only a decision over a linearizable view
-//! of the system group makes. What the crate needs of the node that runs it is named in [`ports`].
+//! A request passes through these steps:
+//!
+//! 1. [`server`] accepts the connection and routes the request to a front end, such as [`rest`],
+//!    [`dav`] or [`web`].
+//! 2. [`app`] authenticates it, which yields an [`app::Caller`].
+//! 3. The front end asks the caller for an [`auth::rights::Authorized`] proof.
+//! 4. A use case in [`service`] consumes the proof. It queries or changes the metadata, and
+//!    transfers file contents through the node.
+//! 5. The front end renders the result or the [`error_code::Failure`].
+//!
+//! Invariant: nothing is read or changed without a proof, and a proof comes only from a decision
+//! against a linearizable view of the system group.
+//!
+//! [`ports`] defines what this crate needs from the node that runs it. [`limits`] lists its bounds.
 
 pub mod app;
 pub mod auth;
@@ -16,10 +29,10 @@ pub mod metrics;
 pub mod openapi;
 pub mod ports;
 pub mod refusals;
+pub mod request_conditions;
 pub mod request_context;
 pub mod rest;
 pub mod server;
 pub mod service;
-pub mod stated;
 pub mod web;
 pub(crate) mod ws;

@@ -1,225 +1,231 @@
-//! The maximum of every queue, body, name, wait and retry of this crate.
+//! The bounds on every queue, body, name, timeout and retry in this crate.
 
 use std::time::Duration;
 
-/// How long one request waits for metadata, all its questions together; a body read in between starts it anew.
+/// The deadline for all metadata operations of one request. It restarts after a body is read.
 pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
-/// How long a job's command may take.
+/// The timeout for one command of a job.
 pub const JOB_STEP_WAIT: Duration = Duration::from_secs(10);
-/// Longest a client may be silent within a body.
+/// The idle timeout while receiving a body.
 pub const BODY_SILENCE: Duration = Duration::from_secs(60);
-/// Longest wait for the head of a request, and so for anything on a connection without an open request.
+/// The timeout for a request's headers, which is also the timeout for idle connections.
 pub const HEAD_WAIT: Duration = Duration::from_secs(30);
-/// Longest a client may leave unread what is sent to it.
+/// The timeout for a client that has stopped reading its response.
 pub const SEND_WAIT: Duration = Duration::from_secs(60);
-/// Longest that nothing may move in any open request of a connection.
+/// The timeout for a connection on which no open request makes progress.
 pub const REQUEST_SILENCE: Duration = Duration::from_secs(600);
-/// How long a connection may take to end once it is told to.
+/// The time that a connection gets to close gracefully.
 pub const CLOSE_WAIT: Duration = Duration::from_secs(2);
-/// Longest that a small body, or the beginning of any that is kept in memory, may take.
+/// The timeout for receiving a small body, or the start of any buffered body.
 pub const SMALL_BODY_WAIT: Duration = Duration::from_secs(30);
-/// Longest that a large body may take that is kept in memory.
+/// The timeout for receiving a large buffered body.
 pub const BODY_WAIT: Duration = Duration::from_secs(120);
-/// Longest wait of such a body for memory.
+/// The maximum time that a buffered body waits for memory.
 pub const BODY_MEMORY_WAIT: Duration = Duration::from_secs(4);
-/// Bytes of a body that are kept in memory before its sender has signed in.
-pub const STRANGER_BODY_BYTES: usize = 8 * 1024;
-/// Bytes of all bodies that are kept in memory together, unless the node says otherwise.
+/// The maximum number of body bytes buffered before the sender has authenticated.
+pub const ANONYMOUS_BODY_BYTES: usize = 8 * 1024;
+/// The default limit on the total size of all buffered bodies.
 pub const BODIES_BYTES: usize = 32 * 1024 * 1024;
-/// Longest TLS handshake.
+/// The timeout for a TLS handshake.
 pub const HANDSHAKE_WAIT: Duration = Duration::from_secs(10);
-/// Longest wait for the first request of a connection when the server stops.
+/// The maximum wait for a connection's first request during shutdown.
 pub const FIRST_REQUEST_WAIT: Duration = Duration::from_secs(1);
-/// Longest wait for open requests when the server stops.
+/// The maximum wait for open requests during shutdown.
 pub const DRAIN_WAIT: Duration = Duration::from_secs(30);
-/// Open connections.
+/// The maximum number of open connections.
 pub const CONNECTIONS: usize = 4_096;
-/// Open connections that every address may have.
+/// The number of connections per address that are exempt from the fairness rule.
 pub const CONNECTIONS_MODEST: usize = 16;
-/// Bytes that a client of HTTP/2 may send of one request before they are read.
+/// The HTTP/2 flow-control window of one stream.
 pub const STREAM_WINDOW_BYTES: u32 = 512 * 1024;
-/// Bytes that a client of HTTP/2 may send of all its requests before they are read.
+/// The HTTP/2 flow-control window of one connection.
 pub const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
-/// Streams of one HTTP/2 connection.
+/// The maximum number of concurrent streams per HTTP/2 connection.
 pub const STREAMS_PER_CONNECTION: u32 = 128;
-/// Bytes of a JSON or form body.
+/// The maximum size of a JSON or form body.
 pub const JSON_BODY_BYTES: usize = 4 * 1024 * 1024;
-/// Bytes of the XML body of a WebDAV request.
+/// The maximum size of a WebDAV request's XML body.
 pub const XML_BODY_BYTES: usize = 32 * 1024;
-/// Tags in the XML body of a WebDAV request.
+/// The maximum number of tags in an XML body.
 pub const XML_TAGS: usize = 512;
-/// Attributes and declared namespaces in such a body.
+/// The maximum number of attributes and namespace declarations in an XML body.
 pub const XML_ATTRIBUTES: usize = 512;
-/// Such bodies that are read at once.
+/// The maximum number of XML bodies parsed concurrently.
 pub const XML_READERS: usize = 2;
-/// Bytes of a property that a WebDAV client sets, as XML.
+/// The maximum size of a WebDAV property, as XML.
 pub const PROPERTY_BYTES: usize = 8 * 1024;
-/// Bytes of a request's head.
+/// The maximum size of a request's headers.
 pub const HEAD_BYTES: usize = 64 * 1024;
-/// Bytes of a request's path that stand in the log.
+/// The length to which request paths are truncated in the log.
 pub const PATH_LOGGED_BYTES: usize = 1024;
-/// Bytes of a name in a path.
+/// The maximum length of a path component.
 pub const NAME_BYTES: usize = 255;
-/// Names in a path.
+/// The maximum number of components in a path.
 pub const PATH_DEPTH: usize = 256;
-/// Paths in one request.
+/// The maximum number of paths in one request.
 pub const PATHS_PER_REQUEST: usize = 1_000;
-/// Entries in one page of a listing.
+/// The maximum number of entries in one page of a listing.
 pub const PAGE_ENTRIES: u32 = 1_000;
-/// Ends of pages that a node remembers, so that the next page is found at once.
+/// The maximum number of page boundaries that a node caches to speed up paging.
 pub const PAGE_HINTS: usize = 4_096;
-/// An instant so long ago, microseconds, that no clock of the cluster is before it: what was there then does not change any more.
+/// The age at which an instant is behind every clock in the cluster, so that the state at that
+/// instant can no longer change.
 pub const SETTLED_MICROS: u64 = 20_000_000;
-/// Entries of a folder that are sorted in memory.
+/// The maximum number of folder entries sorted in memory.
 pub const SORTED_ENTRIES: usize = 10_000;
-/// Chunks in the first page of a manifest.
+/// The maximum number of chunks in the first page of a manifest.
 pub const CHUNKS_PER_PAGE: u32 = 256;
-/// Password checks that run at once: each takes 19 MiB.
+/// The maximum number of concurrent password checks. Each takes 19 MiB.
 pub const PASSWORD_CHECKS: usize = 2;
-/// Password checks that wait for their turn on a node.
+/// The maximum number of queued password checks per node.
 pub const PASSWORD_CHECKS_WAITING: usize = 128;
-/// Sign-ins by password from one address that wait until others from there are checked.
+/// The maximum number of queued password sign-ins per address.
 pub const SIGN_INS_WAITING: usize = 128;
-/// When to try again if more come.
+/// The retry delay reported when an address's sign-in queue is full.
 pub const SIGN_IN_RETRY: Duration = Duration::from_secs(2);
-/// Bytes of a password.
+/// The maximum length of a password.
 pub const PASSWORD_BYTES: usize = 1_024;
-/// Shortest new password, characters.
+/// The minimum length of a new password.
 pub const PASSWORD_CHARACTERS_MIN: usize = 8;
-/// How long a verified Basic password is remembered.
+/// The time for which a verified password is cached.
 pub const PASSWORD_REMEMBERED: Duration = Duration::from_secs(600);
-/// Remembered passwords.
+/// The maximum number of cached password checks.
 pub const PASSWORDS_REMEMBERED: usize = 10_000;
-/// Failed sign-ins of one login from one address within [`ATTEMPT_WINDOW`].
+/// The maximum number of failed sign-ins per login and address within [`ATTEMPT_WINDOW`].
 pub const ATTEMPTS_PER_LOGIN: u32 = 10;
-/// Failed sign-ins from one address within [`ATTEMPT_WINDOW`], after which each one from there waits for [`ATTEMPT_PAUSE`].
+/// The number of failed sign-ins per address within [`ATTEMPT_WINDOW`] after which each attempt is
+/// delayed by [`ATTEMPT_PAUSE`].
 pub const ATTEMPTS_PER_ADDRESS: u32 = 100;
-/// How long a password waits that comes from an address with many failed sign-ins.
+/// The delay for sign-ins from an address with many failures.
 pub const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
-/// The window of failed sign-ins.
+/// The window in which failed sign-ins are counted.
 pub const ATTEMPT_WINDOW: Duration = Duration::from_secs(600);
-/// Rows of the table of failed sign-ins.
+/// The maximum number of rows in the table of failed sign-ins.
 pub const ATTEMPTS_REMEMBERED: usize = 20_000;
-/// Bytes of a token as sent.
+/// The maximum length of a token sent by a client.
 pub const TOKEN_BYTES: usize = 256;
-/// Lifetime of a session that a program opens.
+/// The lifetime of an API session.
 pub const SESSION_LIFETIME: Duration = Duration::from_secs(3_600);
-/// Lifetime of a session in a browser.
+/// The lifetime of a browser session.
 pub const BROWSER_SESSION_LIFETIME: Duration = Duration::from_secs(8 * 3_600);
-/// Bytes of a request id taken from a client.
+/// The maximum length of a client-supplied request id.
 pub const REQUEST_ID_BYTES: usize = 64;
-/// Homes of users that are known to exist.
+/// The maximum number of home folders whose existence is cached.
 pub const HOMES_REMEMBERED: usize = 10_000;
-/// Tries to find a free name for a copy beside its source.
+/// The maximum number of names tried for a copy in the same folder as its source.
 pub const COPY_NAMES: u32 = 100;
-/// Jobs that one node works on at once.
+/// The maximum number of concurrent jobs per node.
 pub const JOBS_AT_ONCE: usize = 2;
-/// Jobs a request may list.
+/// The maximum number of jobs in a listing.
 pub const JOBS_LISTED: usize = 500;
-/// How long a claim of a job holds.
+/// The duration of a job's lease.
 pub const JOB_LEASE: Duration = Duration::from_secs(12);
-/// How often a job's progress is written.
+/// The interval at which a job saves its progress.
 pub const JOB_REPORT: Duration = Duration::from_secs(3);
-/// How often a node looks for jobs whose lease ran out.
+/// The interval at which a node looks for jobs with expired leases.
 pub const JOB_SEARCH: Duration = Duration::from_secs(1);
-/// Commands of one job in flight.
+/// The maximum number of commands in flight per job.
 pub const JOB_COMMANDS: usize = 32;
-/// Tries of one command of a job while the cluster is not available.
+/// The maximum number of retries of a job's command while the cluster is unavailable.
 pub const JOB_TRIES: u32 = 60;
-/// How long ended jobs are kept.
+/// The time for which a job is kept after it has ended.
 pub const JOB_RETENTION: Duration = Duration::from_secs(7 * 24 * 3_600);
-/// How often ended jobs and expired tokens are dropped.
+/// The interval at which old jobs and expired tokens are deleted.
 pub const HOUSEKEEPING: Duration = Duration::from_secs(600);
-/// Jobs or tokens dropped by one command.
+/// The maximum number of jobs or tokens deleted by one command.
 pub const HOUSEKEEPING_STEP: u32 = 500;
-/// How long a WebDAV request waits for the job it started.
+/// The maximum time that a WebDAV request waits for the job it started.
 pub const DAV_JOB_WAIT: Duration = Duration::from_secs(120);
-/// Users in one page of a listing.
+/// The maximum number of users in one page of a listing.
 pub const USERS_LISTED: usize = 1_000;
-/// How often an open stream has its rights decided again; a revoke ends it within a minute.
+/// The interval at which open streams are reauthorized, so that a revocation stops them within a
+/// minute.
 pub const STREAM_RIGHTS_CHECK: Duration = Duration::from_secs(30);
-/// Bytes read away of a body that was refused.
+/// The maximum number of bytes drained from the body of a refused request.
 pub const LEFTOVER_BYTES: usize = 4 * 1024 * 1024;
-/// How long is read on of a body that was refused.
+/// The maximum time spent draining the body of a refused request.
 pub const LEFTOVER_WAIT: Duration = Duration::from_secs(1);
-/// Bytes of an `Idempotency-Key`.
+/// The maximum length of an `Idempotency-Key`.
 pub const IDEMPOTENCY_KEY_BYTES: usize = 255;
-/// Files looked at by one question of a policy's preview.
+/// The maximum number of files scanned by one query of a policy preview.
 pub const PREVIEW_FILES: u32 = 1_000;
-/// Attributes that clients keep with a workspace.
+/// The maximum number of client-defined attributes per workspace.
 pub const WORKSPACE_ATTRIBUTES: usize = 64;
-/// Bytes of one of them.
+/// The maximum size of one workspace attribute.
 pub const WORKSPACE_ATTRIBUTE_BYTES: usize = 4_096;
-/// Steps of a batch.
+/// The maximum number of steps in a batch.
 pub const BATCH_STEPS: usize = 10_000;
-/// Bytes of a value noted at an entry.
+/// The maximum size of a note's value.
 pub const NOTE_BYTES: usize = 64 * 1024;
-/// Values that a search answers.
+/// The maximum number of notes that a search returns.
 pub const NOTES_FOUND: usize = 10_000;
-/// Datasources that are asked at once for an entry by its id.
-pub const DATASOURCES_ASKED: usize = 8;
-/// Lists of states in an If header, and states in each.
+/// The maximum number of datasources queried concurrently to find an entry by id.
+pub const DATASOURCE_LOOKUPS: usize = 8;
+/// The maximum number of state lists in an `If` header, and of conditions in each list.
 pub const STATE_TESTS: usize = 64;
-/// Tokens of locks that one request submits.
+/// The maximum number of lock tokens per request.
 pub const LOCK_TOKENS: usize = 256;
-/// Seconds of a lock whose client names no time.
+/// The lifetime of a lock if the client does not specify one.
 pub const LOCK_SECONDS: u64 = 600;
-/// Seconds of the longest lock.
+/// The maximum lifetime of a lock.
 pub const LOCK_SECONDS_MAX: u64 = 7 * 24 * 3_600;
-/// Changes in one answer of the feed, and rows of it that one look of the group passes over.
+/// The maximum number of changes per feed response, and of feed rows scanned per query.
 pub const FEED_CHANGES: u32 = 1_000;
-/// Pages of the feed that one request looks at before it answers.
+/// The maximum number of feed pages scanned before responding.
 pub const FEED_PAGES: u32 = 10;
-/// Changes in an answer of the feed whose client names no number.
+/// The number of changes per feed response if the client does not specify one.
 pub const FEED_CHANGES_DEFAULT: u32 = 100;
-/// Longest wait of a request for the next change.
+/// The maximum duration of a long poll for changes.
 pub const FEED_WAIT: Duration = Duration::from_secs(60);
-/// How often an open stream of changes says where it stands when nothing happens.
-pub const FEED_SIGN_OF_LIFE: Duration = Duration::from_secs(15);
-/// Between two looks for changes while many come.
+/// The interval at which an idle change stream reports its position.
+pub const FEED_HEARTBEAT: Duration = Duration::from_secs(15);
+/// The minimum interval between feed queries while changes keep arriving.
 pub const FEED_PAUSE: Duration = Duration::from_millis(20);
-/// Between two looks for changes on a node without a replica that would tell.
-pub const FEED_LOOK: Duration = Duration::from_secs(1);
-/// How long answers share one text of metrics.
+/// The feed polling interval on a node that has no local replica to notify it.
+pub const FEED_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The time for which rendered metrics are cached.
 pub const METRICS_SHARED: Duration = Duration::from_millis(200);
-/// Open streams, sockets and waiting requests for changes on a node.
+/// The maximum number of change streams, sockets and long polls per node.
 pub const FEEDS_OPEN: usize = 1_024;
-/// Of these, how many every user may have.
+/// The number of feeds per user that are exempt from the fairness rule.
 pub const FEEDS_MODEST: usize = 16;
-/// Open event sockets whose clients have not said who they are.
-pub const SOCKETS_GREETED: usize = 256;
-/// Of these, how many every address may have.
-pub const SOCKETS_GREETED_MODEST: usize = 8;
-/// Bytes of a message from a client of the event socket.
+/// The maximum number of unauthenticated event sockets.
+pub const ANONYMOUS_SOCKETS: usize = 256;
+/// The number of unauthenticated sockets per address that are exempt from the fairness rule.
+pub const ANONYMOUS_SOCKETS_MODEST: usize = 8;
+/// The maximum size of a client message on the event socket.
 pub const SOCKET_MESSAGE_BYTES: usize = 2_048;
-/// How long a client of the event socket may take to say who it is.
+/// The time that an event socket client gets to authenticate.
 pub const SOCKET_SUBSCRIBE_WAIT: Duration = Duration::from_secs(30);
-/// How long a client of the event socket may be silent, also to pings, and how long it may go on unsubscribed.
+/// The maximum time that an event socket client may be unresponsive (even to pings) or remain
+/// unsubscribed.
 pub const SOCKET_SILENCE: Duration = Duration::from_secs(60);
-/// How long sending to a client of the event socket may take.
+/// The timeout for sending on the event socket.
 pub const SOCKET_SEND_WAIT: Duration = Duration::from_secs(30);
-/// Events of a socket that wait to be sent.
+/// The maximum number of queued events per socket.
 pub const SOCKET_EVENTS: usize = 64;
-/// Workspaces that one event socket follows.
+/// The maximum number of workspaces that one event socket follows.
 pub const SOCKET_WORKSPACES: usize = 64;
-/// Refusals that wait for the audit on a node; more are dropped and counted.
+/// The maximum number of refusals queued for the audit log per node. Further ones are dropped and
+/// counted.
 pub const REFUSALS_WAITING: usize = 4_096;
-/// Kinds of refusals of strangers that get lines of their own within [`STRANGERS_WINDOW`]; the others are summed up.
-pub const STRANGERS_TOLD: usize = 16;
-/// How long refusals of strangers are summed up.
-pub const STRANGERS_WINDOW: Duration = Duration::from_secs(600);
-/// Bytes of a text in such a line: strangers choose it.
-pub const STRANGERS_TEXT_BYTES: usize = 128;
-/// Refusals that one command writes into the audit.
+/// The maximum number of kinds of anonymous refusal that get their own audit records per
+/// [`ANONYMOUS_REFUSAL_WINDOW`]. All other kinds share one counter.
+pub const ANONYMOUS_REFUSAL_KINDS: usize = 16;
+/// The window over which anonymous refusals are aggregated.
+pub const ANONYMOUS_REFUSAL_WINDOW: Duration = Duration::from_secs(600);
+/// The maximum length of a text field in an anonymous refusal. The client controls these fields.
+pub const ANONYMOUS_REFUSAL_TEXT_BYTES: usize = 128;
+/// The maximum number of refusals written to the audit log by one command.
 pub const REFUSALS_PER_COMMAND: usize = 256;
-/// Bytes of a text in such a refusal.
+/// The maximum length of a text field in an authenticated user's refusal.
 pub const REFUSAL_TEXT_BYTES: usize = 1_024;
-/// How often waiting refusals are written into the audit.
+/// The interval at which queued refusals are written to the audit log.
 pub const REFUSALS_WRITTEN: Duration = Duration::from_secs(1);
-/// How long the last waiting refusals may take at a stop.
+/// The timeout for flushing queued refusals during shutdown.
 pub const REFUSALS_LAST_WAIT: Duration = Duration::from_secs(4);
-/// Seconds of a content lock: whoever edits takes it anew.
+/// The lifetime of a content lock. Editors renew it by taking it again.
 pub const CONTENT_LOCK_SECONDS: u64 = 24 * 3_600;
 
-/// A request that took longer is logged also if it went well.
+/// The duration above which even a successful request is logged.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(2);

@@ -1,4 +1,4 @@
-//! Names and units of this crate's metrics; labels are closed sets.
+//! The names and units of this crate's metrics. Each label has a fixed set of values.
 
 use std::time::Duration;
 
@@ -16,43 +16,43 @@ const JOBS_RUNNING: &str = "skep_api_jobs_running";
 const JOBS_ENDED: &str = "skep_api_jobs_ended_total";
 const REFUSALS: &str = "skep_api_refusals_total";
 
-/// Gives every metric its help text; called once by the node.
+/// Registers the help text of every metric. The node calls this once.
 pub fn describe() {
-    describe_counter!(REQUESTS, "Requests answered, by face and class of status.");
+    describe_counter!(REQUESTS, "Requests served, by interface and status class.");
     describe_histogram!(
         REQUEST_SECONDS,
         Unit::Seconds,
-        "Time until the head of the answer, by face."
+        "Time until the response headers, by interface."
     );
     describe_counter!(BYTES_IN, Unit::Bytes, "Bytes of file contents received.");
     describe_counter!(BYTES_OUT, Unit::Bytes, "Bytes of file contents sent.");
     describe_gauge!(CONNECTIONS, "Open client connections.");
-    describe_counter!(SIGN_INS, "Checked credentials, by kind and result.");
-    describe_gauge!(JOBS_RUNNING, "Jobs this node works on.");
-    describe_counter!(JOBS_ENDED, "Jobs this node has ended, by result.");
+    describe_counter!(SIGN_INS, "Authentication attempts, by kind and result.");
+    describe_gauge!(JOBS_RUNNING, "Jobs running on this node.");
+    describe_counter!(JOBS_ENDED, "Jobs finished on this node, by result.");
     describe_counter!(
         REFUSALS,
-        "Refusals decided before any command, by whether the audit has them."
+        "Requests refused by the gateway, by whether they reached the audit log."
     );
 }
 
-/// The faces a request can come in by.
+/// The client interface that a request arrived on, used as the `interface` label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Face {
-    /// `/a`
+pub enum Interface {
+    /// The REST API under `/a`.
     Rest,
-    /// `/dav`
+    /// WebDAV under `/dav`.
     Dav,
-    /// The web page.
+    /// The web UI.
     Web,
-    /// `/ws`
+    /// The event WebSocket under `/ws`.
     Socket,
-    /// Health, metrics, documents.
+    /// Everything else, such as health checks, metrics and the OpenAPI document.
     Other,
 }
 
-impl Face {
-    /// The face that serves a path.
+impl Interface {
+    /// Returns the interface that serves a URL path.
     #[must_use]
     pub fn of_path(path: &str) -> Self {
         match path.split('/').nth(1) {
@@ -75,8 +75,8 @@ impl Face {
     }
 }
 
-/// Counts one answered request.
-pub(crate) fn request(face: Face, status: u16, took: Duration) {
+/// Records the status and latency of a request.
+pub(crate) fn request(interface: Interface, status: u16, took: Duration) {
     let class = match status {
         0..=199 => "1xx",
         200..=299 => "2xx",
@@ -84,21 +84,21 @@ pub(crate) fn request(face: Face, status: u16, took: Duration) {
         400..=499 => "4xx",
         _ => "5xx",
     };
-    counter!(REQUESTS, "face" => face.label(), "status" => class).increment(1);
-    histogram!(REQUEST_SECONDS, "face" => face.label()).record(took.as_secs_f64());
+    counter!(REQUESTS, "face" => interface.label(), "status" => class).increment(1);
+    histogram!(REQUEST_SECONDS, "face" => interface.label()).record(took.as_secs_f64());
 }
 
-/// Counts content bytes that came.
+/// Counts uploaded content bytes.
 pub(crate) fn received(bytes: u64) {
     counter!(BYTES_IN).increment(bytes);
 }
 
-/// Counts content bytes that went.
+/// Counts downloaded content bytes.
 pub(crate) fn sent(bytes: u64) {
     counter!(BYTES_OUT).increment(bytes);
 }
 
-/// Counts an open connection until it is dropped.
+/// A guard that counts a connection as open until it is dropped.
 #[derive(Debug)]
 pub(crate) struct OpenConnection;
 
@@ -115,13 +115,13 @@ impl Drop for OpenConnection {
     }
 }
 
-/// Counts checked credentials.
+/// Counts an authentication attempt.
 pub(crate) fn sign_in(kind: &'static str, accepted: bool) {
     counter!(SIGN_INS, "kind" => kind, "result" => if accepted { "accepted" } else { "refused" })
         .increment(1);
 }
 
-/// Counts a job that this node works on until it is dropped.
+/// A guard that counts a job as running on this node until it is dropped.
 #[derive(Debug)]
 pub(crate) struct RunningJob;
 
@@ -138,12 +138,12 @@ impl Drop for RunningJob {
     }
 }
 
-/// Counts a job that this node has ended.
+/// Counts a job that finished on this node.
 pub(crate) fn job_ended(result: &'static str) {
     counter!(JOBS_ENDED, "result" => result).increment(1);
 }
 
-/// Counts refusals that the audit has got, or that were dropped on the way.
+/// Counts refusals that were written to the audit log, or dropped before they reached it.
 pub(crate) fn refusals(audited: bool, count: usize) {
     let count = u64::try_from(count).unwrap_or(u64::MAX);
     counter!(REFUSALS, "audit" => if audited { "written" } else { "dropped" }).increment(count);
@@ -151,19 +151,19 @@ pub(crate) fn refusals(audited: bool, count: usize) {
 
 #[cfg(test)]
 mod tests {
-    use super::Face;
+    use super::Interface;
 
     #[test]
-    fn paths_name_their_face() {
-        for (path, face) in [
-            ("/a/tree/stats", Face::Rest),
-            ("/dav/x", Face::Dav),
-            ("/", Face::Web),
-            ("/web/browse/x", Face::Web),
-            ("/ws/event", Face::Socket),
-            ("/metrics", Face::Other),
+    fn paths_map_to_interfaces() {
+        for (path, interface) in [
+            ("/a/tree/stats", Interface::Rest),
+            ("/dav/x", Interface::Dav),
+            ("/", Interface::Web),
+            ("/web/browse/x", Interface::Web),
+            ("/ws/event", Interface::Socket),
+            ("/metrics", Interface::Other),
         ] {
-            assert_eq!(Face::of_path(path), face, "{path}");
+            assert_eq!(Interface::of_path(path), interface, "{path}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `/openapi.json`: what the REST face serves, generated from its handlers and messages.
+//! `/openapi.json`: the description of the REST API, generated from its handlers and messages.
 
 use std::sync::LazyLock;
 
@@ -18,7 +18,8 @@ use crate::rest;
 #[openapi(
     info(
         title = "Skep",
-        description = "The calls of the Pydio Cells v4 API that Skep serves, and its own under /a/skep. 64-bit numbers are strings. Every error is a restError.",
+        description = "The endpoints of the Pydio Cells v4 API that Skep serves, and its own \
+            under /a/skep. 64-bit numbers are strings. Every error is a restError.",
         license(name = "Apache-2.0", identifier = "Apache-2.0")
     ),
     paths(
@@ -79,7 +80,7 @@ use crate::rest;
 )]
 struct Api;
 
-/// Bearer tokens and Basic.
+/// Adds the Bearer and Basic authentication schemes to the document.
 struct Security;
 
 impl Modify for Security {
@@ -96,15 +97,15 @@ pub(crate) fn routes() -> Router<App> {
     Router::new().route("/openapi.json", get(openapi))
 }
 
-/// Anybody may ask for it, so it is made once and all answers share it.
+/// Serves the document. It is built once and shared, because anonymous clients may request it.
 async fn openapi() -> impl IntoResponse {
     static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| {
-        serde_json::to_vec(&document()).expect("a document has a JSON form").into()
+        serde_json::to_vec(&document()).expect("the document is serializable").into()
     });
     ([(CONTENT_TYPE, "application/json")], DOCUMENT.clone())
 }
 
-/// The document; `/a/meta/bulk/get` is the older name of `/a/tree/stats`.
+/// Builds the document, and adds `/a/meta/bulk/get` as the older alias of `/a/tree/stats`.
 fn document() -> Document {
     let mut document = Api::openapi();
     if let Some(stats) = document.paths.paths.get("/a/tree/stats").cloned() {
@@ -119,7 +120,7 @@ mod tests {
 
     #[test]
     fn every_call_and_the_error_are_described() {
-        let document = serde_json::to_value(document()).expect("a document has a JSON form");
+        let document = serde_json::to_value(document()).expect("the document is serializable");
         for path in [
             "/a/tree/stat/{path}",
             "/a/tree/stats",

@@ -1,7 +1,8 @@
-//! What the faces and use cases need of the node that runs them, as traits; the node implements them.
+//! The traits through which the API uses the node that runs it. The node implements them.
 //!
-//! Nothing here knows HTTP. The invariant both sides keep: data first, metadata last. [`ChunkIo::write`] returns only when the bytes are durable by
-//! the write rule, and [`Written`] owns them: it is either committed, which takes it by value, or dropped, which takes the bytes back.
+//! Nothing here depends on HTTP. Both sides keep one invariant: data first, metadata last.
+//! [`ChunkIo::write`] returns only when the bytes are durable under the write rule. The resulting
+//! [`Written`] owns them, and is either consumed by a commit or dropped, which deletes the bytes.
 
 use std::fmt;
 use std::pin::Pin;
@@ -11,81 +12,82 @@ use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
+use skep_metadata::wire::meta::v1::{
+    Actor, Command, ContentAnswer, NewContent, TreeCommand, command, tree_command,
+};
 use skep_placement::ids::DatasourceId;
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
 pub use skep_raft::options::Clock;
-use skep_raft::wire::meta::v1::{
-    Actor, Command, ContentAnswer, NewContent, TreeCommand, command, tree_command,
-};
 use tokio::time::Instant;
 use utoipa::ToSchema;
 
-/// Bytes in order. An error ends the stream; what came before it is right but not all.
+/// A stream of bytes. An error ends the stream; the bytes before it are correct but incomplete.
 pub type ByteStream = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>> + Send>>;
 
-/// Why a stream of bytes ended before its end.
+/// The reason why a byte stream ended early.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BodyError {
     /// The client closed the connection or sent a malformed body.
-    #[error("the sender broke off: {0}")]
+    #[error("the transfer was interrupted: {0}")]
     Broken(String),
-    /// Nothing came for so long.
-    #[error("no byte came for {0:?}")]
+    /// No data arrived for this long.
+    #[error("no data was received for {0:?}")]
     TooSlow(Duration),
-    /// More came than the limit allows.
+    /// The body exceeded the size limit.
     #[error("the body is longer than the limit of {limit} bytes")]
     TooLong {
-        /// Bytes.
+        /// The limit in bytes.
         limit: u64,
     },
-    /// A chunk cannot be read: too few of its shards are reachable or sound.
+    /// A chunk cannot be read because too few of its shards are reachable and intact.
     #[error("a part of the file cannot be read now: {0}")]
     Unreadable(String),
 }
 
-/// What to write and for whom.
+/// The parameters of [`ChunkIo::write`].
 #[derive(Clone, Debug)]
-pub struct WriteRequest {
-    /// Where the content goes.
+pub struct ContentWriteRequest {
+    /// The datasource that will store the content.
     pub datasource: DatasourceId,
-    /// Who asks; written into uploads.
+    /// The user, who is recorded in registered uploads.
     pub actor: Actor,
-    /// Bytes that the sender announced; another number is [`WriteError::LengthMismatch`].
+    /// The length that the sender declared. Any other length causes [`WriteError::LengthMismatch`].
     pub expected_length: Option<u64>,
     /// Also compute the MD5.
     pub want_md5: bool,
-    /// Of the request that caused it.
+    /// The id of the client request.
     pub request_id: String,
-    /// The client's address; written into the audit.
+    /// The client's address, for the audit log.
     pub from: String,
-    /// System index that the rights were decided at; carried by commands of a registered upload.
+    /// The system index of the authorization decision. A registered upload's commands carry it.
     pub rights_index: u64,
 }
 
-/// A content that is durable and that no version names yet. Dropped, its bytes are deleted.
+/// Durable content that no version references yet. Dropping it deletes the bytes.
 #[derive(Debug)]
 #[must_use = "dropped, what was written is deleted"]
 pub struct Written {
-    /// Bytes.
+    /// The length in bytes.
     pub size: u64,
-    /// Of the whole content.
+    /// The BLAKE3 hash of the whole content.
     pub blake3: [u8; 32],
-    /// Of the whole content, if asked for.
+    /// The MD5 hash of the whole content, if requested.
     pub md5: Option<[u8; 16]>,
-    /// The bytes; nobody else can name them.
+    /// The only handle to the stored bytes.
     pub content: Box<dyn UnnamedContent>,
 }
 
 impl Written {
-    /// Has the command done that makes a version of the content, a `PutFile` without a content, in the group of its datasource. The answer decides what
-    /// becomes of the bytes; the caller has nothing to clean up. To try again after an error, write the content again.
+    /// Inserts the content into `command`, which must be a `PutFile` without content, and proposes
+    /// it to the datasource's group. The outcome determines whether the bytes are kept, so the
+    /// caller has nothing to clean up. To retry after an error, write the content again.
     ///
     /// # Errors
     /// See [`ProposeError`].
     ///
     /// # Cancel safety
-    /// The command goes on when the future is dropped.
+    /// The command continues if the future is dropped.
     pub async fn commit(
         self,
         command: Command,
@@ -95,7 +97,7 @@ impl Written {
     }
 }
 
-/// The bytes of [`Written`]: whoever drops them has them deleted.
+/// The stored bytes behind a [`Written`]. Dropping the value deletes them.
 pub trait UnnamedContent: Send + Sync + fmt::Debug {
     /// See [`Written::commit`].
     fn commit(
@@ -105,107 +107,111 @@ pub trait UnnamedContent: Send + Sync + fmt::Debug {
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>>;
 }
 
-/// Puts a content into the command that names it.
+/// Inserts content into a `PutFile` command.
 ///
 /// # Panics
-/// If the command makes no file: the content would be acknowledged and named by nobody.
+/// If the command is not a `PutFile`, because the content would be acknowledged but unreferenced.
 #[must_use]
 pub fn with_content(mut command: Command, content: NewContent) -> Command {
     let Some(command::What::Tree(TreeCommand { what: Some(tree_command::What::PutFile(put)) })) =
         &mut command.what
     else {
-        panic!("only a command that makes a file can name a new content");
+        panic!("only a PutFile command can reference new content");
     };
     put.content = Some(content);
     command
 }
 
-/// Why nothing was written.
+/// The reason why a write failed.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
     /// The body ended with an error.
     #[error(transparent)]
     Body(#[from] BodyError),
-    /// The body was shorter or longer than announced.
-    #[error("{expected} bytes were announced and {got} came")]
+    /// The body was shorter or longer than declared.
+    #[error("{expected} bytes were announced but {got} were received")]
     LengthMismatch {
-        /// Bytes announced.
+        /// The declared length in bytes.
         expected: u64,
-        /// Bytes that came, at least.
+        /// A lower bound on the number of bytes received.
         got: u64,
     },
     /// Fewer failure domains are reachable than the write rule needs.
     #[error("{why}")]
     Unavailable {
-        /// Which ones, as a sentence.
+        /// A message that names the unreachable domains.
         why: String,
-        /// When to try again.
+        /// The delay after which the client may retry.
         retry_after: Duration,
     },
     /// No device has room.
     #[error("{why}")]
     NoSpace {
-        /// Which ones, as a sentence.
+        /// A message that names the full devices.
         why: String,
     },
     /// The byte budget's queue is full.
-    #[error("too many writes wait for memory")]
+    #[error("too many writes are waiting for memory")]
     TooBusy,
     /// A command of a registered upload failed.
     #[error(transparent)]
     Metadata(#[from] ProposeError),
 }
 
-/// What to read.
+/// The parameters of [`ChunkIo::read`].
 #[derive(Clone, Debug)]
 pub struct ReadRequest {
-    /// Where the content lies.
+    /// The datasource that stores the content.
     pub datasource: DatasourceId,
-    /// The record id of the user for whom it is read, who has a share of the node's memory; empty: the cluster itself.
+    /// The record id of the user whose memory share is charged. Empty for the cluster's own reads.
     pub reader: Bytes,
-    /// The first page of the manifest, for the range asked for; further pages are fetched by its content id.
+    /// The first manifest page for the requested range. Further pages are fetched by its content
+    /// id.
     pub first: ContentAnswer,
-    /// Of the first byte in the file.
+    /// The file offset of the first byte.
     pub offset: u64,
-    /// Bytes; offset + length is at most the file's size.
+    /// The number of bytes. `offset + length` must not exceed the file's size.
     pub length: u64,
 }
 
 /// Writes and reads contents in chunks over the devices of the cluster.
 pub trait ChunkIo: Send + Sync {
-    /// Reads the whole body and makes it durable by the write rule: inline, as a chunk list, or, when large or slow, as a registered upload. Commit it at
-    /// once: devices that fail later are not looked at before the commit.
+    /// Reads the whole body and makes it durable under the write rule: inline, as a chunk list, or,
+    /// if it is large or slow, as a registered upload. Commit the result promptly, because the
+    /// commit does not check for devices that have failed since.
     ///
     /// # Errors
-    /// After any error nothing is left that a version could name; the caller has nothing to clean up.
+    /// A failed write leaves nothing that a version could reference. The caller need not clean up.
     ///
     /// # Cancel safety
-    /// What was written is deleted when the future is dropped.
+    /// Dropping the future deletes the bytes written so far.
     fn write<'a>(
         &'a self,
-        request: WriteRequest,
+        request: ContentWriteRequest,
         body: ByteStream,
     ) -> BoxFuture<'a, Result<Written, WriteError>>;
 
-    /// Streams a range. What cannot be read right ends the stream with an error, never with wrong bytes and never with a clean short end.
+    /// Streams a range. If data cannot be read correctly, the stream ends with an error. It never
+    /// yields wrong bytes and is never silently truncated.
     fn read(&self, request: ReadRequest) -> ByteStream;
 }
 
-/// What the node says of itself and of the cluster.
+/// Reports the state of the node and the cluster.
 pub trait NodePort: Send + Sync {
-    /// Whether this node should get requests.
+    /// Reports whether this node should receive requests.
     fn ready(&self) -> Readiness;
 
-    /// All metrics in Prometheus' text format, with help texts.
+    /// Renders all metrics in the Prometheus text format, with help texts.
     fn metrics_text(&self) -> String;
 
-    /// The state of the cluster as this node sees it. Bounded in time: what does not answer is shown as silent.
+    /// Returns the cluster status as this node sees it. Takes bounded time: components that do not
+    /// respond are reported as silent.
     fn status<'a>(&'a self) -> BoxFuture<'a, ClusterStatus>;
 }
 
-/// Unpredictable bytes.
+/// A cryptographically secure random source.
 pub trait Random: Send + Sync {
-    /// Fills the buffer; a system that has no randomness is a fault that ends the process.
+    /// Fills the buffer. Terminates the process if the system cannot provide randomness.
     fn fill(&self, buffer: &mut [u8]);
 }
 
@@ -227,12 +233,12 @@ impl fmt::Debug for dyn Random {
     }
 }
 
-/// Whether a node should get requests, and why not.
+/// A node's readiness to serve requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Readiness {
-    /// True if it should.
+    /// True if the node should receive requests.
     pub ready: bool,
-    /// A sentence each; empty if ready.
+    /// The reasons why the node is not ready. Empty if it is ready.
     pub reasons: Vec<String>,
 }
 
@@ -241,7 +247,7 @@ pub struct Readiness {
 pub struct ClusterStatus {
     /// The cluster's id as a UUID.
     pub cluster: String,
-    /// The node that answers.
+    /// The id of the node that produced this status.
     pub answered_by: u64,
     /// All nodes that were not removed.
     pub nodes: Vec<NodeStatus>,
@@ -253,194 +259,217 @@ pub struct ClusterStatus {
     pub pools: Vec<PoolStatus>,
     /// All datasources.
     pub datasources: Vec<DatasourceStatus>,
-    /// Chunks that wait for repair.
+    /// The number of chunks awaiting repair.
     pub repair_queue: u64,
-    /// Chunks stored in a code below the profile in force, as far as the repair queues were looked at.
+    /// The number of chunks stored with a weaker code than the current profile, within the scanned
+    /// part of the repair queues.
     pub below_profile: u64,
-    /// The repair queues are longer than was looked at: there may be more chunks below the profile.
+    /// True if the repair queues were only partly scanned, so that `below_profile` is a lower
+    /// bound.
     pub below_profile_at_least: bool,
-    /// Bytes that wait for collection: of contents that no version refers to, and of instances that devices are still to delete.
+    /// Bytes awaiting garbage collection: unreferenced contents, and instances that devices have
+    /// yet to delete.
     pub awaiting_collection_bytes: u64,
-    /// Logical bytes of what was deleted for good and is kept until history has passed it.
+    /// The space that all devices take, by purpose.
+    pub disk: DiskUsage,
+    /// Logical bytes of permanently deleted entries that are kept until their history expires.
     pub unlinked_bytes: u64,
-    /// Quotas of workspaces and users with what is used of them; the first hundred.
+    /// The first hundred workspace and user quotas, with their usage.
     pub quotas: Vec<QuotaStatus>,
-    /// Jobs that have not ended.
+    /// Unfinished jobs.
     pub jobs: Vec<JobStatus>,
-    /// What a person should know now, a sentence each: what is not protected, what is missing.
+    /// Warnings for the operator, for example about unprotected or missing data.
     pub warnings: Vec<String>,
 }
 
-/// One node.
+/// The status of a node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct NodeStatus {
-    /// Its id.
+    /// The node's id.
     pub id: u64,
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its zone.
+    /// The node's zone.
     pub zone: String,
-    /// active, draining.
+    /// `active` or `draining`.
     pub state: String,
-    /// It answered just now.
+    /// True if the node is responding.
     pub alive: bool,
-    /// URL of its API.
+    /// The URL of the node's API.
     pub api: String,
-    /// host:port of its RPC.
+    /// The node's RPC address, as `host:port`.
     pub rpc: String,
-    /// Of its binary.
+    /// The version of the node's binary.
     pub version: String,
-    /// How far its clock is ahead of the nodes' median, milliseconds; nothing while it is not known.
+    /// The milliseconds by which the node's clock is ahead of the cluster median, if known.
     pub clock_offset_ms: Option<i64>,
 }
 
-/// One device.
+/// The status of a device.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct DeviceStatus {
-    /// Its id.
+    /// The device's id.
     pub id: u64,
-    /// The node it is in.
+    /// The id of the device's node.
     pub node: u64,
-    /// Its folder.
+    /// The device's directory.
     pub label: String,
-    /// active, draining, failed, silent.
+    /// `active`, `draining`, `failed` or `silent`.
     pub state: String,
-    /// Of the file system, bytes.
+    /// The capacity of the file system.
     pub total_bytes: u64,
-    /// Of the file system, bytes.
+    /// The free space in the file system.
     pub free_bytes: u64,
-    /// Of stored shards, bytes. Those of deleted files count until they are collected.
+    /// The size of the stored shards. Shards of deleted files count until they are collected.
     pub live_bytes: u64,
-    /// What deleted shards still take, bytes: compaction frees it.
+    /// The space still taken by deleted shards, which compaction will free.
     pub reclaimable_bytes: u64,
-    /// What `du` says of its folder, bytes: stored shards, what is reclaimable, and the device's own records.
+    /// The directory's size as `du` reports it: shards, reclaimable space and the device's own
+    /// records.
     pub allocated_bytes: u64,
-    /// Shards.
+    /// The number of stored shards.
     pub shards: u64,
 }
 
-/// One Raft group.
+/// The status of a Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct GroupStatus {
-    /// Its id; 0 is the system group.
+    /// The group's id. 0 is the system group.
     pub id: u64,
-    /// system, or the datasource's name.
+    /// `system`, or the datasource's name.
     pub name: String,
-    /// Node of its leader; none is known if absent.
+    /// The leader's node id, if a leader is known.
     pub leader: Option<u64>,
-    /// Nodes of its voters.
+    /// The voters' node ids.
     pub voters: Vec<u64>,
-    /// Nodes of its learners.
+    /// The learners' node ids.
     pub learners: Vec<u64>,
-    /// Entries that the slowest voter is behind the leader's last, as the leader sees.
+    /// The number of log entries by which the slowest voter trails the leader, as seen by the
+    /// leader.
     pub lag: u64,
-    /// Index applied by the answering replica.
+    /// The applied index of the responding replica.
     pub applied: u64,
 }
 
-/// One pool.
+/// The status of a pool.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct PoolStatus {
-    /// Its id.
+    /// The pool's id.
     pub id: u64,
-    /// k+m in force.
+    /// The current erasure code, as `k+m`.
     pub code: String,
-    /// device, node or zone.
+    /// The failure domain: `device`, `node` or `zone`.
     pub domain: String,
-    /// The code follows the number of nodes.
+    /// True if the code adapts to the number of nodes.
     pub automatic: bool,
-    /// Placement groups.
+    /// The number of placement groups.
     pub placement_groups: u32,
-    /// Placement groups with fewer devices than shards.
+    /// The number of placement groups with fewer devices than shards.
     pub incomplete: u32,
 }
 
-/// One datasource.
+/// The status of a datasource.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct DatasourceStatus {
-    /// Its id.
+    /// The datasource's id.
     pub id: u64,
-    /// Its name.
+    /// The datasource's name.
     pub name: String,
-    /// Its pool.
+    /// The id of the datasource's pool.
     pub pool: u64,
-    /// Files and folders.
+    /// The number of files and folders.
     pub entries: u64,
     /// Bytes of current versions.
     pub logical_bytes: u64,
     /// Bytes on devices and inline, all shards counted.
     pub stored_bytes: u64,
-    /// Live chunks.
+    /// The number of live chunks.
     pub chunks: u64,
-    /// Contents that lie in the metadata.
+    /// Contents stored inline in the metadata.
     pub inlined: StoredClass,
     /// Small chunks, kept as whole copies.
     pub copies: StoredClass,
     /// Large chunks, erasure-coded.
     pub coded: StoredClass,
-    /// Its group answered; the numbers of the group are zero if not.
+    /// True if the datasource's group responded. Otherwise its counters are zero.
     pub available: bool,
-    /// Versions of files, the current ones counted.
+    /// The number of file versions, including current ones.
     pub versions: u64,
-    /// Bytes that wait for collection: of contents that no version refers to, and of instances that devices are still to delete.
+    /// Bytes awaiting garbage collection: unreferenced contents, and instances that devices have
+    /// yet to delete.
     pub condemned_bytes: u64,
-    /// Logical bytes of what was deleted for good and is kept until history has passed it.
+    /// Logical bytes of permanently deleted entries that are kept until their history expires.
     pub unlinked_bytes: u64,
-    /// Locks, with those that have ended and were not swept yet.
+    /// The number of locks, including expired ones that have not been removed yet.
     pub locks: u64,
-    /// Stored bytes at most; 0: no limit.
+    /// The limit on stored bytes. 0 means unlimited.
     pub quota_bytes: u64,
-    /// Entries at most; 0: no limit.
+    /// The limit on entries. 0 means unlimited.
     pub quota_entries: u64,
     /// The name of the versioning policy in force.
     pub policy: String,
 }
 
-/// A quota of a workspace, or of a user in a workspace with a folder for each.
+/// The quota of a workspace, or of a user's home folder in a workspace.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct QuotaStatus {
-    /// workspace or user: whose quota it is.
+    /// The owner of the quota: `workspace` or `user`.
     pub kind: String,
     /// The slug of the workspace.
     pub workspace: String,
-    /// The user whose own folder it is; empty: the workspace's root.
+    /// The owner of the home folder. Empty for the workspace root.
     pub login: String,
     /// Logical bytes of current versions.
     pub used_bytes: u64,
-    /// Logical bytes at most; 0: no limit.
+    /// The limit on logical bytes. 0 means unlimited.
     pub quota_bytes: u64,
-    /// Files and folders.
+    /// The number of files and folders.
     pub used_entries: u64,
-    /// Files and folders at most; 0: no limit.
+    /// The limit on files and folders. 0 means unlimited.
     pub quota_entries: u64,
-    /// The datasource answered; what is used is zero if not.
+    /// True if the datasource responded. Otherwise the usage is zero.
     pub available: bool,
 }
 
-/// How much of one size class is kept, by content: copies share theirs, which counts once.
+/// The disk space that devices take. The first four fields add up to the total.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct DiskUsage {
+    /// Shards that are not condemned, including those of old versions and running uploads.
+    pub live_bytes: u64,
+    /// Shards that will be deleted after the grace period.
+    pub condemned_bytes: u64,
+    /// Deleted shards whose space compaction can free.
+    pub reclaimable_bytes: u64,
+    /// Indexes, record headers and padding.
+    pub overhead_bytes: u64,
+    /// The size of all device folders, as `du` reports it.
+    pub total_bytes: u64,
+}
+
+/// The storage used by one size class. Content shared by several files counts once.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct StoredClass {
     /// Plaintext bytes.
     pub logical_bytes: u64,
-    /// Bytes that they take on devices, all shards counted, or in the metadata.
+    /// Bytes used on devices (counting all shards) or in the metadata.
     pub stored_bytes: u64,
 }
 
-/// One job.
+/// The status of a job.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 pub struct JobStatus {
-    /// Its id as a UUID.
+    /// The job's id as a UUID.
     pub id: String,
-    /// copy, move, delete, …
+    /// The kind of job, such as `copy`, `move` or `delete`.
     pub name: String,
-    /// Who asked.
+    /// The user who started the job.
     pub login: String,
-    /// queued, running, …
+    /// The job's state, such as `queued` or `running`.
     pub state: String,
-    /// The node that works on it.
+    /// The node that runs the job.
     pub node: Option<u64>,
-    /// 0 to 1,000.
+    /// The progress, from 0 to 1,000.
     pub progress_permille: u64,
-    /// What it does now, or why it failed.
+    /// The job's current activity, or the reason why it failed.
     pub message: String,
 }

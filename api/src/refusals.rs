@@ -1,54 +1,57 @@
-//! Refusals that no state machine decided, on their way into the audit: of rights, of sign-ins, of conditions that were seen not to hold.
+//! Writes the API layer's refusals to the audit log: denied rights, failed sign-ins, and conditions
+//! that failed an early check. Groups record their own rejections.
 //!
-//! They wait on this node and are written by one command a second. Invariants: nobody waits for them, and what finds no room or no quorum is counted, never
-//! silently lost. What clients without an account cause is summed up ([`strangers`]), so they cannot fill the audit. What a group refused has its line already.
+//! Refusals are queued on this node and written periodically in one command. Invariants: no request
+//! waits for the write, and refusals dropped for lack of room or quorum are counted. Refusals of
+//! unauthenticated clients are aggregated ([`anonymous`]), so that they cannot flood the audit log.
 
-mod strangers;
+mod anonymous;
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{
+    Actor, AuditRecord, Command, IdentityCommand, NoteRefusal, command, identity_command,
+};
 use skep_placement::ids::GroupId;
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1::{
-    Actor, AuditRecord, Command, IdentityCommand, NoteRefusal, command, identity_command,
-};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use crate::error_code::{ErrorCode, Failure, Heard};
+use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::{limits, metrics};
-use strangers::Strangers;
+use anonymous::AnonymousRefusals;
 
-/// A failure beside the answer that it became.
+/// A response extension that carries the failure behind the response.
 #[derive(Clone, Debug)]
 pub(crate) struct Refused(pub(crate) Failure);
 
-/// The refusals that wait.
+/// The queue of refusals that have yet to be written to the audit log.
 #[derive(Debug)]
 pub struct Refusals {
     metadata: Metadata,
     waiting: Mutex<VecDeque<AuditRecord>>,
-    strangers: Mutex<Strangers>,
-    /// Held while some are written: whoever finds nothing left knows that all are.
+    anonymous: Mutex<AnonymousRefusals>,
+    /// Held during a write, so that a holder who finds the queue empty knows that no write is in
+    /// flight.
     writing: tokio::sync::Mutex<()>,
 }
 
 impl Refusals {
     pub(crate) fn new(metadata: Metadata) -> Self {
-        let strangers = Mutex::new(Strangers::new(Instant::now()));
+        let anonymous = Mutex::new(AnonymousRefusals::new(Instant::now()));
         Self {
             metadata,
             waiting: Mutex::default(),
-            strangers,
+            anonymous,
             writing: tokio::sync::Mutex::default(),
         }
     }
 
-    /// Takes a failure of a request if the audit is to hear of it.
+    /// Queues a request's failure if it belongs in the audit log.
     pub(crate) fn note(&self, failure: &Failure, context: &RequestContext, subject: String) {
         if !is_for_audit(failure, context) {
             return;
@@ -56,7 +59,7 @@ impl Refusals {
         let record = record_of(failure, context, subject);
         if context.is_signed_in() {
             self.add(record);
-        } else if let Some(first) = self.strangers().note(record) {
+        } else if let Some(first) = self.anonymous().note(record) {
             self.add(first);
         }
     }
@@ -70,11 +73,11 @@ impl Refusals {
         waiting.push_back(record);
     }
 
-    fn strangers(&self) -> MutexGuard<'_, Strangers> {
-        self.strangers.lock().unwrap_or_else(PoisonError::into_inner)
+    fn anonymous(&self) -> MutexGuard<'_, AnonymousRefusals> {
+        self.anonymous.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes what waits every second, and what is left when all requests are answered.
+    /// Writes queued refusals periodically, and flushes the rest once all requests have finished.
     pub(crate) async fn run(&self, answered: CancellationToken) {
         let mut tick = interval(limits::REFUSALS_WRITTEN);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -83,16 +86,16 @@ impl Refusals {
                 _time = tick.tick() => {}
                 () = answered.cancelled() => break,
             }
-            let sums = self.strangers().summed_up(Instant::now());
+            let sums = self.anonymous().finish_if_elapsed(Instant::now());
             sums.into_iter().for_each(|sum| self.add(sum));
             self.write_some(Instant::now() + limits::METADATA_WAIT).await;
         }
         self.flush(Instant::now() + limits::REFUSALS_LAST_WAIT).await;
     }
 
-    /// Writes all that waits, as far as it goes until the deadline; what is left then is counted as dropped.
+    /// Writes all queued refusals. Any that remain at the deadline are counted as dropped.
     pub async fn flush(&self, deadline: Instant) {
-        let sums = self.strangers().finish(Instant::now());
+        let sums = self.anonymous().finish(Instant::now());
         sums.into_iter().for_each(|sum| self.add(sum));
         while self.write_some(deadline).await && Instant::now() < deadline {}
         let left =
@@ -100,13 +103,13 @@ impl Refusals {
         if !left.is_empty() {
             tracing::warn!(
                 count = left.len(),
-                "refusals did not get into the audit before the node stopped"
+                "refusals were not written to the audit log before the node stopped"
             );
             metrics::refusals(false, left.len());
         }
     }
 
-    /// Writes as many as one command takes. Whether more may be written at once.
+    /// Writes one batch. Returns true if the caller may write the next batch immediately.
     async fn write_some(&self, deadline: Instant) -> bool {
         let _writing = self.writing.lock().await;
         let some: Vec<AuditRecord> = {
@@ -132,8 +135,12 @@ impl Refusals {
                 return false;
             }
             Err(error) => {
-                // Written or not: a second try could write them twice.
-                tracing::warn!(count = some.len(), %error, "refusals may be missing in the audit");
+                // The batch may have been written, so a retry could duplicate it.
+                tracing::warn!(
+                    count = some.len(),
+                    %error,
+                    "refusals may be missing from the audit log"
+                );
                 metrics::refusals(false, some.len());
             }
         }
@@ -153,12 +160,13 @@ impl Refusals {
     }
 }
 
-/// A challenge to who brought no credentials is no refusal: clients begin so.
+/// Returns true if the failure should be recorded. A challenge to a request without credentials is
+/// not a refusal, because clients normally start that way.
 fn is_for_audit(failure: &Failure, context: &RequestContext) -> bool {
-    match failure.heard {
-        Heard::Already => false,
-        Heard::Always => true,
-        Heard::ByCode => {
+    match failure.audit {
+        AuditRule::Already => false,
+        AuditRule::Always => true,
+        AuditRule::ByCode => {
             failure.code.is_refusal()
                 && (failure.code != ErrorCode::Unauthorized || context.asker().is_some())
         }
@@ -166,11 +174,11 @@ fn is_for_audit(failure: &Failure, context: &RequestContext) -> bool {
 }
 
 fn record_of(failure: &Failure, context: &RequestContext, subject: String) -> AuditRecord {
-    // Whoever has not signed in decides what stands in most of these texts.
+    // The client controls most of these fields, so anonymous clients get a tighter limit.
     let bytes_max = if context.is_signed_in() {
         limits::REFUSAL_TEXT_BYTES
     } else {
-        limits::STRANGERS_TEXT_BYTES
+        limits::ANONYMOUS_REFUSAL_TEXT_BYTES
     };
     let is_sign_in = matches!(failure.code, ErrorCode::Unauthorized | ErrorCode::TooManyAttempts)
         && !context.is_signed_in();
@@ -202,10 +210,10 @@ fn shortened(mut text: String, bytes_max: usize) -> String {
 mod tests {
     use std::net::{IpAddr, Ipv4Addr};
 
-    use skep_raft::wire::meta::v1::{Actor, Rejection, RejectionCode};
+    use skep_metadata::wire::meta::v1::{Actor, Rejection, RejectionCode};
 
     use super::{is_for_audit, record_of};
-    use crate::error_code::{ErrorCode, Failure, Heard};
+    use crate::error_code::{AuditRule, ErrorCode, Failure};
     use crate::request_context::RequestContext;
 
     fn context() -> RequestContext {
@@ -213,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_group_refused_has_its_line_already() {
+    fn group_rejections_are_not_audited_twice() {
         let rejection =
             Rejection { code: RejectionCode::PreconditionFailed.into(), ..Rejection::default() };
         assert!(!is_for_audit(&Failure::from(rejection).at("common-files/a"), &context()));
@@ -223,13 +231,13 @@ mod tests {
         ));
         assert!(
             !is_for_audit(&Failure::not_found("common-files/a"), &context()),
-            "nothing there is no refusal"
+            "a missing entry is not a refusal"
         );
-        assert!(is_for_audit(&Failure::not_found("hidden").heard(Heard::Always), &context()));
+        assert!(is_for_audit(&Failure::not_found("hidden").audit(AuditRule::Always), &context()));
     }
 
     #[test]
-    fn a_challenge_is_no_refusal_and_a_failed_sign_in_names_who_tried() {
+    fn failed_sign_ins_are_audited_but_challenges_are_not() {
         let failure = Failure::new(ErrorCode::Unauthorized, "the login or the password is wrong");
         let context = context();
         assert!(!is_for_audit(&failure, &context));
@@ -242,6 +250,6 @@ mod tests {
         );
         assert_eq!(record.actor, Some(Actor { login: "mallory".to_owned(), ..Actor::default() }));
         let long = record_of(&failure, &context, "é".repeat(2_000));
-        assert!(long.subject.len() <= crate::limits::STRANGERS_TEXT_BYTES);
+        assert!(long.subject.len() <= crate::limits::ANONYMOUS_REFUSAL_TEXT_BYTES);
     }
 }

@@ -1,4 +1,5 @@
-//! What belongs to one request in every layer: its id, where it came from, and how long it may wait for metadata.
+//! Per-request state that is passed through every layer: the request id, the client's address, and
+//! the deadline for metadata operations.
 
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
@@ -6,59 +7,67 @@ use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
 use http::HeaderMap;
+use skep_metadata::wire::meta::v1::{Actor, Command, Idempotency};
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::RecordId;
-use skep_raft::wire::meta::v1::{Actor, Command, Idempotency};
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
-use crate::stated::Stated;
+use crate::request_conditions::RequestConditions;
 
-/// The header by which a client may repeat a request without its being done twice.
+/// The header that lets a client retry a request without having it executed twice.
+///
 /// Source: draft-ietf-httpapi-idempotency-key-header.
 pub const IDEMPOTENCY_KEY_HEADER: &str = "idempotency-key";
 
-/// The header that carries a request's id in and out.
+/// The header that carries the request id, in both requests and responses.
 pub const REQUEST_ID_HEADER: &str = "x-request-id";
 
-/// One request.
+/// A request extension that describes the connection on which the request arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Transport {
+    /// True if the connection uses TLS.
+    pub secure: bool,
+}
+
+/// The context of one request.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
-    /// Stands in the answer and in every log line.
+    /// The id that appears in the response and in every log line.
     pub request_id: Arc<str>,
-    /// Of the client.
+    /// The client's IP address.
     pub remote: IpAddr,
-    /// The client may send the request again under this.
-    pub repeatable: Option<Arc<Repeatable>>,
-    /// What the client says of locks and states; goes with each change of a tree.
-    pub stated: Arc<Stated>,
-    asker: Arc<Asker>,
-    waits_until: Instant,
+    /// The idempotency key, if the client sent one.
+    pub repeatable: Option<Arc<IdempotentRequest>>,
+    /// The client's lock tokens and state lists, which are attached to every tree command.
+    pub conditions: Arc<RequestConditions>,
+    asker: Arc<ClientIdentity>,
+    deadline: Instant,
 }
 
-/// Who asks, as far as the request has come; for the audit.
+/// The client's identity as far as it is known yet, for the audit log.
 #[derive(Debug, Default)]
-struct Asker {
-    /// The login that came with the credentials, which may be anybody's; empty for a token.
-    said: OnceLock<String>,
-    /// Who signed in.
-    is: OnceLock<Actor>,
+struct ClientIdentity {
+    /// The unverified login that came with the credentials. Empty for a token.
+    claimed_login: OnceLock<String>,
+    /// The authenticated user.
+    authenticated: OnceLock<Actor>,
 }
 
-/// A request that a client may send again: its key, and a hash of what was asked for.
+/// The idempotency key of a request, together with a hash of the request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Repeatable {
+pub struct IdempotentRequest {
     key: String,
     request: [u8; 32],
 }
 
-impl Repeatable {
-    /// Reads the header of a request; `asked` tells requests apart.
+impl IdempotentRequest {
+    /// Reads the `Idempotency-Key` header. `parts` holds the parts that identify the request.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for a key that is empty, too long or not plain.
-    pub fn of(headers: &HeaderMap, asked: &[&[u8]]) -> Result<Option<Self>, Failure> {
+    /// [`ErrorCode::BadRequest`] if the key is empty, too long or not visible ASCII.
+    pub fn of(headers: &HeaderMap, parts: &[&[u8]]) -> Result<Option<Self>, Failure> {
         let Some(value) = headers.get(IDEMPOTENCY_KEY_HEADER) else { return Ok(None) };
         let is_key = |key: &&str| {
             !key.is_empty()
@@ -67,28 +76,30 @@ impl Repeatable {
         };
         let key = value.to_str().ok().filter(is_key).ok_or_else(|| {
             let why = format!(
-                "Idempotency-Key: send 1 to {} visible ASCII characters, a new UUID for each request",
+                "Idempotency-Key: send 1 to {} visible ASCII characters, a new UUID for each \
+                 request",
                 limits::IDEMPOTENCY_KEY_BYTES
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        Ok(Some(Self { key: key.to_owned(), request: hash(asked) }))
+        Ok(Some(Self { key: key.to_owned(), request: hash(parts) }))
     }
 
-    /// The same with more of what was asked for.
+    /// Returns a copy whose request hash also covers `parts`, for example the body.
     #[must_use]
-    pub fn with(&self, asked: &[u8]) -> Self {
-        Self { key: self.key.clone(), request: hash(&[&self.request, asked]) }
+    pub fn with(&self, parts: &[u8]) -> Self {
+        Self { key: self.key.clone(), request: hash(&[&self.request, parts]) }
     }
 
-    /// What goes with a command of the request. Its step is what the command changes, which a repeated request names alike.
+    /// Returns the idempotency record for one command of the request. Its step is a hash of the
+    /// command's action and subject, which are the same in a retry.
     pub(crate) fn of_command(
         &self,
         user: RecordId,
         command: &Command,
         content: &[u8],
     ) -> Option<Idempotency> {
-        let (action, subject) = skep_raft::state::described(command)?;
+        let (action, subject) = skep_metadata::command::described(command)?;
         Some(Idempotency {
             key: hash(&[&user.0, self.key.as_bytes()]).to_vec().into(),
             request: hash(&[&self.request, content]).to_vec().into(),
@@ -97,7 +108,7 @@ impl Repeatable {
     }
 }
 
-/// A hash of parts that cannot be taken for other parts.
+/// Hashes `parts` with length prefixes, so that the boundaries between them are unambiguous.
 fn hash(parts: &[&[u8]]) -> [u8; 32] {
     let mut hasher = FileHasher::new();
     for part in parts {
@@ -108,87 +119,94 @@ fn hash(parts: &[&[u8]]) -> [u8; 32] {
 }
 
 impl RequestContext {
-    /// A request that begins now.
+    /// Creates the context for a request that starts now.
     #[must_use]
     pub fn new(request_id: Arc<str>, remote: IpAddr) -> Self {
         Self {
             request_id,
             remote,
             repeatable: None,
-            stated: Arc::default(),
+            conditions: Arc::default(),
             asker: Arc::default(),
-            waits_until: Instant::now() + limits::METADATA_WAIT,
+            deadline: Instant::now() + limits::METADATA_WAIT,
         }
     }
 
-    /// Notes that credentials came, under this login.
+    /// Records the login that the client claims, before it is verified.
     pub(crate) fn asked_as(&self, login: &str) {
-        self.asker.said.get_or_init(|| login.to_owned());
+        self.asker.claimed_login.get_or_init(|| login.to_owned());
     }
 
-    /// Notes who signed in.
+    /// Records the authenticated user.
     pub(crate) fn asked_by(&self, actor: Actor) {
-        self.asker.is.get_or_init(|| actor);
+        self.asker.authenticated.get_or_init(|| actor);
     }
 
-    /// Who asks, or says so; none where no credentials came.
+    /// Returns the authenticated user, or else the claimed login, or `None` without credentials.
     pub(crate) fn asker(&self) -> Option<Actor> {
-        let is = self.asker.is.get().cloned();
-        is.or_else(|| {
-            self.asker.said.get().map(|login| Actor { login: login.clone(), ..Actor::default() })
+        let authenticated = self.asker.authenticated.get().cloned();
+        authenticated.or_else(|| {
+            self.asker
+                .claimed_login
+                .get()
+                .map(|login| Actor { login: login.clone(), ..Actor::default() })
         })
     }
 
-    /// Whether somebody has signed in.
+    /// Returns true if the client has been authenticated.
     pub(crate) fn is_signed_in(&self) -> bool {
-        self.asker.is.get().is_some()
+        self.asker.authenticated.get().is_some()
     }
 
-    /// The same request, which the client may send again.
+    /// Sets the idempotency key.
     #[must_use]
-    pub fn repeatable(self, repeatable: Option<Repeatable>) -> Self {
+    pub fn repeatable(self, repeatable: Option<IdempotentRequest>) -> Self {
         Self { repeatable: repeatable.map(Arc::new), ..self }
     }
 
-    /// The same request with what the client says of locks and states.
+    /// Sets the client's lock tokens and state lists.
     #[must_use]
-    pub fn stating(self, stated: Stated) -> Self {
-        Self { stated: Arc::new(stated), ..self }
+    pub fn with_conditions(self, conditions: RequestConditions) -> Self {
+        Self { conditions: Arc::new(conditions), ..self }
     }
 
-    /// The same request, for a change that the client did not ask for itself.
+    /// Returns a copy without the client's conditions, for a change that is only a side effect of
+    /// the request.
     #[must_use]
     pub fn aside(&self) -> Self {
-        Self { stated: Arc::default(), ..self.clone() }
+        Self { conditions: Arc::default(), ..self.clone() }
     }
 
-    /// The same request, for a step that the lock with its fence need not cover.
+    /// Returns a copy without the fencing number, for a step that the fenced lock need not cover.
     #[must_use]
     pub fn without_fence(&self) -> Self {
-        let stated = Stated { fence: 0, ..Stated::clone(&self.stated) };
-        self.clone().stating(stated)
+        let conditions =
+            RequestConditions { fence: 0, ..RequestConditions::clone(&self.conditions) };
+        self.clone().with_conditions(conditions)
     }
 
-    /// The same request, where what it gives cannot be given again.
+    /// Returns a copy without the idempotency key, for a result that cannot be replayed.
     #[must_use]
     pub fn once(&self) -> Self {
         Self { repeatable: None, ..self.clone() }
     }
 
-    /// When the request stops waiting for metadata. One for all its questions, so that they add up to less than five seconds.
+    /// Returns the deadline for metadata operations. All of them share it, so that together they
+    /// take at most [`limits::METADATA_WAIT`].
     #[must_use]
     pub fn deadline(&self) -> Instant {
-        self.waits_until
+        self.deadline
     }
 
-    /// The same request after its body has been read or a job step is done: a new wait.
+    /// Returns a copy with a fresh deadline, for use after reading a body or finishing a job step.
     #[must_use]
     pub fn continued(&self) -> Self {
-        Self { waits_until: Instant::now() + limits::METADATA_WAIT, ..self.clone() }
+        Self { deadline: Instant::now() + limits::METADATA_WAIT, ..self.clone() }
     }
 }
 
-/// The id of a request: the client's if it is short and plain, else a new one.
+/// Returns the client's request id if it is short and has only safe characters, or else a random
+/// one.
 #[must_use]
 pub fn request_id(sent: Option<&str>, random: &dyn Random) -> Arc<str> {
     match sent {
@@ -210,12 +228,12 @@ fn is_plain(id: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use http::{HeaderMap, HeaderValue};
-    use skep_placement::ids::RecordId;
-    use skep_raft::wire::meta::v1::{
+    use skep_metadata::wire::meta::v1::{
         Command, CreateFolder, EntryPath, TreeCommand, command, tree_command,
     };
+    use skep_placement::ids::RecordId;
 
-    use super::{IDEMPOTENCY_KEY_HEADER, Repeatable, request_id};
+    use super::{IDEMPOTENCY_KEY_HEADER, IdempotentRequest, request_id};
     use crate::ports::Random;
 
     fn sent(key: &str) -> HeaderMap {
@@ -226,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_request_has_the_same_steps_and_another_one_has_not() {
+    fn only_a_retry_has_the_same_idempotency_record() {
         let folder = |name: &str, entry: u8| {
             let path = EntryPath { base: vec![0; 16].into(), names: vec![name.to_owned()] };
             let create = CreateFolder {
@@ -239,23 +257,23 @@ mod tests {
             });
             Command { what: Some(what), ..Command::default() }
         };
-        let of = |key: &str, asked: &[u8], user: u8, command: &Command| {
+        let of = |key: &str, parts: &[u8], user: u8, command: &Command| {
             let repeatable =
-                Repeatable::of(&sent(key), &[asked]).expect("a key").expect("it was sent");
+                IdempotentRequest::of(&sent(key), &[parts]).expect("a key").expect("it was sent");
             repeatable.of_command(RecordId([user; 16]), command, b"").expect("it is audited")
         };
         let first = of("k", b"body", 1, &folder("a", 1));
-        assert_eq!(first, of("k", b"body", 1, &folder("a", 2)), "ids are drawn anew each time");
+        assert_eq!(first, of("k", b"body", 1, &folder("a", 2)), "a retry generates new entry ids");
         assert_ne!(first.step, of("k", b"body", 1, &folder("b", 1)).step);
         assert_ne!(first.request, of("k", b"other", 1, &folder("a", 1)).request);
-        assert_ne!(first.key, of("k", b"body", 2, &folder("a", 1)).key, "a key is its user's own");
+        assert_ne!(first.key, of("k", b"body", 2, &folder("a", 1)).key, "keys are per user");
     }
 
     #[test]
-    fn keys_that_cannot_be_are_refused() {
-        assert_eq!(Repeatable::of(&HeaderMap::new(), &[]), Ok(None));
+    fn invalid_keys_are_rejected() {
+        assert_eq!(IdempotentRequest::of(&HeaderMap::new(), &[]), Ok(None));
         for bad in ["", "a b", &"x".repeat(256)] {
-            assert!(Repeatable::of(&sent(bad), &[]).is_err(), "{bad:?}");
+            assert!(IdempotentRequest::of(&sent(bad), &[]).is_err(), "{bad:?}");
         }
     }
 

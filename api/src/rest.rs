@@ -1,4 +1,4 @@
-//! The REST face: the paths and bodies of the Cells v4 API under `/a`, and Skep's own under `/a/skep`.
+//! The REST API: the Cells v4 endpoints under `/a`, and Skep's own under `/a/skep`.
 
 use axum::Router;
 use axum::routing::{get, post, put};
@@ -77,20 +77,20 @@ pub(crate) fn routes() -> Router<App> {
         .route("/skep/locks/{*path}", get(locks::list).delete(locks::delete))
 }
 
-/// What no route serves.
+/// Responds with 404 to a path that matches no route.
 pub(crate) async fn unknown(uri: Uri) -> RestFailure {
     Failure::new(
         ErrorCode::NotFound,
-        format!("{}: this server has no such call; /openapi.json lists those it has", uri.path()),
+        format!("{}: this server has no such call; see /openapi.json", uri.path()),
     )
     .into()
 }
 
-/// A path with another method.
+/// Responds with 405 to a method that the route does not support.
 pub(crate) async fn wrong_method(method: http::Method, uri: Uri) -> RestFailure {
     Failure::new(
         ErrorCode::MethodNotAllowed,
-        format!("{}: not by {method}; /openapi.json says how", uri.path()),
+        format!("{}: the method {method} is not allowed; see /openapi.json", uri.path()),
     )
     .into()
 }

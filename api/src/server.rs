@@ -1,4 +1,7 @@
-//! The one listener for every face: HTTP/1.1 and HTTP/2, plain or over TLS, with limits on everything a client can hold, and a drain that fails no request.
+//! The HTTP server for all client interfaces: HTTP/1.1 and HTTP/2 on one listener, with optional
+//! TLS.
+//!
+//! It limits every resource that a client can hold, and drains in-flight requests at shutdown.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -19,32 +22,35 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use crate::app::{App, remote_or_unspecified};
-use crate::budget::{Budget, Held, network_of};
+use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::client_address::client_address;
 use crate::error_code::{ErrorCode, Failure};
-use crate::metrics::{Face, OpenConnection};
+use crate::metrics::{Interface, OpenConnection};
 use crate::refusals::Refused;
-use crate::request_context::{REQUEST_ID_HEADER, Repeatable, RequestContext, request_id};
-use crate::stated::Stated;
+use crate::request_conditions::RequestConditions;
+use crate::request_context::{
+    IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport, request_id,
+};
 use crate::{dav, health, limits, metrics, openapi, rest, web, ws};
 
 mod activity;
 mod connection;
-mod patient;
 mod request_line;
+mod write_timeout;
 
-use connection::Serving;
+use connection::ConnectionHandler;
 
-/// Limits of the server.
+/// The server's limits and timeouts.
 #[derive(Clone, Debug)]
 pub struct ServerOptions {
-    /// Connections open at once; more are closed, and so are those of an address that has most of them.
+    /// The maximum number of open connections. Excess connections are closed, as are new ones from
+    /// an address that already holds most of the slots.
     pub connections: usize,
-    /// Longest wait for the head of a request, also on a connection that is kept open.
+    /// The timeout for receiving a request's headers. It also applies to idle connections.
     pub head_wait: Duration,
-    /// How long the server goes on taking requests after it has said that it is not ready any more.
+    /// How long the server keeps accepting requests after it starts to report "not ready".
     pub drain_notice: Duration,
-    /// Longest wait for open requests at a stop.
+    /// The maximum time to wait for in-flight requests at shutdown.
     pub drain_wait: Duration,
 }
 
@@ -59,23 +65,16 @@ impl Default for ServerOptions {
     }
 }
 
-/// How a request came in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Transport {
-    /// Over TLS.
-    pub secure: bool,
-}
-
-/// How a stop went.
+/// The outcome of a graceful shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drained {
-    /// Every request was answered.
+    /// All requests completed.
     All,
-    /// Some requests took longer than the longest wait and were cut.
-    CutSome,
+    /// Some requests exceeded [`ServerOptions::drain_wait`] and were aborted.
+    TimedOut,
 }
 
-/// All routes of all faces.
+/// Builds the router for all client interfaces.
 pub fn routes(app: App) -> Router {
     let rest =
         rest::routes().fallback(rest::unknown).method_not_allowed_fallback(rest::wrong_method);
@@ -98,7 +97,8 @@ pub fn routes(app: App) -> Router {
         .with_state(app)
 }
 
-/// Serves until `shutdown` is cancelled, then takes no new connection, answers what is open, writes what was refused into the audit, and returns.
+/// Serves requests until `shutdown` is cancelled. Then stops accepting connections, finishes
+/// in-flight requests, and flushes pending refusals to the audit log.
 pub async fn serve(
     options: ServerOptions,
     listener: TcpListener,
@@ -108,7 +108,7 @@ pub async fn serve(
 ) -> Drained {
     let ending = CancellationToken::new();
     let server = Server {
-        serving: Serving::new(&options, routes(app.clone()), ending.clone()),
+        handler: ConnectionHandler::new(&options, routes(app.clone()), ending.clone()),
         tls: tls.map(TlsAcceptor::from),
         slots: Budget::new(options.connections, limits::CONNECTIONS_MODEST),
     };
@@ -130,7 +130,7 @@ pub async fn serve(
     ending.cancel();
     let drained = timeout(options.drain_wait, async {
         while connections.join_next().await.is_some() {}
-        // Sockets have left their connections.
+        // Upgraded WebSockets outlive their connection tasks, so wait for them separately.
         app.feeds_closed().await;
     })
     .await;
@@ -138,16 +138,16 @@ pub async fn serve(
     answered.cancel();
     while let Some(ended) = audit.join_next().await {
         if let Err(error) = ended {
-            tracing::error!(%error, "the writer of refusals has failed");
+            tracing::error!(%error, "the task that writes refusals to the audit log failed");
         }
     }
-    if drained.is_ok() { Drained::All } else { Drained::CutSome }
+    if drained.is_ok() { Drained::All } else { Drained::TimedOut }
 }
 
 struct Server {
-    serving: Serving,
+    handler: ConnectionHandler,
     tls: Option<TlsAcceptor>,
-    /// Connections, by the network that they come from.
+    /// The connection slots, counted per client network.
     slots: Budget<IpAddr>,
 }
 
@@ -166,11 +166,11 @@ impl Server {
                 accepted = listener.accept() => match accepted {
                     Ok((stream, remote)) => match self.slots.try_take(&network_of(remote.ip()), 1) {
                         Some(slot) => { connections.spawn(self.connection(stream, remote, slot)); }
-                        None => tracing::debug!(%remote, "a connection was closed at once: too many are open, or too many from there"),
+                        None => tracing::debug!(%remote, "connection limit reached; closing"),
                     },
                     Err(error) => {
-                        // Mostly too many open files: waiting lets some close.
-                        tracing::warn!(%error, "a connection was not accepted");
+                        // This usually means too many open files. Wait for some to be closed.
+                        tracing::warn!(%error, "could not accept a connection");
                         tokio::time::sleep(Duration::from_millis(50)).await;
                     }
                 },
@@ -182,21 +182,21 @@ impl Server {
         &self,
         stream: TcpStream,
         remote: SocketAddr,
-        slot: Held<IpAddr>,
+        slot: BudgetPermit<IpAddr>,
     ) -> impl Future<Output = ()> + Send + 'static {
-        let (serving, tls) = (self.serving.clone(), self.tls.clone());
+        let (handler, tls) = (self.handler.clone(), self.tls.clone());
         async move {
             let _open = (OpenConnection::new(), slot);
             if let Err(error) = stream.set_nodelay(true) {
-                tracing::debug!(%error, "a connection without TCP_NODELAY");
+                tracing::debug!(%error, "could not set TCP_NODELAY");
             }
             match tls {
-                None => serving.serve(stream, remote, Transport { secure: false }).await,
+                None => handler.serve(stream, remote, Transport { secure: false }).await,
                 Some(acceptor) => match timeout(limits::HANDSHAKE_WAIT, acceptor.accept(stream))
                     .await
                 {
                     Ok(Ok(stream)) => {
-                        serving.serve(stream, remote, Transport { secure: true }).await
+                        handler.serve(stream, remote, Transport { secure: true }).await;
                     }
                     Ok(Err(error)) => tracing::debug!(%remote, %error, "a TLS handshake failed"),
                     Err(_too_slow) => tracing::debug!(%remote, "a TLS handshake took too long"),
@@ -206,9 +206,9 @@ impl Server {
     }
 }
 
-/// Gives every request its id, its span and its count.
+/// Middleware that gives each request a context and a tracing span, and records its metrics.
 async fn with_context(State(app): State<App>, mut request: Request, next: Next) -> Response {
-    let begun = Instant::now();
+    let started = Instant::now();
     let version = request.version();
     let sent = request.headers().get(REQUEST_ID_HEADER).and_then(|value| value.to_str().ok());
     let id = request_id(sent, app.random());
@@ -216,33 +216,34 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     let remote = client_address(peer, request.headers(), &app.options().trusted_proxies);
     let (method, uri, target) =
         (request.method().clone(), request.uri().clone(), destination(&request).to_vec());
-    let repeatable = Repeatable::of(
+    let repeatable = IdempotentRequest::of(
         request.headers(),
         &[method.as_str().as_bytes(), uri.to_string().as_bytes(), &target],
     );
-    let stated = names_one_host(&request).and_then(|()| Stated::of_headers(request.headers()));
+    let stated =
+        check_single_host(&request).and_then(|()| RequestConditions::of_headers(request.headers()));
     let context = match repeatable.and_then(|repeatable| Ok((repeatable, stated?))) {
-        Ok((repeatable, stated)) => {
-            RequestContext::new(Arc::clone(&id), remote).repeatable(repeatable).stating(stated)
-        }
+        Ok((repeatable, stated)) => RequestContext::new(Arc::clone(&id), remote)
+            .repeatable(repeatable)
+            .with_conditions(stated),
         Err(failure) => return rest::wire::RestFailure(failure).into_response(),
     };
     request.extensions_mut().insert(context.clone());
-    name_host(&mut request);
-    let face = Face::of_path(uri.path());
+    fill_host_header(&mut request);
+    let interface = Interface::of_path(uri.path());
     let shown = &uri.path()[..uri.path().floor_char_boundary(limits::PATH_LOGGED_BYTES)];
-    let span = tracing::info_span!("request", request_id = %id, method = %method, path = %shown, remote = %remote);
+    let span = tracing::info_span!("request", request_id = %id, %method, path = %shown, %remote);
     let mut response = async move {
         let response = next.run(request).await;
-        let (status, took) = (response.status().as_u16(), begun.elapsed());
+        let (status, took) = (response.status().as_u16(), started.elapsed());
         let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-        // What goes well and fast is in the metrics, and what it changed in the audit.
+        // Fast, successful requests are already covered by the metrics and the audit log.
         if status >= 400 || took >= limits::SLOW_REQUEST {
             tracing::info!(status, took_ms, "answered");
         } else {
             tracing::debug!(status, took_ms, "answered");
         }
-        metrics::request(face, status, took);
+        metrics::request(interface, status, took);
         response
     }
     .instrument(span)
@@ -253,7 +254,7 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     let is_switching = response.status() == StatusCode::SWITCHING_PROTOCOLS;
     let headers = response.headers_mut();
     if app.draining().is_cancelled() && version <= Version::HTTP_11 && !is_switching {
-        // Who keeps a connection open learns in time to open the next one elsewhere; HTTP/2 has its own word for that.
+        // Make keep-alive clients reconnect to another node in time. HTTP/2 uses GOAWAY for this.
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
     if let Ok(value) = HeaderValue::from_str(&id) {
@@ -263,7 +264,8 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     response
 }
 
-/// What a request wants, for the audit: its method and path. What stands behind a question mark may be a secret.
+/// Formats a request's method and path for the audit log. The query string is omitted, because it
+/// may contain secrets.
 fn subject_of(method: &Method, uri: &Uri, target: &[u8]) -> String {
     let decoded = |bytes: &[u8]| percent_decode(bytes).decode_utf8_lossy().into_owned();
     let mut subject = format!("{method} {}", decoded(uri.path().as_bytes()));
@@ -273,28 +275,29 @@ fn subject_of(method: &Method, uri: &Uri, target: &[u8]) -> String {
     subject
 }
 
-/// Where a WebDAV request copies or moves to.
+/// Returns the WebDAV `Destination` header, or an empty slice.
 fn destination(request: &Request) -> &[u8] {
     request.headers().get("destination").map_or(&[], HeaderValue::as_bytes)
 }
 
-/// Refuses requests that a proxy in front could take for another host's. Source: RFC 9112, section 3.2.
-fn names_one_host(request: &Request) -> Result<(), Failure> {
+/// Rejects a missing or repeated `Host` header, which a proxy could interpret differently. Source:
+/// RFC 9112, section 3.2.
+fn check_single_host(request: &Request) -> Result<(), Failure> {
     let hosts = request.headers().get_all(HOST).iter().count();
-    // Only what came over a connection has to name one.
+    // In-process requests have no `Transport` and need no host.
     let must_name =
         request.version() == Version::HTTP_11 && request.extensions().get::<Transport>().is_some();
     if hosts > 1 || (hosts == 0 && must_name) {
         return Err(Failure::new(
             ErrorCode::BadRequest,
-            format!("Host: a request names one host, this one names {hosts}"),
+            format!("Host: expected exactly one header, got {hosts}"),
         ));
     }
     Ok(())
 }
 
-/// HTTP/2 names the host in the URI only; what looks at `Host` finds it there too.
-fn name_host(request: &mut Request) {
+/// Copies the URI authority of an HTTP/2 request into `Host`, where the handlers expect it.
+fn fill_host_header(request: &mut Request) {
     if request.headers().contains_key(HOST) {
         return;
     }

@@ -1,22 +1,23 @@
-//! The use cases. They know no HTTP: each takes a proof that it is allowed, asks or changes the metadata, and moves bytes by the node's port.
+//! The use cases, which do not depend on HTTP. Each takes an authorization proof, queries or
+//! changes the metadata, and transfers contents through the node's ports.
 //!
-//! The invariant: a use case changes nothing without an [`Authorized`] proof taken by value, and carries the proof's system index in every command.
+//! Invariant: a use case changes nothing without an [`Authorized`] proof taken by value, and every
+//! command carries the proof's system index.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{
+    Actor, Command, RejectionCode, TreeCommand, command, tree_command,
+};
 use skep_placement::ids::{EntryId, GroupId, RecordId, VersionId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::{Metadata, Proposed};
-use skep_raft::wire::meta::v1::{
-    Actor, Command, RejectionCode, TreeCommand, command, tree_command,
-};
 use tokio::time::Instant;
 
 use crate::auth::rights::{Action, Authorized, Subject};
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::request_context::RequestContext;
 
@@ -25,11 +26,13 @@ pub(crate) mod by_id;
 pub mod content;
 pub mod datasources;
 pub mod feed;
+mod home;
 pub mod identity;
 pub mod instant;
 pub mod jobs;
 pub mod listing;
 pub mod locks;
+pub(crate) mod lookup;
 pub mod metadata;
 pub(crate) mod name;
 pub(crate) mod page_hints;
@@ -48,38 +51,38 @@ pub mod user_path;
 pub mod versions;
 pub mod workspaces;
 
-/// What the use cases are made of.
+/// The dependencies of the service.
 #[derive(Clone)]
-pub struct Parts {
-    /// The only door to metadata.
+pub struct ServiceParts {
+    /// The handle for all metadata access.
     pub metadata: Metadata,
-    /// Contents.
+    /// Reads and writes file contents.
     pub chunks: Arc<dyn ChunkIo>,
-    /// The node.
+    /// Reports readiness, metrics and cluster status.
     pub node: Arc<dyn NodePort>,
     /// Wall-clock time.
     pub clock: Arc<dyn Clock>,
-    /// Unpredictable bytes.
+    /// A cryptographically secure random source.
     pub random: Arc<dyn Random>,
 }
 
-impl std::fmt::Debug for Parts {
+impl std::fmt::Debug for ServiceParts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Parts").finish_non_exhaustive()
     }
 }
 
-/// The use cases; cheap to clone.
+/// The entry point to all use cases. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Service {
-    parts: Arc<Parts>,
-    /// Homes of users in workspaces with a folder for each, that are known to exist.
+    parts: Arc<ServiceParts>,
+    /// The home folders that are known to exist, as (user, workspace) pairs.
     homes: Arc<Mutex<BTreeSet<(RecordId, RecordId)>>>,
     page_hints: Arc<page_hints::PageHints>,
 }
 
 impl Service {
-    pub(crate) fn from_parts(parts: Parts) -> Self {
+    pub(crate) fn from_parts(parts: ServiceParts) -> Self {
         Self { parts: Arc::new(parts), homes: Arc::default(), page_hints: Arc::default() }
     }
 
@@ -117,7 +120,7 @@ impl Service {
         VersionId(self.draw_id())
     }
 
-    /// Proposes what the proof allows. If rights change on the way, the proof is decided again.
+    /// Proposes a command under a proof, after rechecking the proof against the current rights.
     pub(crate) async fn propose<A: Action, S: Subject>(
         &self,
         proof: &Authorized<A, S>,
@@ -131,23 +134,27 @@ impl Service {
         let index = proof
             .index_for_proposal(self.metadata(), self.now_micros(), context.deadline())
             .await?;
-        let again = takes_away(&what).then(|| what.clone());
+        let again = may_remove_folder(&what).then(|| what.clone());
         let command = |what| Command {
             quotas: proof.quotas(),
             ..command_of(proof.actor(), index, what, context)
         };
         let proposed = self.metadata().propose(group, command(what), context.deadline()).await;
         match (proposed, again) {
-            (Err(error), Some(what)) if self.let_root_go(group, &error, context).await => self
-                .metadata()
-                .propose(group, command(what), context.deadline())
-                .await
-                .map_err(Failure::from),
+            (Err(error), Some(what))
+                if self.release_orphaned_root(group, &error, context).await =>
+            {
+                self.metadata()
+                    .propose(group, command(what), context.deadline())
+                    .await
+                    .map_err(Failure::from)
+            }
             (proposed, _) => proposed.map_err(Failure::from),
         }
     }
 
-    /// Proposes a command of the system group, which refuses it if rights have changed since the proof was decided.
+    /// Proposes a command to the system group. The group rejects it if rights have changed since
+    /// the decision, in which case it is reauthorized and retried.
     async fn propose_to_system<A: Action, S: Subject>(
         &self,
         proof: &Authorized<A, S>,
@@ -174,38 +181,23 @@ impl Service {
     pub(crate) fn page_hints(&self) -> &page_hints::PageHints {
         &self.page_hints
     }
-
-    pub(crate) fn home_is_known(&self, home: (RecordId, RecordId)) -> bool {
-        self.homes.lock().expect("no holder of this lock panics").contains(&home)
-    }
-
-    pub(crate) fn home_exists(&self, home: (RecordId, RecordId)) {
-        let mut homes = self.homes.lock().expect("no holder of this lock panics");
-        if homes.len() >= limits::HOMES_REMEMBERED {
-            homes.pop_first();
-        }
-        homes.insert(home);
-    }
-
-    pub(crate) fn forget_home(&self, home: (RecordId, RecordId)) {
-        self.homes.lock().expect("no holder of this lock panics").remove(&home);
-    }
 }
 
-/// Whether a command may take a folder away, and so meet the root of a workspace.
-fn takes_away(what: &command::What) -> bool {
+/// Returns true if the command may remove a folder, which could contain a workspace root.
+fn may_remove_folder(what: &command::What) -> bool {
     use tree_command::What;
     let command::What::Tree(TreeCommand { what: Some(what) }) = what else { return false };
     matches!(what, What::DeleteEntry(_) | What::MoveEntry(_) | What::CopyEntry(_))
 }
 
-/// Returns true if a record was to be written back that somebody else had changed since it was read, and there is time to read it again.
+/// Returns true if a read-modify-write lost to a concurrent change and there is time to retry.
 pub(crate) fn is_outdated<T>(done: &Result<T, Failure>, context: &RequestContext) -> bool {
     done.as_ref().is_err_and(|failure| failure.code == ErrorCode::Conflict)
         && Instant::now() < context.deadline()
 }
 
-/// A command of a request. What the cluster does by itself has no address and is never repeated by a client.
+/// Builds the command for a request. The cluster's internal commands have no client address and no
+/// idempotency key.
 pub(crate) fn command_of(
     actor: Actor,
     rights_index: u64,
@@ -229,12 +221,23 @@ pub(crate) fn command_of(
         what: Some(what),
         ..Command::default()
     };
-    context.stated.put_into(&mut command);
+    context.conditions.put_into(&mut command);
     command.idempotency = context
         .repeatable
         .as_ref()
         .and_then(|repeatable| repeatable.of_command(user, &command, &content));
     command
+}
+
+/// Unwraps a field that the metadata must include in an outcome or answer.
+///
+/// # Errors
+/// [`ErrorCode::Internal`] if the field is missing.
+pub(crate) fn required<T>(field: Option<T>, name: &str) -> Result<T, Failure> {
+    field.ok_or_else(|| {
+        let why = format!("the metadata completed the operation but returned no {name}");
+        Failure::new(ErrorCode::Internal, why)
+    })
 }
 
 pub(crate) fn id_bytes(id: [u8; 16]) -> Bytes {

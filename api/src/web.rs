@@ -1,6 +1,7 @@
-//! The web page: plain, made on the server, without scripts; for a browser on a desk or a phone.
+//! The web UI: server-rendered HTML without scripts, for desktop and mobile browsers.
 //!
-//! A session is a cookie that scripts and other sites cannot use; every form carries a proof of the session it was made for.
+//! The session is stored in a cookie that scripts and other sites cannot use. Every form carries a
+//! proof (a CSRF token) that ties it to its session.
 
 use axum::Router;
 use axum::body::Body;
@@ -20,11 +21,11 @@ use crate::auth::credentials::{Credentials, SESSION_COOKIE};
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
 use crate::auth::secret::Secret;
 use crate::auth::token;
-use crate::download::{Disposition, Wanted, answer};
+use crate::download::{Disposition, DownloadMode, file_response};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::refusals::Refused;
-use crate::request_context::RequestContext;
+use crate::request_context::{RequestContext, Transport};
 use crate::rest::body::read_whole;
 use crate::rest::tree::is_writable;
 use crate::service::content::OpenRequest;
@@ -36,7 +37,7 @@ mod pages;
 mod same_site;
 mod upload;
 
-/// Entries on one page.
+/// The number of entries per page.
 const PAGE: u32 = 500;
 const FORM_BYTES: usize = 16 * 1024;
 const STYLE: &str = include_str!("web/style.css");
@@ -50,13 +51,13 @@ pub(crate) fn routes() -> Router<App> {
         .route("/web/browse/{*path}", get(browse))
         .route("/web/file/{*path}", get(download))
         .route("/web/upload/{*path}", post(upload::upload))
-        .route("/web/folder/{*path}", post(make_folder))
+        .route("/web/folder/{*path}", post(create_folder))
         .route("/web/delete/{*path}", post(delete))
         .route("/web/nodes", get(nodes))
         .route("/web/style.css", get(style))
 }
 
-/// Somebody in a browser.
+/// A user who is authenticated by a session cookie.
 struct Visitor {
     caller: Caller,
     session: Secret,
@@ -86,7 +87,7 @@ impl Visitor {
         }
         Err(Failure::new(
             ErrorCode::Forbidden,
-            "the form is of another session; load the page again",
+            "the form belongs to another session; reload the page",
         ))
     }
 
@@ -99,7 +100,7 @@ impl Visitor {
     }
 }
 
-/// A failure as a page.
+/// A failure that is rendered as an HTML page.
 struct WebFailure(Failure);
 
 impl From<Failure> for WebFailure {
@@ -129,7 +130,8 @@ impl IntoResponse for WebFailure {
 type WebResult = Result<Response, WebFailure>;
 
 fn page(status: StatusCode, markup: Markup) -> Response {
-    let policy = "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+    let policy = "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; \
+        frame-ancestors 'none'";
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),
         (CACHE_CONTROL, HeaderValue::from_static("no-store")),
@@ -144,7 +146,7 @@ fn context_of(request: &Request) -> Result<RequestContext, Failure> {
     context.ok_or_else(|| Failure::new(ErrorCode::Internal, "the request has no context"))
 }
 
-/// Reads a small form, after checking that a page of this server sent it.
+/// Parses a small form, after checking that it was submitted from this site.
 async fn form<T: DeserializeOwned>(request: Request) -> Result<T, Failure> {
     same_site::check(request.headers())?;
     let (parts, body) = request.into_parts();
@@ -155,7 +157,7 @@ async fn form<T: DeserializeOwned>(request: Request) -> Result<T, Failure> {
         .map_err(|rejection| Failure::new(ErrorCode::BadRequest, rejection.body_text()))
 }
 
-/// What no route serves.
+/// Renders the 404 page for a path that matches no route.
 pub(crate) async fn unknown() -> Response {
     page(
         StatusCode::NOT_FOUND,
@@ -188,10 +190,7 @@ struct LoginForm {
 async fn login(State(app): State<App>, request: Request) -> WebResult {
     let context = context_of(&request)?;
     let secure = app.is_https(
-        request
-            .extensions()
-            .get::<crate::server::Transport>()
-            .is_some_and(|transport| transport.secure),
+        request.extensions().get::<Transport>().is_some_and(|transport| transport.secure),
     );
     let sent: LoginForm = form(request).await?;
     let password = Secret::new(sent.password);
@@ -285,16 +284,26 @@ async fn download(State(app): State<App>, Path(path): Path<String>, request: Req
     let context = context_of(&request)?;
     let visitor = Visitor::of(&app, request.headers(), &context).await?;
     let proof = visitor.caller.at::<ReadContent>(&path.parse()?)?;
-    let (offset, length) = crate::dav::range::guess(crate::dav::range::asked(request.headers()));
+    let (offset, length) =
+        crate::dav::range::prefetch_range(crate::dav::range::parse_range(request.headers()));
     let file = visitor
         .caller
         .service()
         .open_file(proof, OpenRequest { version: None, offset, length }, visitor.caller.context())
         .await?;
-    let wanted =
-        if request.method() == http::Method::HEAD { Wanted::HeadOnly } else { Wanted::Body };
-    Ok(answer(file, request.headers(), (wanted, Disposition::Attachment), visitor.caller.context())
-        .await?)
+    let wanted = if request.method() == http::Method::HEAD {
+        DownloadMode::HeadOnly
+    } else {
+        DownloadMode::Body
+    };
+    Ok(file_response(
+        file,
+        request.headers(),
+        wanted,
+        Disposition::Attachment,
+        visitor.caller.context(),
+    )
+    .await?)
 }
 
 #[derive(Deserialize)]
@@ -303,7 +312,7 @@ struct FolderForm {
     proof: String,
 }
 
-async fn make_folder(
+async fn create_folder(
     State(app): State<App>,
     Path(path): Path<String>,
     request: Request,
@@ -337,7 +346,7 @@ async fn delete(State(app): State<App>, Path(path): Path<String>, request: Reque
     Ok(to_folder(&path.parent().unwrap_or_default()))
 }
 
-/// Back to the page of a folder, so that loading it again sends no form again.
+/// Redirects to a folder's page, so that reloading does not submit the form again.
 fn to_folder(path: &UserPath) -> Response {
     Redirect::to(&pages::browse_href(path)).into_response()
 }

@@ -1,7 +1,11 @@
-//! The event socket: `/ws/event` of Cells, which tells a client what changes in every workspace that it may read.
+//! The Cells event WebSocket `/ws/event`, which reports changes in all workspaces that the client
+//! may read.
 //!
-//! A client says first who it is, by a token in a message; later it may do so again with a fresh one, or fall silent by `unsubscribe`. The socket has no
-//! positions: whoever must not miss anything follows `/a/changes`. Source: RFC 6455.
+//! The client authenticates with a `subscribe` message that carries a token. It can later subscribe
+//! again with a fresh token, or stop the events with `unsubscribe`. Events have no positions, so
+//! clients that must not miss a change should use `/a/changes` instead.
+//!
+//! Source: RFC 6455.
 
 use axum::Router;
 use axum::extract::State;
@@ -15,13 +19,13 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::wire::{Context, RestFailure};
 
-mod following;
 mod socket;
+mod subscription;
 
 use socket::Socket;
 
 pub(crate) fn routes() -> Router<App> {
-    // Some documents of Cells write the plural.
+    // Parts of the Cells documentation use the plural.
     Router::new().route("/ws/event", any(event)).route("/ws/events", any(event))
 }
 
@@ -33,10 +37,10 @@ async fn event(
     let upgrade = upgrade.map_err(|rejection| {
         Failure::new(
             ErrorCode::BadRequest,
-            format!("this address speaks WebSocket by HTTP/1.1 only: {}", rejection.body_text()),
+            format!("expected a WebSocket upgrade over HTTP/1.1: {}", rejection.body_text()),
         )
     })?;
-    let greeting = app.greet(context.remote)?;
+    let greeting = app.open_anonymous_socket(context.remote)?;
     let upgrade = upgrade
         .max_message_size(limits::SOCKET_MESSAGE_BYTES)
         .max_frame_size(limits::SOCKET_MESSAGE_BYTES);
@@ -47,18 +51,18 @@ async fn event(
         .into_response())
 }
 
-/// Why a socket ends, as the protocol says it.
+/// The reason for closing a socket, which determines the close code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
-    /// The client has gone, or is not heard any more.
+enum CloseReason {
+    /// The client disconnected or stopped responding.
     Gone,
-    /// The node stops.
+    /// The node is shutting down.
     Stopping,
-    /// What the client sent, or who it is, is refused.
+    /// The client's message or credentials were rejected.
     Refused,
 }
 
-impl End {
+impl CloseReason {
     fn code(self) -> u16 {
         match self {
             Self::Gone => close_code::NORMAL,

@@ -1,7 +1,8 @@
-//! Processes that end with this one, however it ends.
+//! Child processes that exit with this process, even if it crashes.
 //!
-//! A program is started by way of this very binary, which has the kernel end it with its parent and then becomes the program. Must be called
-//! on the main thread: the kernel looks at the thread that started it.
+//! A child starts as this binary, sets a parent-death signal and then executes the real program.
+//! Start children on the main thread, because the kernel sends the signal when the spawning thread
+//! exits.
 
 use std::fs::File;
 use std::os::unix::process::CommandExt;
@@ -13,15 +14,15 @@ use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_dea
 
 use crate::fault::Fault;
 
-/// The hidden subcommand of this binary that [`become_guarded`] serves.
+/// The hidden subcommand of this binary that [`exec_guarded`] serves.
 pub const GUARD: &str = "guard";
-/// How long killed processes may take to be gone.
+/// How long killed processes may take to exit.
 const GONE_MAX: Duration = Duration::from_secs(10);
 
-/// Starts a program that ends with this process; its output goes to a file.
+/// Starts a program that exits with this process, and appends its output to `log`.
 ///
 /// # Errors
-/// If it cannot be started.
+/// If the program cannot be started.
 pub fn start(program: &Path, arguments: &[String], log: &Path) -> Result<Child, Fault> {
     let own = std::env::current_exe().map_err(|error| Fault::io("find", "this program", error))?;
     let file = File::options()
@@ -36,32 +37,32 @@ pub fn start(program: &Path, arguments: &[String], log: &Path) -> Result<Child, 
     child.map_err(|error| Fault::io("start", program.display(), error))
 }
 
-/// What the guard does: `PARENT PROGRAM ARGUMENTS…`. Returns only if that fails.
-pub fn become_guarded(arguments: &[String]) -> Fault {
+/// Implements `guard PARENT PROGRAM ARGUMENTS…` by executing the program. Returns only on failure.
+pub fn exec_guarded(arguments: &[String]) -> Fault {
     let [parent, program, rest @ ..] = arguments else {
-        return Fault::new("guard: say PARENT PROGRAM ARGUMENTS");
+        return Fault::new("usage: guard PARENT PROGRAM ARGUMENTS");
     };
     if let Err(fault) =
-        parent.parse().map_err(|error| Fault::io("understand", parent, error)).and_then(end_with)
+        parent.parse().map_err(|error| Fault::io("parse", parent, error)).and_then(exit_with_parent)
     {
         return fault;
     }
-    Fault::io("become", program, Command::new(program).args(rest).exec())
+    Fault::io("execute", program, Command::new(program).args(rest).exec())
 }
 
-/// Has the kernel tell this process to end when its parent does.
+/// Asks the kernel to send SIGTERM to this process when its parent exits.
 ///
 /// # Errors
-/// If the parent has ended already.
-pub fn end_with(parent: u32) -> Result<(), Fault> {
+/// If the parent has already exited.
+pub fn exit_with_parent(parent: u32) -> Result<(), Fault> {
     set_parent_process_death_signal(Some(Signal::TERM))
-        .map_err(|error| Fault::io("end with", "the parent", error))?;
+        .map_err(|error| Fault::io("set", "the parent-death signal", error))?;
     let is_child =
         getppid().is_some_and(|pid| u32::try_from(pid.as_raw_nonzero().get()) == Ok(parent));
-    if is_child { Ok(()) } else { Err(Fault::new("the parent has ended already")) }
+    if is_child { Ok(()) } else { Err(Fault::new("the parent has already exited")) }
 }
 
-/// Ends a process without warning, if it is still the program that it was.
+/// Sends SIGKILL to a process if it is still running `program`.
 pub fn kill(pid: u32, program: &Path) {
     if runs(pid, program)
         && let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw)
@@ -78,7 +79,7 @@ pub fn wait_gone(pid: u32, program: &Path) {
     }
 }
 
-/// Whether a process runs this program; guards against an id that was given to somebody else.
+/// Returns whether a process is running `program`, to guard against pid reuse.
 fn runs(pid: u32, program: &Path) -> bool {
     let Ok(line) = std::fs::read(format!("/proc/{pid}/cmdline")) else { return false };
     let first = line.split(|byte| *byte == 0).next().unwrap_or_default();
@@ -92,7 +93,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn only_the_program_itself_is_taken_for_it() {
+    fn a_pid_matches_only_its_own_program() {
         let own = std::env::current_exe().unwrap();
         assert!(super::runs(std::process::id(), &own));
         assert!(!super::runs(std::process::id(), Path::new("/usr/bin/another")));

@@ -1,4 +1,4 @@
-//! What can be asked for on the command line.
+//! The command-line interface.
 
 use std::path::PathBuf;
 
@@ -6,33 +6,33 @@ use clap::{Args, Parser, Subcommand};
 
 use crate::limit::LimitNodeOptions;
 
-/// Measures Skep beside what the machine can do at most.
+/// Benchmarks Skep against the limits of this machine.
 #[derive(Debug, Parser)]
 #[command(
     name = "skep-bench",
     disable_help_subcommand = true,
     args_conflicts_with_subcommands = true
 )]
-pub struct Cli {
-    /// What the bench calls itself for.
+pub struct BenchCli {
+    /// An internal subcommand, used when the benchmark spawns itself.
     #[command(subcommand)]
-    pub own: Option<OwnCommand>,
-    /// A run.
+    pub own: Option<InternalCommand>,
+    /// The options of a benchmark run.
     #[command(flatten)]
     pub run: RunOptions,
 }
 
 /// Roles of processes that a run starts.
 #[derive(Debug, Subcommand)]
-pub enum OwnCommand {
-    /// Become a program that ends with its parent
+pub enum InternalCommand {
+    /// Execute a program that exits with its parent
     #[command(hide = true)]
     Guard {
         /// PARENT PROGRAM ARGUMENTS
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<String>,
     },
-    /// Be a node of the limit program
+    /// Run a node of the limit program
     #[command(hide = true)]
     LimitNode(LimitNodeOptions),
 }
@@ -43,19 +43,20 @@ pub struct RunOptions {
     /// The `skep` binary to measure
     #[arg(long, value_name = "FILE", required_unless_present = "list")]
     pub skep: Option<PathBuf>,
-    /// Only rows whose names contain one of these words, with commas between
+    /// Run only rows whose names contain one of these comma-separated words
     #[arg(long, value_name = "FILTER")]
     pub rows: Option<String>,
     /// Length of a round in seconds
     #[arg(long, value_name = "S", default_value_t = 1.5, value_parser = positive)]
     pub seconds: f64,
-    /// Rounds of each row and side
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    /// Number of rounds per row and measured system
+    #[arg(long, value_name = "N", default_value_t = 3)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
     pub rounds: u32,
-    /// All rows
+    /// Run all rows instead of the default selection
     #[arg(long)]
     pub long: bool,
-    /// Name the rows of this run, and return
+    /// List the selected rows and exit
     #[arg(long)]
     pub list: bool,
     /// Print the results as JSON instead of tables
@@ -64,42 +65,43 @@ pub struct RunOptions {
     /// Write RESULTS.md, RESULTS.json and the plots into this folder
     #[arg(long, value_name = "DIR")]
     pub results: Option<PathBuf>,
-    /// Where clusters keep their data while they are measured; the file system that is measured
+    /// Folder for cluster data, on the file system to measure
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub dir: PathBuf,
-    /// What was built, for the heading
+    /// Commit to show in the report's heading
     #[arg(long, value_name = "TEXT", default_value = "unknown")]
     pub commit: String,
-    /// Another `skep` binary, measured in turn
+    /// Another `skep` binary to compare with
     #[arg(long, value_name = "FILE", requires = "before_name")]
     pub before: Option<PathBuf>,
-    /// What to call it
+    /// Name of the `--before` binary in the results
     #[arg(long, value_name = "NAME")]
     pub before_name: Option<String>,
-    /// End when this process ends, which started it
+    /// Exit when this parent process exits
     #[arg(long, value_name = "PID", hide = true)]
     pub parent: Option<u32>,
-    /// A server that runs already, measured in turn by the same requests
+    /// An external server to compare with
     #[command(flatten)]
     pub target: TargetOptions,
 }
 
-/// A peer.
+/// Options for comparing with an external server, called the peer.
 #[derive(Args, Clone, Debug)]
 pub struct TargetOptions {
-    /// URL of a WebDAV folder or an S3 endpoint that runs already, measured in turn by the same requests; several with commas between: its nodes
+    /// URL of a running WebDAV folder or S3 endpoint to compare with; separate several nodes with
+    /// commas
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     pub target: Vec<String>,
-    /// How it is spoken to
+    /// Protocol of the target
     #[arg(long, value_name = "KIND", value_enum, default_value_t = TargetKind::Webdav)]
     pub target_kind: TargetKind,
-    /// Its login or access key
+    /// Login or access key for the target
     #[arg(long, value_name = "LOGIN", default_value = "")]
     pub target_login: String,
-    /// File that holds its password or secret key
+    /// File that contains the target's password or secret key
     #[arg(long, value_name = "FILE")]
     pub target_password_file: Option<PathBuf>,
-    /// What to call it
+    /// Name of the target in the results
     #[arg(long, value_name = "NAME", default_value = "peer")]
     pub target_name: String,
     /// S3: the bucket
@@ -108,10 +110,10 @@ pub struct TargetOptions {
     /// S3: the region
     #[arg(long, value_name = "REGION", default_value = "us-east-1")]
     pub target_region: String,
-    /// Its processes on this machine, so that their CPU time and memory are shown
+    /// Local process ids of the target, to report its CPU time and memory
     #[arg(long, value_name = "PID", value_delimiter = ',')]
     pub target_pids: Vec<u32>,
-    /// PEM file of the authority that signed its certificate, for https
+    /// PEM file of the CA that signed the target's HTTPS certificate
     #[arg(long, value_name = "FILE")]
     pub target_ca: Option<PathBuf>,
 }
@@ -128,7 +130,7 @@ pub enum TargetKind {
 fn positive(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(seconds) if seconds > 0.0 && seconds <= 3_600.0 => Ok(seconds),
-        _other => Err("say seconds above 0 and up to 3600".to_owned()),
+        _other => Err("must be more than 0 and at most 3600 seconds".to_owned()),
     }
 }
 
@@ -136,17 +138,17 @@ fn positive(text: &str) -> Result<f64, String> {
 mod tests {
     use clap::{CommandFactory, Parser};
 
-    use super::{Cli, OwnCommand};
+    use super::{BenchCli, InternalCommand};
 
     #[test]
     fn the_command_line_is_consistent() {
-        Cli::command().debug_assert();
-        assert!(Cli::try_parse_from(["skep-bench"]).is_err(), "a binary is needed");
-        assert!(Cli::try_parse_from(["skep-bench", "--skep", "x", "--seconds", "0"]).is_err());
+        BenchCli::command().debug_assert();
+        assert!(BenchCli::try_parse_from(["skep-bench"]).is_err(), "a binary is needed");
+        assert!(BenchCli::try_parse_from(["skep-bench", "--skep", "x", "--seconds", "0"]).is_err());
         let guard =
-            Cli::try_parse_from(["skep-bench", "guard", "1", "skep", "dev", "--nodes", "3"])
+            BenchCli::try_parse_from(["skep-bench", "guard", "1", "skep", "dev", "--nodes", "3"])
                 .unwrap()
                 .own;
-        assert!(matches!(guard, Some(OwnCommand::Guard { words }) if words.len() == 5));
+        assert!(matches!(guard, Some(InternalCommand::Guard { words }) if words.len() == 5));
     }
 }

@@ -1,4 +1,4 @@
-//! A cluster of `skep dev`, driven from outside as people do.
+//! A cluster started by `skep dev` and driven only through its public interfaces.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
@@ -17,24 +17,24 @@ use tempfile::TempDir;
 
 use crate::child;
 use crate::fault::Fault;
-use crate::http_client::{Address, SendBody, Take};
-use crate::protocol::{Protocol, Speaker};
+use crate::http_client::{Address, BodyHandling, SendBody};
+use crate::protocol::{Protocol, ProtocolClient};
 use crate::side::Side;
 use crate::work_folder::cluster_folder;
 
-/// How long a cluster may take until it is whole.
+/// How long a cluster may take to form.
 const START_MAX: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(50);
-/// Of clusters that live for minutes on loopback.
+/// The admin password. These clusters are short-lived and listen only on loopback.
 const PASSWORD: &str = "only for the benchmark";
 
 #[derive(Clone, Debug, Deserialize)]
-struct ClusterFile {
-    nodes: Vec<NodeEntry>,
+struct BenchClusterFile {
+    nodes: Vec<BenchNodeEntry>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
-struct NodeEntry {
+struct BenchNodeEntry {
     id: u64,
     name: String,
     api: String,
@@ -42,22 +42,22 @@ struct NodeEntry {
     config: PathBuf,
 }
 
-/// A running cluster; ends with its value.
+/// A running cluster. Dropping it kills all nodes.
 #[derive(Debug)]
-pub struct Cluster {
+pub struct BenchCluster {
     binary: PathBuf,
     folder: TempDir,
     dev: Child,
-    file: ClusterFile,
-    /// Started again by hand.
+    file: BenchClusterFile,
+    /// Nodes that the benchmark restarted itself.
     own: Vec<Child>,
     side: Side,
 }
 
-/// The first of so many ports in a row that are free.
+/// Returns the first of `count` consecutive free ports.
 ///
 /// # Errors
-/// If there are none.
+/// If no such range is found.
 pub fn free_ports(count: u16) -> Result<u16, Fault> {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let start = 21_000 + u16::try_from(std::process::id() % 300).unwrap_or(0) * 30;
@@ -70,12 +70,12 @@ pub fn free_ports(count: u16) -> Result<u16, Fault> {
     Err(Fault::new(format!("there are no {count} free ports in a row on 127.0.0.1")))
 }
 
-impl Cluster {
-    /// Starts a cluster with its files below a folder and waits until every node is ready, every group has its voters and every placement
-    /// group its devices.
+impl BenchCluster {
+    /// Starts a cluster under the folder `below`. Waits until every node is ready, every group has
+    /// its voters and every placement group has its devices.
     ///
     /// # Errors
-    /// If it does not get there.
+    /// If the cluster does not form in time.
     pub async fn start(
         binary: &Path,
         name: &str,
@@ -83,7 +83,7 @@ impl Cluster {
         nodes: usize,
     ) -> Result<Self, Fault> {
         let folder = cluster_folder(below)?;
-        // Nodes' RPC ports are a hundred above those of their API.
+        // Each node's RPC port is its API port plus 100.
         let port = free_ports(110)?;
         let dir = folder.path().join("c").display().to_string();
         let words = [
@@ -98,15 +98,15 @@ impl Cluster {
             PASSWORD,
         ];
         let dev = child::start(binary, &words.map(str::to_owned), &folder.path().join("dev.log"))?;
-        let speaker = Arc::new(Speaker::new(Protocol::Skep));
-        let side = Side { name: name.to_owned(), speaker, addresses: Vec::new(), pids: Vec::new() };
-        let file = ClusterFile { nodes: Vec::new() };
+        let client = Arc::new(ProtocolClient::new(Protocol::Skep));
+        let side = Side { name: name.to_owned(), client, addresses: Vec::new(), pids: Vec::new() };
+        let file = BenchClusterFile { nodes: Vec::new() };
         let mut cluster =
             Self { binary: binary.to_path_buf(), folder, dev, file, own: Vec::new(), side };
         let begun = Instant::now();
         cluster.wait_ready(begun).await.map_err(|fault| cluster.with_log(fault))?;
         cluster.sign_in().await?;
-        cluster.wait_whole(begun).await.map_err(|fault| cluster.with_log(fault))?;
+        cluster.wait_formed(begun).await.map_err(|fault| cluster.with_log(fault))?;
         cluster.side.wait_serving(1, START_MAX).await?;
         Ok(cluster)
     }
@@ -115,7 +115,7 @@ impl Cluster {
         let log = std::fs::read_to_string(self.folder.path().join("dev.log")).unwrap_or_default();
         let tail: Vec<&str> = log.lines().rev().take(5).collect();
         fault.advise(format!(
-            "The last that skep dev said: {}",
+            "Last output of skep dev: {}",
             tail.into_iter().rev().collect::<Vec<_>>().join(" | ")
         ))
     }
@@ -125,13 +125,13 @@ impl Cluster {
         loop {
             if let Some(file) = std::fs::read(&path)
                 .ok()
-                .and_then(|text| serde_json::from_slice::<ClusterFile>(&text).ok())
+                .and_then(|text| serde_json::from_slice::<BenchClusterFile>(&text).ok())
             {
                 self.file = file;
                 break;
             }
             if let Ok(Some(status)) = self.dev.try_wait() {
-                return Err(Fault::new(format!("skep dev ended with {status}")));
+                return Err(Fault::new(format!("skep dev exited with {status}")));
             }
             if begun.elapsed() > START_MAX {
                 return Err(Fault::new(format!("the cluster is not ready after {START_MAX:?}")));
@@ -139,7 +139,7 @@ impl Cluster {
             tokio::time::sleep(PAUSE).await;
         }
         for node in &self.file.nodes {
-            let bad = || Fault::new(format!("cluster.json: {} is no address of ours", node.api));
+            let bad = || Fault::new(format!("cluster.json: invalid API address {}", node.api));
             let authority = node.api.strip_prefix("http://").ok_or_else(bad)?;
             let socket: SocketAddr = authority.parse().map_err(|_not_one| bad())?;
             let host = HeaderValue::from_str(authority).map_err(|_not_one| bad())?;
@@ -154,10 +154,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// Opens a session; it lasts an hour, so every row takes its own.
+    /// Opens a session. Sessions expire after an hour, so each row opens a new one.
     ///
     /// # Errors
-    /// If it is refused.
+    /// If the sign-in is rejected.
     pub async fn sign_in(&self) -> Result<(), Fault> {
         let body =
             json!({"AuthInfo": {"type": "credentials", "login": "admin", "password": PASSWORD}})
@@ -169,46 +169,47 @@ impl Cluster {
         let request = request
             .body(SendBody::Full(Bytes::from(body)))
             .map_err(|error| Fault::new(error.to_string()))?;
-        let answer = self.side.connection(0).request(request, Take::Keep).await?;
+        let answer = self.side.connection(0).request(request, BodyHandling::Keep).await?;
         let token = serde_json::from_slice::<Value>(&answer.body)
             .ok()
             .and_then(|answer| Some(answer["JWT"].as_str()?.to_owned()));
         let token = token.ok_or_else(|| {
-            Fault::new(format!("no session was opened: {} {}", answer.status, answer.shown()))
+            Fault::new(format!("sign-in failed: {} {}", answer.status, answer.shown()))
         })?;
-        self.side.speaker.authorize(&format!("Bearer {token}"));
+        self.side.client.authorize(&format!("Bearer {token}"));
         Ok(())
     }
 
-    async fn wait_whole(&self, begun: Instant) -> Result<(), Fault> {
+    async fn wait_formed(&self, begun: Instant) -> Result<(), Fault> {
         let nodes = self.file.nodes.len();
         loop {
             let status = self.side.get(0, "/a/skep/status").await;
             let why = match status.map(|text| serde_json::from_str::<Value>(&text)) {
-                Ok(Ok(status)) if is_whole(&status, nodes) => return Ok(()),
+                Ok(Ok(status)) if is_formed(&status, nodes) => return Ok(()),
                 Ok(Ok(status)) => format!("groups {} pools {}", status["groups"], status["pools"]),
                 Ok(Err(error)) => error.to_string(),
                 Err(fault) => fault.to_string(),
             };
             if begun.elapsed() > START_MAX {
                 return Err(Fault::new(format!(
-                    "the cluster is not whole after {START_MAX:?}: {why}"
+                    "the cluster has not fully formed after {START_MAX:?}: {why}"
                 )));
             }
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    /// As it is measured.
+    /// Returns the handle through which workloads use this cluster.
     pub fn side(&self) -> Side {
         self.side.clone()
     }
 
-    /// Kills the node that leads the files' group with SIGKILL, the hardest case for those who go on; returns what is needed to start it again.
+    /// Kills the datasource's leader with SIGKILL, which is the worst case for the survivors.
+    /// Returns the information needed to restart it.
     ///
     /// # Errors
-    /// If the cluster does not say who leads.
-    pub async fn kill_leader(&mut self) -> Result<Killed, Fault> {
+    /// If the cluster reports no leader.
+    pub async fn kill_leader(&mut self) -> Result<KilledNode, Fault> {
         let text = self.side.get(0, "/a/skep/status").await?;
         let status: Value =
             serde_json::from_str(&text).map_err(|error| Fault::new(error.to_string()))?;
@@ -217,21 +218,21 @@ impl Cluster {
         let place = place.filter(|place| *place < self.side.pids.len());
         let place = place.ok_or_else(|| {
             Fault::new(format!(
-                "the cluster does not say who leads the group of its files: {}",
+                "the cluster reports no leader for its first datasource: {}",
                 status["groups"]
             ))
         })?;
         let (pid, address) = (self.side.pids.remove(place), self.side.addresses.remove(place));
         child::kill(pid, &self.binary);
         child::wait_gone(pid, &self.binary);
-        Ok(Killed { place, address, config: self.file.nodes[place].config.clone() })
+        Ok(KilledNode { place, address, config: self.file.nodes[place].config.clone() })
     }
 
-    /// Starts a killed node again and waits until it says that it is ready; returns how long that took.
+    /// Restarts a killed node and returns how long it took to become ready.
     ///
     /// # Errors
-    /// If it does not get ready.
-    pub async fn restart(&mut self, killed: Killed) -> Result<Duration, Fault> {
+    /// If the node is not ready in time.
+    pub async fn restart(&mut self, killed: KilledNode) -> Result<Duration, Fault> {
         let begun = Instant::now();
         let words = ["node".to_owned(), "--config".to_owned(), killed.config.display().to_string()];
         let node = child::start(&self.binary, &words, &self.folder.path().join("again.log"))?;
@@ -251,21 +252,23 @@ impl Cluster {
 
 /// A node that was killed.
 #[derive(Debug)]
-pub struct Killed {
-    /// Among all nodes.
+pub struct KilledNode {
+    /// The node's index in the cluster.
     place: usize,
     address: Arc<Address>,
     config: PathBuf,
 }
 
-/// The node that leads the group of the first datasource, which holds the workspace that the bench writes to.
+/// The node that leads the group of the first datasource, which holds the workspace that the bench
+/// writes to.
 fn leader_of(status: &Value) -> Option<u64> {
     let name = &status["datasources"][0]["name"];
     status["groups"].as_array()?.iter().find(|group| group["name"] == *name)?["leader"].as_u64()
 }
 
-/// Every group has all its voters, and the code in force is that of so many nodes.
-fn is_whole(status: &Value, nodes: usize) -> bool {
+/// Returns whether every group has all its voters and every pool uses the code for this cluster
+/// size.
+fn is_formed(status: &Value, nodes: usize) -> bool {
     let codes = BTreeMap::from([(1, "1+0"), (2, "1+1"), (6, "4+2")]);
     let code = codes.get(&nodes).copied().unwrap_or("2+1");
     let groups = status["groups"].as_array().cloned().unwrap_or_default();
@@ -280,9 +283,9 @@ fn is_whole(status: &Value, nodes: usize) -> bool {
         && pools.iter().all(is_placed)
 }
 
-impl Drop for Cluster {
+impl Drop for BenchCluster {
     fn drop(&mut self) {
-        // The nodes first: told to end in order they would take their time.
+        // Kill the nodes first, or they would start a slow graceful shutdown.
         for pid in self.side.pids.iter().chain(self.file.nodes.iter().map(|node| &node.pid)) {
             child::kill(*pid, &self.binary);
         }
@@ -301,7 +304,7 @@ impl Drop for Cluster {
 mod tests {
     use serde_json::json;
 
-    use super::{is_whole, leader_of};
+    use super::{is_formed, leader_of};
 
     #[test]
     fn the_leader_of_the_files_is_found() {
@@ -316,15 +319,15 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_whole_with_all_voters_and_its_code() {
+    fn a_formed_cluster_has_all_voters_and_its_code() {
         let status = |voters: &[u8], code: &str| {
             let group = json!({"voters": voters});
             json!({"groups": [group, group, group], "pools": [{"incomplete": 0, "code": code}]})
         };
-        assert!(is_whole(&status(&[1, 2, 3], "2+1"), 3));
-        assert!(!is_whole(&status(&[1], "2+1"), 3));
-        assert!(!is_whole(&status(&[1, 2, 3], "1+0"), 3));
-        assert!(is_whole(&status(&[1, 2, 3], "4+2"), 6) && is_whole(&status(&[1], "1+0"), 1));
-        assert!(!is_whole(&json!({}), 3));
+        assert!(is_formed(&status(&[1, 2, 3], "2+1"), 3));
+        assert!(!is_formed(&status(&[1], "2+1"), 3));
+        assert!(!is_formed(&status(&[1, 2, 3], "1+0"), 3));
+        assert!(is_formed(&status(&[1, 2, 3], "4+2"), 6) && is_formed(&status(&[1], "1+0"), 1));
+        assert!(!is_formed(&json!({}), 3));
     }
 }

@@ -1,7 +1,8 @@
-//! File contents made from a seed, sent and checked without being kept.
+//! File contents generated from a seed, which can be sent and verified without being stored.
 //!
-//! All contents are windows of one random buffer, with a stamp of (seed, block) at the start of each mebibyte. So no two files share a chunk,
-//! nothing compresses, sending copies nothing, and a check compares every byte.
+//! Every content consists of slices of one random buffer, with a (seed, block) stamp at the start
+//! of each MiB. As a result, no two files share a chunk, the data is incompressible, sending needs
+//! no copies, and every byte can be verified.
 
 use std::pin::Pin;
 use std::sync::OnceLock;
@@ -12,10 +13,10 @@ use http_body::{Body, Frame, SizeHint};
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
 
-/// Between two stamps.
+/// The distance between two stamps.
 const BLOCK_BYTES: usize = 1 << 20;
 const STAMP_BYTES: usize = 16;
-/// The buffer; a window starts in its first half.
+/// The size of the random buffer. Slices start in its first half.
 const BASE_BYTES: usize = 4 << 20;
 
 fn base() -> &'static Bytes {
@@ -30,14 +31,14 @@ fn base() -> &'static Bytes {
 /// The content of one file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Content {
-    /// Tells it from all others.
+    /// The seed that makes this content unique.
     pub seed: u64,
-    /// Bytes.
+    /// The length in bytes.
     pub length: u64,
 }
 
 impl Content {
-    /// The longest piece that begins at an offset and lies in one place of memory; empty at the end.
+    /// Returns the longest contiguous slice that starts at `offset`. It is empty at the end.
     fn piece(self, offset: u64) -> Bytes {
         let left = usize::try_from(self.length.saturating_sub(offset)).unwrap_or(usize::MAX);
         if left == 0 {
@@ -64,12 +65,12 @@ impl Content {
         base().slice(start + within..start + within + length)
     }
 
-    /// As the body of a request.
+    /// Converts the content into a request body.
     pub fn body(self) -> ContentBody {
         ContentBody { content: self, offset: 0 }
     }
 
-    /// All bytes, for small ones.
+    /// Collects all bytes in memory.
     #[cfg(test)]
     fn bytes(self) -> Vec<u8> {
         let mut all = Vec::new();
@@ -112,7 +113,7 @@ impl Body for ContentBody {
     }
 }
 
-/// Compares what arrives with what a content has from an offset on.
+/// Verifies received bytes against a range of a content.
 #[derive(Debug)]
 pub struct Check {
     content: Content,
@@ -132,10 +133,10 @@ impl Check {
         }
     }
 
-    /// Takes the next bytes.
+    /// Verifies the next received bytes.
     ///
     /// # Panics
-    /// Never: lengths fit 64 bits.
+    /// Never, since lengths fit in 64 bits.
     pub fn take(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             let expected = self.content.piece(self.offset);
@@ -149,10 +150,10 @@ impl Check {
         }
     }
 
-    /// Whether all bytes came and were right.
+    /// Checks that all expected bytes arrived and matched.
     ///
     /// # Errors
-    /// What is wrong, in words.
+    /// Returns a description of the mismatch.
     pub fn verdict(&self) -> Result<(), String> {
         match self.wrong_at {
             Some(at) => Err(format!("WRONG BYTES in the block at {at}")),

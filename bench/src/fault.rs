@@ -1,8 +1,8 @@
-//! Why a row or the whole run ended: what failed, where, and what to do.
+//! The error type of the benchmark: what failed, where, and what to do next.
 
 use std::fmt;
 
-/// A failure in words for people.
+/// A human-readable error that fails a row or the whole run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     what: String,
@@ -11,12 +11,12 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// What failed, nothing more known.
+    /// Creates an error without a location or advice.
     pub fn new(what: impl Into<String>) -> Self {
         Self { what: what.into(), place: String::new(), advice: String::new() }
     }
 
-    /// Says where it failed, unless that was said before.
+    /// Sets the location unless one is already set.
     #[must_use]
     pub fn at(mut self, place: impl fmt::Display) -> Self {
         if self.place.is_empty() {
@@ -25,7 +25,7 @@ impl Fault {
         self
     }
 
-    /// Says what to do, unless that was said before.
+    /// Sets the advice unless some is already set.
     #[must_use]
     pub fn advise(mut self, advice: impl Into<String>) -> Self {
         if self.advice.is_empty() {
@@ -34,7 +34,7 @@ impl Fault {
         self
     }
 
-    /// A failure of the operating system at a path or address.
+    /// Creates an error for a failed system operation on a path or address.
     pub fn io(doing: &str, what: impl fmt::Display, cause: impl fmt::Display) -> Self {
         Self::new(format!("cannot {doing} {what}: {cause}"))
     }

@@ -1,6 +1,7 @@
-//! One keep-alive HTTP/1.1 connection: a request at a time, its answer checked while it streams.
+//! A keep-alive HTTP/1.1 connection that sends one request at a time and verifies responses as they
+//! stream.
 //!
-//! Lean on purpose: it shares the machine with the servers it measures.
+//! It is deliberately minimal, because it shares the machine with the servers it measures.
 
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -25,19 +26,19 @@ use tokio_rustls::TlsConnector;
 use crate::content::{Check, ContentBody};
 use crate::fault::Fault;
 
-/// A connection is given up after this.
+/// The connect timeout.
 const DIAL_MAX: Duration = Duration::from_secs(5);
-/// A request is given up after this; a gigabyte must fit.
+/// The request timeout, long enough to transfer a gigabyte.
 const REQUEST_MAX: Duration = Duration::from_secs(180);
-/// So much of a refusal is shown.
+/// The maximum length of an error body to display.
 const SHOWN_BYTES_MAX: usize = 300;
 
-/// Where a server is.
+/// The address of a server.
 #[derive(Clone)]
 pub struct Address {
-    /// For people.
+    /// The name to show in messages.
     pub name: String,
-    /// Its socket.
+    /// The IP address and port.
     pub socket: SocketAddr,
     /// The `Host` header.
     pub host: HeaderValue,
@@ -54,11 +55,11 @@ impl std::fmt::Debug for Address {
 /// The body of a request.
 #[derive(Debug)]
 pub enum SendBody {
-    /// None.
+    /// An empty body.
     Empty,
-    /// From memory.
+    /// A body held in memory.
     Full(Bytes),
-    /// Made as it goes.
+    /// A body generated while it is sent.
     Content(ContentBody),
 }
 
@@ -100,37 +101,37 @@ impl Body for SendBody {
     }
 }
 
-/// What is done with the body of an answer.
+/// The way to handle a response body.
 #[derive(Debug)]
-pub enum Take {
-    /// Kept.
+pub enum BodyHandling {
+    /// Buffers the body.
     Keep,
-    /// Compared with what it must be.
+    /// Verifies the body against the expected content and discards it.
     Check(Check),
 }
 
-/// An answer that was received whole.
+/// A completely received response.
 #[derive(Debug)]
-pub struct Answer {
-    /// Its status.
+pub struct BufferedResponse {
+    /// The HTTP status code.
     pub status: StatusCode,
-    /// Its headers.
+    /// The response headers.
     pub headers: HeaderMap,
-    /// Its body, if it was kept or is a refusal.
+    /// The body, if buffering was requested or the status is an error.
     pub body: Vec<u8>,
-    /// Bytes of its body.
+    /// The length of the body in bytes.
     pub length: u64,
 }
 
-impl Answer {
-    /// The beginning of the body, for people.
+impl BufferedResponse {
+    /// Returns the start of the body for use in messages.
     pub fn shown(&self) -> String {
         let end = self.body.len().min(SHOWN_BYTES_MAX);
         String::from_utf8_lossy(&self.body[..end]).trim().replace('\n', " ")
     }
 }
 
-/// A connection to one server, made when it is first used and anew after the server closed it.
+/// A connection to one server. It opens on first use and reopens if the server closes it.
 #[derive(Debug)]
 pub struct Connection {
     address: Arc<Address>,
@@ -138,34 +139,34 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Not yet open.
+    /// Creates a connection without opening it.
     pub fn new(address: Arc<Address>) -> Self {
         Self { address, sender: None }
     }
 
-    /// Where it goes.
+    /// Returns the server's address.
     pub fn address(&self) -> &Address {
         &self.address
     }
 
-    /// Connects before time is taken.
+    /// Connects now, so that connecting is not part of the measurement.
     ///
     /// # Errors
-    /// If the server does not take the connection.
+    /// If the server does not accept the connection.
     pub async fn open_now(&mut self) -> Result<(), Fault> {
         let opened = self.open().await.map(|_sender| ());
         opened.map_err(|why| Fault::new(why).at(format!("{:?}", self.address)))
     }
 
-    /// Sends a request and takes its whole answer.
+    /// Sends a request and receives the complete response.
     ///
     /// # Errors
-    /// What kept it from being answered, or what is wrong with the bytes that came.
+    /// If the request fails or the body does not match the expected content.
     pub async fn request(
         &mut self,
         mut request: Request<SendBody>,
-        take: Take,
-    ) -> Result<Answer, Fault> {
+        take: BodyHandling,
+    ) -> Result<BufferedResponse, Fault> {
         request.headers_mut().insert(HOST, self.address.host.clone());
         if request.headers().get(CONTENT_LENGTH).is_none()
             && let Some(length) = request.body().size_hint().exact().filter(|length| *length > 0)
@@ -184,10 +185,10 @@ impl Connection {
         })
     }
 
-    /// Sends a request whose answer has no end; gives it once its head is there.
+    /// Sends a request for an endless stream and returns once the response headers arrive.
     ///
     /// # Errors
-    /// What kept it from being answered.
+    /// If the request fails.
     pub async fn begin(
         &mut self,
         mut request: Request<SendBody>,
@@ -201,19 +202,23 @@ impl Connection {
         };
         let begun = timeout(DIAL_MAX, begun)
             .await
-            .unwrap_or_else(|_elapsed| Err(format!("no head of an answer in {DIAL_MAX:?}")));
+            .unwrap_or_else(|_elapsed| Err(format!("no response headers within {DIAL_MAX:?}")));
         begun
             .map_err(|why| Fault::new(format!("{called}: {why}")).at(format!("{:?}", self.address)))
     }
 
-    async fn exchange(&mut self, request: Request<SendBody>, take: Take) -> Result<Answer, String> {
+    async fn exchange(
+        &mut self,
+        request: Request<SendBody>,
+        take: BodyHandling,
+    ) -> Result<BufferedResponse, String> {
         let sender = self.open().await?;
         sender.ready().await.map_err(|error| error.to_string())?;
         let mut response = sender.send_request(request).await.map_err(|error| chain(&error))?;
         let (status, headers) = (response.status(), std::mem::take(response.headers_mut()));
         let mut check = match take {
-            Take::Check(check) if status.is_success() => Some(check),
-            Take::Check(_) | Take::Keep => None,
+            BodyHandling::Check(check) if status.is_success() => Some(check),
+            BodyHandling::Check(_) | BodyHandling::Keep => None,
         };
         let (mut body, mut length) = (Vec::new(), 0);
         while let Some(frame) = response.body_mut().frame().await {
@@ -230,7 +235,7 @@ impl Connection {
         if let Some(check) = check {
             check.verdict()?;
         }
-        Ok(Answer { status, headers, body, length })
+        Ok(BufferedResponse { status, headers, body, length })
     }
 
     async fn open(&mut self) -> Result<&mut SendRequest<SendBody>, String> {
@@ -263,7 +268,7 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
 ) -> Result<SendRequest<SendBody>, String> {
     let (sender, connection) =
         handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
-    // It ends with the sender; what goes wrong on it is seen by the request.
+    // The task exits when the sender is dropped. Its errors surface through the requests.
     tokio::spawn(connection);
     Ok(sender)
 }

@@ -1,8 +1,15 @@
-//! The benchmark: starts clusters of its own, loads them by HTTP as clients do, checks every byte it reads, and measures beside them what the
-//! machine can do of the same work.
+//! The cluster benchmark. It starts its own clusters, loads them over HTTP like a real client, and
+//! verifies every byte it reads.
 //!
-//! Invariants: every process it started ends with it; a figure stands only for requests that all succeeded; the limit is measured in the same run,
-//! round by round in turn.
+//! - A [`row`] is one workload on one kind of cluster.
+//! - A [`side`] is a system being measured: Skep, an older Skep, a [`peer`] or the limit program.
+//! - The [`limit`] program is a minimal server that shows how fast this machine can do the same
+//!   work.
+//! - A *round* is one timed run of a row on one side. The sides alternate, round by round.
+//! - A row's *base* is a plainer workload on the same cluster, such as an unconditional PUT.
+//!
+//! Invariants: every process that the benchmark starts exits with it, a result is reported only if
+//! all its requests succeeded, and the limit is measured in the same run as Skep.
 
 pub mod child;
 pub mod cli;
@@ -31,14 +38,16 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use cli::{Cli, OwnCommand};
+use cli::{BenchCli, InternalCommand};
 
-/// The program.
+/// Parses the command line and runs the benchmark.
 pub fn run() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = BenchCli::parse();
     let ended = match cli.own {
-        Some(OwnCommand::Guard { words }) => Err(child::become_guarded(&words)),
-        Some(OwnCommand::LimitNode(options)) => limit::run(&options).map(|()| ExitCode::SUCCESS),
+        Some(InternalCommand::Guard { words }) => Err(child::exec_guarded(&words)),
+        Some(InternalCommand::LimitNode(options)) => {
+            limit::run(&options).map(|()| ExitCode::SUCCESS)
+        }
         None => run::run(&cli.run),
     };
     ended.unwrap_or_else(|fault| {

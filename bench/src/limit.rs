@@ -1,14 +1,21 @@
-//! The limit program: what this machine can do of the same work, by the simplest program that does it.
+//! The limit program: the simplest server that does the same essential work as Skep, and so an
+//! upper bound for this machine.
 //!
-//! A process for each node. The client's hop is HTTP by the same library, the hops between nodes are frames over mutual TLS by rustls, bytes are
-//! hashed (BLAKE3) and encoded by the same codec and written with one fdatasync for all who wait, in the classes of the store: up to 4 KiB a record of
-//! a log on a quorum, up to 128 KiB whole copies and a record, above that k+m shards for every 4 MiB and a record. A read first has the leader
-//! confirmed by a quorum, once for all who wait. Nothing else is there: no rights, no tree, no versions, no recovery, one hash instead of three.
+//! It runs one process per node. Clients use the same HTTP library as with Skep, and nodes exchange
+//! frames over mutual TLS with rustls. Data is hashed with BLAKE3, encoded with the same codec, and
+//! written with one fdatasync per batch. The size classes match Skep's:
+//!
+//! - Up to 4 KiB: a log record on a quorum.
+//! - Up to 128 KiB: full copies and a log record.
+//! - Larger: k+m shards per 4 MiB and a log record.
+//!
+//! Each batch of reads first confirms the leader with a quorum. There are no rights, tree, versions
+//! or recovery, and it computes one hash instead of three.
 
 mod appender;
 pub mod cluster;
 mod content;
-mod http_face;
+mod http_server;
 mod leader;
 mod node;
 mod peer;

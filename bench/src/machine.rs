@@ -1,4 +1,4 @@
-//! What the figures were taken on.
+//! Describes the machine that the results were measured on.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -9,32 +9,32 @@ use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
 
-/// Syncs that are timed.
+/// The number of syncs used to measure the sync latency.
 const SYNCS: u32 = 200;
 
-/// A machine.
+/// The hardware and kernel of a machine.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Machine {
     /// The processor's name.
     pub cpu: String,
     /// Processors that this process may use.
     pub cores: usize,
-    /// Memory, GiB.
+    /// The total memory in GiB.
     pub memory_gib: f64,
     /// The kernel's release.
     pub kernel: String,
     /// File system that the clusters are on.
     pub file_system: String,
-    /// Median time of an fdatasync of 4 KiB that overwrite, milliseconds.
+    /// The median time to overwrite 4 KiB and fdatasync, in milliseconds.
     pub sync_ms: f64,
 }
 
 impl Machine {
-    /// Looks at this one; clusters will be below `folder`.
+    /// Inspects this machine and the file system of `folder`.
     ///
     /// # Errors
-    /// If the folder cannot be written.
-    pub fn look(folder: &Path) -> Result<Self, Fault> {
+    /// If the folder is not writable.
+    pub fn detect(folder: &Path) -> Result<Self, Fault> {
         let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
         let sync_ms =
             sync_ms(folder).map_err(|error| Fault::io("write in", folder.display(), error))?;
@@ -52,11 +52,12 @@ impl Machine {
         })
     }
 
-    /// In one line.
+    /// Returns a one-line description.
     pub fn line(&self) -> String {
         let Self { cpu, cores, memory_gib, kernel, file_system, sync_ms } = self;
         format!(
-            "{cores} cores of {cpu}, {memory_gib:.0} GiB, Linux {kernel}, {file_system}, fdatasync of 4 KiB {sync_ms:.2} ms"
+            "{cores} cores of {cpu}, {memory_gib:.0} GiB, Linux {kernel}, {file_system}, \
+             fdatasync of 4 KiB {sync_ms:.2} ms"
         )
     }
 }
@@ -72,7 +73,7 @@ fn memory_gib(meminfo: &str) -> f64 {
     kib.unwrap_or(0.0) / 1_048_576.0
 }
 
-/// The type of the mount whose folder is the longest that holds the path.
+/// Returns the type and device of the innermost mount that contains the path.
 fn file_system(mounts: &str, path: &Path) -> String {
     let fields = mounts.lines().filter_map(|line| {
         let mut fields = line.split(' ');
@@ -109,7 +110,7 @@ mod tests {
     use super::{Machine, file_system, memory_gib, value};
 
     #[test]
-    fn the_kernels_texts_are_read() {
+    fn proc_files_are_parsed() {
         assert_eq!(value("model name\t: A B\n", "model name").as_deref(), Some("A B"));
         assert!((memory_gib("MemTotal:       2097152 kB\n") - 2.0).abs() < 1e-9);
         let mounts = "/dev/a / ext4 rw 0 0\ntmpfs /run tmpfs rw 0 0\n";
@@ -119,7 +120,7 @@ mod tests {
 
     #[test]
     fn this_machine_has_cores() {
-        let machine = Machine::look(tempfile::tempdir().unwrap().path()).unwrap();
+        let machine = Machine::detect(tempfile::tempdir().unwrap().path()).unwrap();
         assert!(machine.cores > 0 && machine.sync_ms > 0.0 && machine.line().contains("Linux"));
     }
 }

@@ -1,4 +1,5 @@
-//! The binary `skep-bench`; `cargo xtask bench` builds it and calls it with the path of the `skep` binary.
+//! The binary `skep-bench`; `cargo xtask bench` builds it and calls it with the path of the `skep`
+//! binary.
 
 use std::process::ExitCode;
 

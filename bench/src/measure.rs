@@ -1,12 +1,12 @@
-//! Rounds of one row and what they come to: medians, spread, percentiles.
+//! The measurements of a round, and their summary over all rounds of a row.
 
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
-/// Highest latency told apart, microseconds.
+/// The highest latency that the histogram resolves, in microseconds.
 const LATENCY_MICROS_MAX: u64 = 600_000_000;
 
-/// Latencies in microseconds, three digits exact.
+/// A histogram of latencies in microseconds, with three significant digits.
 #[derive(Clone, Debug)]
 pub struct Latencies(Histogram<u64>);
 
@@ -20,20 +20,20 @@ impl Default for Latencies {
 }
 
 impl Latencies {
-    /// Counts one.
+    /// Records one latency.
     pub fn record(&mut self, latency: std::time::Duration) {
         self.0.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(u64::MAX).max(1));
     }
 
-    /// Adds another's.
+    /// Adds the samples of another histogram.
     ///
     /// # Panics
-    /// Never: all have the same bounds.
+    /// Never, since all histograms have the same bounds.
     pub fn merge(&mut self, other: &Self) {
         self.0.add(&other.0).expect("both have the same bounds");
     }
 
-    /// How many.
+    /// Returns the number of samples.
     pub fn count(&self) -> u64 {
         self.0.len()
     }
@@ -47,11 +47,11 @@ impl Latencies {
 /// One round of one side.
 #[derive(Clone, Debug, Default)]
 pub struct Round {
-    /// Of each request.
+    /// The latency of each request.
     pub latencies: Latencies,
-    /// Bytes, entries or requests done, by the row's unit.
+    /// The completed bytes, entries or requests, depending on the row's unit.
     pub units: f64,
-    /// From the first request to the last answer.
+    /// The time from the first request to the last response.
     pub seconds: f64,
     /// Bytes of contents that were written.
     pub logical_written_bytes: f64,
@@ -63,30 +63,30 @@ pub struct Round {
     pub peak_resident_bytes: u64,
     /// Calls of fdatasync by the servers, if they count them.
     pub syncs: Option<f64>,
-    /// Those of the log of one node, if they count them; the mean over the nodes.
+    /// The mean number of log syncs per node, if the servers report it.
     pub log_syncs: Option<f64>,
     /// Bytes the servers sent to devices.
     pub device_bytes: f64,
 }
 
-/// All rounds of one side.
+/// The summary of all rounds of one side.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
-    /// Median over the rounds, units a second.
+    /// The median rate of the rounds, in units per second.
     pub rate: f64,
-    /// Slowest round.
+    /// The rate of the slowest round.
     pub rate_min: f64,
-    /// Fastest round.
+    /// The rate of the fastest round.
     pub rate_max: f64,
-    /// Milliseconds, over all rounds.
+    /// The median latency over all rounds, in milliseconds.
     pub p50_ms: f64,
-    /// Milliseconds, over all rounds.
+    /// The 99th percentile latency over all rounds, in milliseconds.
     pub p99_ms: f64,
-    /// Milliseconds, over all rounds.
+    /// The 99.9th percentile latency over all rounds, in milliseconds.
     pub p999_ms: f64,
-    /// Requests of all rounds.
+    /// The total number of requests.
     pub requests: u64,
-    /// Length of all rounds.
+    /// The total duration of all rounds.
     pub seconds: f64,
     /// CPU time of the servers in all rounds.
     pub server_cpu_seconds: f64,
@@ -96,15 +96,15 @@ pub struct Summary {
     pub peak_resident_bytes: u64,
     /// Calls of fdatasync in all rounds, if known.
     pub syncs: Option<f64>,
-    /// Units done for each sync of the log of one node, if known.
+    /// The units completed per log sync of one node, if known.
     #[serde(default)]
     pub units_per_log_sync: Option<f64>,
-    /// Bytes sent to devices for each byte of content that was written; none for rows that write no content.
+    /// The bytes written to devices per byte of content. `None` if the row writes no content.
     pub write_amplification: Option<f64>,
 }
 
 impl Summary {
-    /// Sums up; `None` without rounds.
+    /// Summarises the rounds. Returns `None` if there are none.
     pub fn of(rounds: &[Round]) -> Option<Self> {
         let mut rates: Vec<f64> =
             rounds.iter().map(|round| round.units / round.seconds.max(1e-9)).collect();
@@ -135,7 +135,7 @@ impl Summary {
     }
 }
 
-/// The middle of sorted values, or the mean of the two in the middle.
+/// Returns the median of sorted values, or `None` if there are none.
 pub fn median(sorted: &[f64]) -> Option<f64> {
     let middle = sorted.len() / 2;
     let upper = *sorted.get(middle)?;
@@ -190,14 +190,14 @@ mod tests {
     }
 
     #[test]
-    fn syncs_that_one_round_does_not_know_are_unknown() {
+    fn syncs_are_unknown_if_any_round_lacks_them() {
         let mut blind = round(1.0, &[1]);
         blind.syncs = None;
         assert_eq!(Summary::of(&[round(1.0, &[1]), blind]).unwrap().syncs, None);
     }
 
     #[test]
-    fn bytes_on_devices_are_told_for_each_byte_of_content() {
+    fn write_amplification_is_computed() {
         let mut wrote = round(1.0, &[1]);
         (wrote.logical_written_bytes, wrote.device_bytes) = (100.0, 150.0);
         assert_eq!(Summary::of(&[wrote]).unwrap().write_amplification, Some(1.5));

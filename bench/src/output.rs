@@ -1,19 +1,19 @@
 //! The only place that writes to the terminal.
 
-/// A line of the result.
-#[expect(clippy::print_stdout, reason = "what this module is for")]
+/// Prints a line of results.
+#[expect(clippy::print_stdout, reason = "this module owns terminal output")]
 pub(crate) fn line(text: &str) {
     println!("{text}");
 }
 
-/// How far the run is, where no bar is shown.
-#[expect(clippy::print_stderr, reason = "what this module is for")]
+/// Prints a progress message, for use when the progress bar is hidden.
+#[expect(clippy::print_stderr, reason = "this module owns terminal output")]
 pub(crate) fn progress(text: &str) {
     eprintln!("{text}");
 }
 
-/// Why the run ended, or what went wrong in it.
-#[expect(clippy::print_stderr, reason = "what this module is for")]
+/// Prints an error message.
+#[expect(clippy::print_stderr, reason = "this module owns terminal output")]
 pub(crate) fn error(text: &str) {
     eprintln!("error: {text}");
 }

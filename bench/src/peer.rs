@@ -1,4 +1,4 @@
-//! A server that runs already, given by its URL.
+//! A peer: an external server to compare with, identified by its URL.
 
 use std::net::ToSocketAddrs;
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use tokio_rustls::TlsConnector;
 use crate::cli::{TargetKind, TargetOptions};
 use crate::fault::Fault;
 use crate::http_client::Address;
-use crate::protocol::{Protocol, S3, Speaker};
+use crate::protocol::{Protocol, ProtocolClient, S3};
 use crate::side::Side;
 
-/// The peer of the command line; `None` if there is none.
+/// Returns the peer specified on the command line, if any.
 ///
 /// # Errors
-/// If it is not named as it must be.
+/// If the options are invalid or a file cannot be read.
 pub fn side(options: &TargetOptions) -> Result<Option<Side>, Fault> {
     let Some(first) = options.target.first() else { return Ok(None) };
     let password = match &options.target_password_file {
@@ -31,18 +31,18 @@ pub fn side(options: &TargetOptions) -> Result<Option<Side>, Fault> {
             .to_owned(),
     };
     let root = uri(first)?.path().trim_end_matches('/').to_owned();
-    let speaker = match options.target_kind {
+    let client = match options.target_kind {
         TargetKind::Webdav => {
-            let speaker = Speaker::new(Protocol::WebDav { root });
+            let client = ProtocolClient::new(Protocol::WebDav { root });
             if !options.target_login.is_empty() {
-                speaker.authorize(&format!(
+                client.authorize(&format!(
                     "Basic {}",
                     STANDARD.encode(format!("{}:{password}", options.target_login))
                 ));
             }
-            speaker
+            client
         }
-        TargetKind::S3 => Speaker::new(Protocol::S3(S3 {
+        TargetKind::S3 => ProtocolClient::new(Protocol::S3(S3 {
             bucket: options.target_bucket.clone(),
             region: options.target_region.clone(),
             access_key: options.target_login.clone(),
@@ -57,7 +57,7 @@ pub fn side(options: &TargetOptions) -> Result<Option<Side>, Fault> {
     let addresses = addresses.collect::<Result<Vec<_>, Fault>>()?;
     Ok(Some(Side {
         name: options.target_name.clone(),
-        speaker: Arc::new(speaker),
+        client: Arc::new(client),
         addresses,
         pids: options.target_pids.clone(),
     }))
@@ -66,7 +66,7 @@ pub fn side(options: &TargetOptions) -> Result<Option<Side>, Fault> {
 fn uri(url: &str) -> Result<Uri, Fault> {
     let uri: Uri = url.parse().map_err(|error| Fault::new(format!("--target {url}: {error}")))?;
     if uri.host().is_none() {
-        Err(Fault::new(format!("--target {url}: say http://HOST:PORT/PATH")))
+        Err(Fault::new(format!("--target {url}: expected http://HOST:PORT/PATH")))
     } else {
         Ok(uri)
     }
@@ -85,7 +85,7 @@ fn address(url: &str, name: &str, tls: Option<&TlsConnector>) -> Result<Address,
         (false, _) => None,
         (true, None) => {
             return Err(bad(
-                "for https say --target-ca FILE, the authority that signed its certificate",
+                "HTTPS requires --target-ca FILE with the CA that signed the certificate",
             ));
         }
         (true, Some(connector)) => {

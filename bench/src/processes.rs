@@ -1,9 +1,10 @@
-//! What processes cost, as the kernel counts it: CPU time, memory, bytes written to devices.
+//! Reads the CPU time, memory usage and disk writes of processes from `/proc`.
 
 use std::fs;
 use std::ops::Sub;
 
-/// The unit of CPU times in `/proc`; the same on every Linux that user space sees. Source: proc(5), `sysconf(_SC_CLK_TCK)`.
+/// The unit of CPU times in `/proc`, which is fixed for user space on Linux. Source: proc(5),
+/// `sysconf(_SC_CLK_TCK)`.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Counters of a set of processes, summed.
@@ -11,7 +12,7 @@ const TICKS_PER_SECOND: f64 = 100.0;
 pub struct Counters {
     /// User and system time of all threads, seconds.
     pub cpu_seconds: f64,
-    /// Bytes sent to the block layer, those given back before they were written subtracted.
+    /// The bytes sent to the block layer, excluding cancelled writes.
     pub written_bytes: u64,
 }
 
@@ -26,7 +27,7 @@ impl Sub for Counters {
     }
 }
 
-/// Reads the counters of processes; one that is gone counts nothing.
+/// Sums the counters of the given processes. An exited process counts as zero.
 pub fn counters(pids: &[u32]) -> Counters {
     let mut sum = Counters::default();
     for pid in pids {
@@ -38,20 +39,20 @@ pub fn counters(pids: &[u32]) -> Counters {
     sum
 }
 
-/// Sets the peak of resident memory of processes back to what they use now; needs the same user or root.
+/// Resets each process's peak resident size to its current size. Requires the same user or root.
 pub fn reset_peaks(pids: &[u32]) {
     for pid in pids {
-        // Where it is refused the peak stays that since the start, which is no smaller.
+        // On failure the peak covers the process's whole life, which is still an upper bound.
         let _refused = fs::write(format!("/proc/{pid}/clear_refs"), "5");
     }
 }
 
-/// The largest peak of resident memory among processes, bytes.
+/// Returns the largest peak resident size among the processes, in bytes.
 pub fn peak_resident_bytes(pids: &[u32]) -> u64 {
     pids.iter().filter_map(|pid| status_bytes(*pid, "VmHWM:")).max().unwrap_or(0)
 }
 
-/// The largest resident memory among processes now, bytes.
+/// Returns the largest current resident size among the processes, in bytes.
 pub fn resident_bytes(pids: &[u32]) -> u64 {
     pids.iter().filter_map(|pid| status_bytes(*pid, "VmRSS:")).max().unwrap_or(0)
 }
@@ -65,7 +66,8 @@ fn kibibytes(status: &str, field: &str) -> Option<u64> {
     line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
-/// Fields 14 and 15; the command before them is in parentheses and may hold anything.
+/// Sums fields 14 and 15 of `stat`. The parenthesised command before them may contain any
+/// character.
 fn cpu_seconds(stat: &str) -> Option<f64> {
     let (_pid_and_command, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_whitespace().skip(11);
@@ -85,7 +87,7 @@ mod tests {
     use super::{counters, cpu_seconds, kibibytes, written_bytes};
 
     #[test]
-    fn the_kernels_texts_are_read() {
+    fn proc_files_are_parsed() {
         let stat = "42 (a) b) S 1 42 42 0 -1 4194560 1 0 0 0 150 50 0 0 20 0 9 0 100 1 1";
         assert_eq!(cpu_seconds(stat), Some(2.0));
         assert_eq!(

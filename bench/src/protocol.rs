@@ -1,4 +1,4 @@
-//! The same operations in the words of each server: Skep, the limit program, WebDAV, S3.
+//! Translates benchmark operations into requests for Skep, the limit program, WebDAV and S3.
 
 mod limit;
 mod s3;
@@ -15,65 +15,66 @@ pub use s3::S3;
 
 use crate::content::{Check, Content};
 use crate::fault::Fault;
-use crate::http_client::{Connection, SendBody, Take};
+use crate::http_client::{BodyHandling, Connection, SendBody};
 
-/// One request as a workload asks for it. Names are relative to the target's root, of letters, digits, `.`, `-` and `/`.
+/// A protocol-independent request. Names are relative to the target's root and consist of letters,
+/// digits, `.`, `-` and `/`.
 #[derive(Clone, Debug)]
 pub enum Operation {
-    /// Makes or replaces a file.
+    /// Creates or replaces a file.
     Put(String, Content),
     /// Reads a file, or `(offset, length)` of it, and compares every byte.
     Get(String, Content, Option<(u64, u64)>),
-    /// Makes empty files in one request.
+    /// Creates empty files in one request.
     CreateFiles(Vec<String>),
-    /// Makes folders in one request; those that are there are no failure.
+    /// Creates folders in one request. Existing folders are not an error.
     CreateFolders(Vec<String>),
-    /// Looks at a file or folder.
+    /// Reads the metadata of a file or folder.
     Stat(String),
     /// Lists a page of a folder.
-    List(String, Page),
-    /// Writes small files in one request, all or none: names and texts.
+    List(String, ListingPage),
+    /// Atomically writes small files, given as names and contents.
     Batch(Vec<(String, String)>),
-    /// Deletes files for good in one request, all or none.
+    /// Atomically and permanently deletes files.
     BatchDelete(Vec<String>),
-    /// Lists a page of a folder as it was at an instant, when all of its files had so many bytes.
-    ListAt(String, Page, PastFiles),
-    /// Looks at a file as it was at an instant.
+    /// Lists a page of a folder at a past instant and checks the file lengths.
+    ListAt(String, ListingPage, PastFiles),
+    /// Reads a file's metadata at a past instant.
     StatAt(String, PastFiles),
     /// Reads a file as it was at an instant, and compares every byte.
     GetAt(String, Content, String),
-    /// Lists the versions of a file; so many must come.
+    /// Lists a file's versions and expects the given number.
     Versions(String, u64),
-    /// A page of the change feed behind a position; so many must come.
+    /// Reads the change feed after a position and expects the given number of changes.
     Changes(String, u64),
-    /// Uses a version of a file with this id again; the file has so many bytes then.
+    /// Makes an old version of a file current again.
     Revert {
-        /// The file.
+        /// The id of the file.
         file: String,
-        /// The version.
+        /// The id of the version.
         version: String,
-        /// Of the version.
+        /// The expected length of the version, in bytes.
         length: u64,
     },
-    /// Replaces a file whose ETag is the one that is held.
+    /// Replaces a file if it still has the ETag saved from the previous response.
     PutIf(String, Content),
-    /// Locks a file; its token is held.
+    /// Locks a file and saves the lock token.
     Lock(String),
-    /// Replaces a file whose lock is held.
+    /// Replaces a file using the saved lock token.
     PutLocked(String, Content),
-    /// Gives the lock that is held back.
+    /// Releases the lock using the saved lock token.
     Unlock(String),
-    /// Notes a tag at a file; the answer must show it.
+    /// Sets a tag on a file and checks that the response contains it.
     SetTag(String, String),
-    /// Finds files by the exact value of their tag; it must be this one, alone.
+    /// Searches for an exact tag value and expects only the given file.
     FindTag(String, String),
-    /// Deletes a file into the recycle bin.
+    /// Moves a file to the recycle bin.
     Recycle(String),
-    /// Takes what has this name out of the recycle bin, to its old place.
+    /// Restores the named entry from the recycle bin.
     Unrecycle(String),
-    /// Gives a file or folder another name.
+    /// Renames a file or folder.
     Rename(String, String),
-    /// Deletes a file for good.
+    /// Deletes a file permanently.
     Delete(String),
     /// Copies a file.
     Copy(String, String),
@@ -81,48 +82,48 @@ pub enum Operation {
 
 /// A page of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Page {
-    /// Entries to pass over.
+pub struct ListingPage {
+    /// The number of entries to skip.
     pub offset: u64,
-    /// Entries wanted; so many must come.
+    /// The number of entries to request and expect.
     pub limit: u64,
-    /// The entries are files with numbers as names, each so much more than the one before it, the first one less than this.
+    /// The difference between consecutive file numbers. The first file has the number `step - 1`.
     pub step: u64,
 }
 
-impl Page {
-    /// The first and the last name that must come.
+impl ListingPage {
+    /// Returns the expected first and last names.
     fn ends(self) -> (String, String) {
         let file = |place: u64| file_of((place + 1) * self.step - 1);
         (file(self.offset), file(self.offset + self.limit.max(1) - 1))
     }
 }
 
-/// The name of the file with a number in a folder of many.
+/// Returns the name of a numbered file.
 pub(crate) fn file_of(number: u64) -> String {
     format!("f{number:07}")
 }
 
-/// An instant and how many bytes files had then.
+/// A past instant and the length that the files had then.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PastFiles {
     /// Unix time in seconds, with a fraction.
     pub at: String,
-    /// Bytes of each.
+    /// The length of each file, in bytes.
     pub length: u64,
 }
 
-/// What must stand in an answer.
+/// The expected contents of a response.
 #[derive(Debug)]
-struct Expected {
-    /// Once for each entry.
+struct ExpectedBody {
+    /// A string that occurs once per entry.
     marker: String,
     entries: u64,
-    /// Names of the first and the last entry as they are shown.
+    /// The first and last names, as they appear in the response.
     ends: Option<(String, String)>,
 }
 
-impl Expected {
+impl ExpectedBody {
     fn check(&self, answer: &str) -> Result<(), String> {
         let found = answer.matches(&self.marker).count();
         if u64::try_from(found) != Ok(self.entries) {
@@ -131,7 +132,7 @@ impl Expected {
                 self.marker, self.entries
             ));
         }
-        // From both sides: each name is found at once where it is right.
+        // Search from both ends, so that a correct response is checked quickly.
         let (first, last) = self.ends.as_ref().map_or(("", ""), |(first, last)| (first, last));
         match (answer.find(first), answer.rfind(last)) {
             (Some(first), Some(last)) if first <= last => Ok(()),
@@ -140,31 +141,31 @@ impl Expected {
     }
 }
 
-/// A header by which a request sends what is held, and what stands around it there.
+/// A request header that carries the saved value, with its prefix and suffix.
 #[derive(Clone, Copy, Debug)]
-struct Sends {
+struct SavedValueHeader {
     header: &'static str,
     before: &'static str,
     after: &'static str,
 }
 
-/// A request with what its answer must be.
+/// A request and the checks for its response.
 #[derive(Debug)]
-struct Call {
+struct CheckedRequest {
     request: Request<SendBody>,
-    take: Take,
-    expected: Option<Expected>,
-    sends: Option<Sends>,
-    /// The header of the answer that is held from then on.
-    gives: Option<&'static str>,
+    take: BodyHandling,
+    expected: Option<ExpectedBody>,
+    sends: Option<SavedValueHeader>,
+    /// The response header to save for later requests.
+    saves: Option<&'static str>,
 }
 
-impl Call {
+impl CheckedRequest {
     fn new(method: Method, path: &str) -> Result<Self, Fault> {
         let request = Request::builder().method(method).uri(path).body(SendBody::Empty);
-        let request = request
-            .map_err(|error| Fault::new(format!("{path} is no path of a request: {error}")))?;
-        Ok(Self { request, take: Take::Keep, expected: None, sends: None, gives: None })
+        let request =
+            request.map_err(|error| Fault::new(format!("invalid request path {path}: {error}")))?;
+        Ok(Self { request, take: BodyHandling::Keep, expected: None, sends: None, saves: None })
     }
 
     fn sending(mut self, content: Content) -> Self {
@@ -191,7 +192,8 @@ impl Call {
 
     fn reading(self, content: Content, range: Option<(u64, u64)>) -> Self {
         let (offset, length) = range.unwrap_or((0, content.length));
-        let call = Self { take: Take::Check(Check::range(content, offset, length)), ..self };
+        let call =
+            Self { take: BodyHandling::Check(Check::range(content, offset, length)), ..self };
         match range {
             Some((first, length)) => {
                 call.header(RANGE.as_str(), &format!("bytes={first}-{}", first + length - 1))
@@ -200,12 +202,12 @@ impl Call {
         }
     }
 
-    /// The marker must stand so often in the answer.
+    /// Expects `marker` to occur `entries` times in the response.
     fn expecting(self, marker: impl Into<String>, entries: u64) -> Self {
-        Self { expected: Some(Expected { marker: marker.into(), entries, ends: None }), ..self }
+        Self { expected: Some(ExpectedBody { marker: marker.into(), entries, ends: None }), ..self }
     }
 
-    /// And these names, in this order.
+    /// Also expects these two names, in this order.
     fn between(mut self, first: String, last: String) -> Self {
         if let Some(expected) = &mut self.expected {
             expected.ends = Some((first, last));
@@ -213,16 +215,16 @@ impl Call {
         self
     }
 
-    fn giving(self, header: &'static str) -> Self {
-        Self { gives: Some(header), ..self }
+    fn saving(self, header: &'static str) -> Self {
+        Self { saves: Some(header), ..self }
     }
 
     fn sending_held(self, header: &'static str, before: &'static str, after: &'static str) -> Self {
-        Self { sends: Some(Sends { header, before, after }), ..self }
+        Self { sends: Some(SavedValueHeader { header, before, after }), ..self }
     }
 }
 
-/// How a server is spoken to.
+/// The protocol that a server speaks.
 #[derive(Debug)]
 pub enum Protocol {
     /// REST and WebDAV of Skep, with a bearer token.
@@ -238,21 +240,21 @@ pub enum Protocol {
     S3(S3),
 }
 
-/// Who is asking.
+/// Performs operations using one protocol and one set of credentials.
 #[derive(Debug)]
-pub struct Speaker {
+pub struct ProtocolClient {
     protocol: Protocol,
     /// The `Authorization` header.
     authorization: RwLock<Option<HeaderValue>>,
 }
 
-impl Speaker {
-    /// Speaks a protocol, without a login yet.
+impl ProtocolClient {
+    /// Creates a client without credentials.
     pub fn new(protocol: Protocol) -> Self {
         Self { protocol, authorization: RwLock::new(None) }
     }
 
-    /// The protocol.
+    /// Returns the protocol in use.
     pub fn protocol(&self) -> &Protocol {
         &self.protocol
     }
@@ -272,12 +274,13 @@ impl Speaker {
         }
     }
 
-    /// Whether the protocol knows such an operation; a peer that does not is not measured in the row.
-    pub fn can(&self, operation: &Operation) -> bool {
+    /// Returns whether the protocol supports an operation. Peers skip rows that they do not
+    /// support.
+    pub fn supports(&self, operation: &Operation) -> bool {
         self.call(operation).is_ok_and(|call| call.is_some())
     }
 
-    fn call(&self, operation: &Operation) -> Result<Option<Call>, Fault> {
+    fn call(&self, operation: &Operation) -> Result<Option<CheckedRequest>, Fault> {
         match &self.protocol {
             Protocol::Skep => skep::call(operation).map(Some),
             Protocol::Limit => limit::call(operation).map(Some),
@@ -286,10 +289,10 @@ impl Speaker {
         }
     }
 
-    /// Carries out an operation and checks its answer; returns the bytes of content that went through.
+    /// Performs an operation, checks the response and returns the content bytes transferred.
     ///
     /// # Errors
-    /// Anything but success with the right bytes.
+    /// If the request fails or the response is not as expected.
     pub async fn perform(
         &self,
         connection: &mut Connection,
@@ -298,10 +301,10 @@ impl Speaker {
         self.perform_holding(connection, operation, &mut String::new()).await
     }
 
-    /// The same, for an operation that sends what an earlier answer gave, or gives something: an ETag, a lock's token.
+    /// Performs an operation that may send or update `held`, a saved ETag or lock token.
     ///
     /// # Errors
-    /// As [`Speaker::perform`].
+    /// See [`ProtocolClient::perform`].
     pub async fn perform_holding(
         &self,
         connection: &mut Connection,
@@ -310,22 +313,22 @@ impl Speaker {
     ) -> Result<u64, Fault> {
         let call = self
             .call(operation)?
-            .ok_or_else(|| Fault::new(format!("this protocol has no {operation:?}")))?;
-        let Call { mut request, take, expected, sends, gives } = call;
+            .ok_or_else(|| Fault::new(format!("this protocol does not support {operation:?}")))?;
+        let CheckedRequest { mut request, take, expected, sends, saves } = call;
         let called = format!("{} {}", request.method(), request.uri());
-        if let Some(Sends { header, before, after }) = sends {
+        if let Some(SavedValueHeader { header, before, after }) = sends {
             let value = Some(&*held)
                 .filter(|held| !held.is_empty())
                 .and_then(|held| format!("{before}{held}{after}").parse().ok());
             let value: HeaderValue = value.ok_or_else(|| {
-                Fault::new(format!("{called}: no earlier answer gave what goes into {header}"))
+                Fault::new(format!("{called}: no earlier response provided a value for {header}"))
             })?;
             request.headers_mut().insert(header, value);
         }
         match &self.protocol {
             Protocol::S3(s3) => s3.sign(&mut request, &connection.address().host)?,
             Protocol::Skep | Protocol::Limit | Protocol::WebDav { .. } => {
-                self.add_authorization(request.headers_mut())
+                self.add_authorization(request.headers_mut());
             }
         }
         let answer = connection.request(request, take).await?;
@@ -341,7 +344,7 @@ impl Speaker {
             let checked = expected.check(&String::from_utf8_lossy(&answer.body));
             checked.map_err(|why| at(Fault::new(format!("{called} {why}"))))?;
         }
-        if let Some(header) = gives {
+        if let Some(header) = saves {
             held.clear();
             held.push_str(
                 answer
@@ -363,31 +366,36 @@ impl Speaker {
 
 #[cfg(test)]
 mod tests {
-    use super::{Expected, Operation, Page, Protocol, Speaker};
+    use super::{ExpectedBody, ListingPage, Operation, Protocol, ProtocolClient};
     use crate::content::Content;
 
     #[test]
-    fn peers_say_what_they_cannot() {
-        let dav = Speaker::new(Protocol::WebDav { root: "/dav".into() });
+    fn unsupported_operations_are_detected() {
+        let dav = ProtocolClient::new(Protocol::WebDav { root: "/dav".into() });
         let content = Content { seed: 1, length: 5 };
         assert!(
-            dav.can(&Operation::Put("a".into(), content))
-                && dav.can(&Operation::Rename("a".into(), "b".into()))
+            dav.supports(&Operation::Put("a".into(), content))
+                && dav.supports(&Operation::Rename("a".into(), "b".into()))
         );
-        assert!(!dav.can(&Operation::CreateFiles(vec!["a".into(), "b".into()])));
+        assert!(!dav.supports(&Operation::CreateFiles(vec!["a".into(), "b".into()])));
         assert!(
-            Speaker::new(Protocol::Skep)
-                .can(&Operation::List("a".into(), Page { offset: 0, limit: 10, step: 1 }))
+            ProtocolClient::new(Protocol::Skep).supports(&Operation::List(
+                "a".into(),
+                ListingPage { offset: 0, limit: 10, step: 1 }
+            ))
         );
     }
 
     #[test]
     fn a_listing_is_compared_by_its_number_and_its_ends() {
-        let ends = |offset, limit, step| Page { offset, limit, step }.ends();
+        let ends = |offset, limit, step| ListingPage { offset, limit, step }.ends();
         assert_eq!(ends(10, 5, 1), ("f0000010".to_owned(), "f0000014".to_owned()));
         assert_eq!(ends(0, 2, 2), ("f0000001".to_owned(), "f0000003".to_owned()));
-        let expected =
-            Expected { marker: "Uuid".into(), entries: 2, ends: Some(("/a".into(), "/b".into())) };
+        let expected = ExpectedBody {
+            marker: "Uuid".into(),
+            entries: 2,
+            ends: Some(("/a".into(), "/b".into())),
+        };
         assert_eq!(expected.check("Uuid /a Uuid /b"), Ok(()));
         assert!(expected.check("Uuid /a Uuid /b Uuid").unwrap_err().contains("3 entries"));
         assert!(

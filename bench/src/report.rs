@@ -1,4 +1,4 @@
-//! `RESULTS.md`, `RESULTS.json` and the plots: written only by a run that measured.
+//! Writes `RESULTS.md`, `RESULTS.json` and the plots from the results of a run.
 
 use std::fmt::Write;
 use std::fs;
@@ -9,21 +9,26 @@ use crate::results::{Results, RowResult, tally};
 use crate::row::Family;
 use crate::{svg, table};
 
-/// How the columns are to be read; the README of the bench in brief.
+/// A short explanation of the columns. `bench/README.md` has the details.
 const LEGEND: &str = "\
-Each row is measured in rounds in turn: Skep, the limit, Skep, the limit … on clusters of real processes on one machine that also runs the \
-load generator. `rate` is the median of the rounds, `±` half the distance between the slowest and the fastest. Latencies are those of all rounds. \
-`└ limit` is the same work by the simplest program: the same HTTP hop, the same hops by rustls, hash and codec, the same bytes with fdatasync. \
-`└ base` is the ordinary work on the same cluster, in turn too. `CPU s` are the servers' seconds in all rounds, `gen s` the generator's, `MiB` the peak memory of the largest node, `syncs` calls of fdatasync, `disk ×` \
-bytes sent to devices for each byte of content. `3n` is three nodes, `3n-1` three of which one was killed, `c64` 64 clients. Every byte of every GET \
-is compared with what was written; a request that fails fails its row.
+    Each row is measured in rounds that alternate between Skep and the limit. All nodes are real \
+    processes on one machine, which also runs the load generator. `rate` is the median of the \
+    rounds, and `±` is half the range between the slowest and the fastest. Latencies cover all \
+    rounds. `└ limit` is the simplest program that does the same work, with the same HTTP and TLS \
+    hops, hash, codec and synced writes. `└ base` is a plainer workload on the same cluster. `CPU \
+    s` is the servers' CPU time over all rounds and `gen s` the generator's. `MiB` is the peak \
+    memory of the largest node, `syncs` counts fdatasync calls, and `disk ×` is the bytes written \
+    to devices per byte of content. `3n` means three nodes, `3n-1` three nodes with one killed, \
+    and `c64` 64 clients. Every byte of every GET is verified, and any failed request fails its \
+    row.
 ";
 
-/// The whole report.
+/// Renders the whole report as Markdown.
 pub fn markdown(results: &Results) -> String {
     let (met, missed, failed) = tally(&results.rows);
     let mut out = format!(
-        "# Results\n\nCommit {}, {}, {} rounds of {} s.\n{}.\n\nAims: {met} met, {missed} missed; {failed} rows failed.\n\n{LEGEND}\n",
+        "# Results\n\nCommit {}, {}, {} rounds of {} s.\n{}.\n\n\
+         Aims: {met} met, {missed} missed; {failed} rows failed.\n\n{LEGEND}\n",
         results.commit,
         results.date,
         results.rounds,
@@ -50,7 +55,7 @@ pub fn markdown(results: &Results) -> String {
     out
 }
 
-/// What there is to say of rows without figures.
+/// Returns the id of each failed or skipped row, and the reason.
 pub fn remarks<'a>(rows: &[&'a RowResult]) -> Vec<(&'a str, &'a str)> {
     let why = |row: &&'a RowResult| {
         row.fault.as_deref().or(row.skipped.as_deref()).map(|why| (row.id.as_str(), why))
@@ -67,7 +72,7 @@ pub fn write(results: &Results, folder: &Path) -> Result<(), Fault> {
     let put = |path: &Path, text: &str| {
         fs::write(path, text).map_err(|error| Fault::io("write", path.display(), error))
     };
-    fs::create_dir_all(&plots).map_err(|error| Fault::io("make", plots.display(), error))?;
+    fs::create_dir_all(&plots).map_err(|error| Fault::io("create", plots.display(), error))?;
     put(&folder.join("RESULTS.md"), &markdown(results))?;
     let json =
         serde_json::to_string_pretty(results).map_err(|error| Fault::new(error.to_string()))?;
@@ -132,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn results_round_trip() {
         let folder = tempfile::tempdir().unwrap();
         write(&results(), folder.path()).unwrap();
         let text = std::fs::read_to_string(folder.path().join("RESULTS.json")).unwrap();

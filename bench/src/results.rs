@@ -1,4 +1,4 @@
-//! What a run found, as it is stored in `RESULTS.json` and shown.
+//! The results of a run, as stored in `RESULTS.json`.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,71 +6,71 @@ use crate::machine::Machine;
 use crate::measure::Summary;
 use crate::row::{Aim, Family, Row, Unit};
 
-/// Name of the side that is measured.
+/// The side name of the Skep build under test.
 pub const SKEP: &str = "skep";
-/// Name of the side it is measured against.
+/// The side name of the limit program.
 pub const LIMIT: &str = "limit";
-/// Name of the ordinary work of the same cluster that a row is measured against.
+/// The side name of a row's base workload, which runs on the same Skep cluster.
 pub const BASE: &str = "base";
 
-/// A run.
+/// The results of a whole run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Results {
-    /// What was built.
+    /// The commit that was measured.
     pub commit: String,
-    /// When, in UTC.
+    /// The time of the run, in UTC.
     pub date: String,
-    /// On what.
+    /// The machine that ran the benchmark.
     pub machine: Machine,
-    /// Length of a round.
+    /// The duration of a round.
     pub seconds: f64,
-    /// Rounds of each row and side.
+    /// The number of rounds per row and side.
     pub rounds: u32,
-    /// In the order of the run.
+    /// The rows, in the order they ran.
     pub rows: Vec<RowResult>,
 }
 
-/// A row.
+/// The result of one row.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RowResult {
-    /// Its name.
+    /// The row's name, such as `3n/put/4k/c64`.
     pub id: String,
-    /// Its table.
+    /// The table that shows the row.
     pub family: Family,
-    /// What its rates count.
+    /// The unit of the row's rates or value.
     pub unit: Unit,
     /// The sides that were measured in turn.
     pub sides: Vec<SideResult>,
-    /// The figure of a row without rounds: bytes or seconds.
+    /// The result of a row without rounds, in bytes or seconds.
     pub value: Option<f64>,
-    /// Its aim.
+    /// The outcome of the row's performance aim, if it has one.
     pub aim: Option<AimResult>,
-    /// Why there is no figure: it failed.
+    /// The error message, if the row failed.
     pub fault: Option<String>,
-    /// Why there is no figure: it cannot be measured here.
+    /// The reason, if the row cannot run on this machine.
     pub skipped: Option<String>,
 }
 
 /// One side of a row.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SideResult {
-    /// Its name.
+    /// The side's name, such as [`SKEP`] or [`LIMIT`].
     pub name: String,
-    /// What was measured.
+    /// The side's measurements.
     pub summary: Summary,
 }
 
 /// An aim and whether it was met.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AimResult {
-    /// In words.
+    /// A description of the aim.
     pub text: String,
-    /// Whether it was met.
+    /// True if the aim was met.
     pub met: bool,
 }
 
 impl RowResult {
-    /// A row without a figure yet.
+    /// Creates an empty result for a row.
     pub fn new(row: &Row) -> Self {
         Self {
             id: row.id(),
@@ -84,24 +84,24 @@ impl RowResult {
         }
     }
 
-    /// A side's figures.
+    /// Returns the measurements of the named side.
     pub fn side(&self, name: &str) -> Option<&Summary> {
         self.sides.iter().find(|side| side.name == name).map(|side| &side.summary)
     }
 
-    /// A side's rate in hundredths of the limit's.
+    /// Returns a side's rate as a percentage of the limit's rate.
     pub fn percent_of_limit(&self, name: &str) -> Option<f64> {
         let limit = self.side(LIMIT)?.rate;
         (limit > 0.0).then(|| 100.0 * self.side(name).map_or(0.0, |summary| summary.rate) / limit)
     }
 
-    /// The rate in hundredths of that of the ordinary work beside it.
+    /// Returns Skep's rate as a percentage of the base workload's rate.
     pub fn percent_of_base(&self) -> Option<f64> {
         let (own, base) = (self.side(SKEP)?.rate, self.side(BASE)?.rate);
         (base > 0.0).then(|| 100.0 * own / base)
     }
 
-    /// Compares with the aim.
+    /// Records whether the result meets the aim.
     pub fn judge(&mut self, aim: Option<Aim>) {
         let summary = self.side(SKEP);
         let found = match aim {
@@ -133,7 +133,7 @@ impl RowResult {
     }
 }
 
-/// `met` and `missed` of those that were judged, and how many failed.
+/// Returns the numbers of met aims, missed aims and failed rows.
 pub fn tally(rows: &[RowResult]) -> (usize, usize, usize) {
     let judged =
         |met| rows.iter().filter(|row| row.aim.as_ref().is_some_and(|aim| aim.met == met)).count();

@@ -1,4 +1,4 @@
-//! What is measured: one row is one kind of request at one size and number of clients on one kind of cluster.
+//! A benchmark row: one kind of request, with one size and client count, on one kind of cluster.
 
 mod catalog;
 mod work;
@@ -8,32 +8,32 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub use catalog::{all, select};
-pub use work::{Across, Work};
+pub use work::{TransferSize, Workload};
 
 /// Rows that are plotted together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Family {
-    /// Gigabytes.
+    /// Writes and reads of large files.
     Large,
-    /// Small files written.
+    /// Writes of small files.
     Put,
-    /// Files read, the page cache warm.
+    /// Reads of small files with a warm page cache.
     Get,
-    /// Files read after the page cache was dropped, and parts of files.
+    /// Reads with a cold page cache, and range reads.
     Parts,
-    /// Requests about the tree.
+    /// Metadata operations on the tree.
     Tree,
-    /// What was, and many changes at once.
+    /// Reads of past states, and batches.
     History,
-    /// A bit of everything.
+    /// A mix of reads, writes and stats.
     Mixed,
-    /// Memory and time until a node serves again.
+    /// Memory usage and recovery times.
     Node,
 }
 
 impl Family {
-    /// All, in the order in which they are shown.
+    /// All families, in display order.
     pub const ALL: [Self; 8] = [
         Self::Large,
         Self::Put,
@@ -45,7 +45,7 @@ impl Family {
         Self::Node,
     ];
 
-    /// In file names.
+    /// Returns the name used in file names.
     pub fn word(self) -> &'static str {
         match self {
             Self::Large => "large",
@@ -59,7 +59,7 @@ impl Family {
         }
     }
 
-    /// For people.
+    /// Returns the heading of the family's table.
     pub fn title(self) -> &'static str {
         match self {
             Self::Large => "Large files",
@@ -74,36 +74,36 @@ impl Family {
     }
 }
 
-/// What a rate counts.
+/// The unit of a row's result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Unit {
-    /// Requests a second.
+    /// Requests per second.
     Requests,
-    /// Bytes of content a second.
+    /// Content bytes per second.
     Bytes,
-    /// Entries a second.
+    /// Entries per second.
     Entries,
-    /// No rate: bytes of memory.
+    /// Bytes of memory.
     Memory,
-    /// No rate: a time.
+    /// A duration in seconds.
     Seconds,
 }
 
-/// What a row must reach.
+/// The performance target of a row.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Aim {
-    /// Of the limit's rate, in hundredths.
+    /// At least this percentage of the limit's rate.
     PercentOfLimit(f64),
-    /// So many times as long as the base at most.
+    /// At most this multiple of the base workload's time.
     TimesOfBase(f64),
-    /// Units a second.
+    /// At least this many units per second.
     RateAtLeast(f64),
-    /// Units for each sync of one node's log, more than.
+    /// More than this many units per log sync of one node.
     PerLogSyncAbove(f64),
-    /// Milliseconds at the 99th percentile.
+    /// A 99th percentile latency below this many milliseconds.
     P99Below(f64),
-    /// Bytes or seconds.
+    /// A value below this many bytes or seconds.
     Below(f64),
 }
 
@@ -112,7 +112,7 @@ pub enum Aim {
 pub struct Setting {
     /// Nodes that were started.
     pub nodes: usize,
-    /// One of them was killed.
+    /// True if one node is killed before the row runs.
     pub one_dead: bool,
 }
 
@@ -122,44 +122,46 @@ impl fmt::Display for Setting {
     }
 }
 
-/// One row.
+/// The definition of one benchmark row.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// Which cluster.
+    /// The cluster to run on.
     pub setting: Setting,
-    /// Which table.
+    /// The table that shows the row.
     pub family: Family,
-    /// What is done.
-    pub work: Work,
-    /// By how many clients at once.
+    /// The workload that the clients run.
+    pub work: Workload,
+    /// The number of concurrent clients.
     pub clients: usize,
-    /// What must be reached, where there is an aim.
+    /// The performance target, if any.
     pub aim: Option<Aim>,
-    /// Only with `--long`, or when it is named.
+    /// True if the row runs only with `--long` or when selected by name.
     pub is_long: bool,
 }
 
 impl Row {
-    /// What the rate counts.
+    /// Returns the unit of the row's result.
     pub fn unit(&self) -> Unit {
         self.work.unit()
     }
 
-    /// The row of the ordinary work that is measured beside it, if there is one.
+    /// Returns the base row to compare with, if any.
     pub fn base(&self) -> Option<Self> {
         let (work, clients) = self.work.base(self.clients)?;
         Some(Self { work, clients, aim: None, ..self.clone() })
     }
 
-    /// Its name, as `--rows` looks at it.
+    /// Returns the name that `--rows` matches against.
     pub fn id(&self) -> String {
         let Self { setting, clients, .. } = self;
         match self.work {
-            Work::IdleMemory => format!("{setting}/memory/idle"),
-            Work::LoadedMemory => format!("{setting}/memory/loaded"),
-            Work::TakeOver => format!("{setting}/recovery/take-over"),
-            Work::Restart { .. } | Work::MemoryWith { .. } => format!("{setting}/{}", self.work),
-            Work::Restore { .. } => format!("{setting}/{}", self.work),
+            Workload::IdleMemory => format!("{setting}/memory/idle"),
+            Workload::LoadedMemory => format!("{setting}/memory/loaded"),
+            Workload::TakeOver => format!("{setting}/recovery/take-over"),
+            Workload::Restart { .. } | Workload::MemoryWith { .. } => {
+                format!("{setting}/{}", self.work)
+            }
+            Workload::Restore { .. } => format!("{setting}/{}", self.work),
             _requests => format!("{setting}/{}/c{clients}", self.work),
         }
     }

@@ -1,4 +1,4 @@
-//! A run: clusters one after the other, on each its rows, in each row rounds in turn.
+//! Runs the benchmark: starts each cluster in turn and measures its rows in alternating rounds.
 
 mod stage;
 
@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::child::end_with;
+use crate::child::exit_with_parent;
 use crate::cli::RunOptions;
 use crate::fault::Fault;
 use crate::machine::Machine;
@@ -20,32 +20,34 @@ use crate::row::{Family, Row, all, select};
 use crate::{output, report, table, work_folder};
 use stage::Stage;
 
-/// Measures and shows what was found.
+/// Runs the selected rows and prints the results.
 ///
 /// # Errors
-/// If nothing could be measured; rows that failed are in the results and make the exit code.
+/// If the run as a whole fails. Failed rows appear in the results and set the exit code.
 pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
     let rows = select(all(), options.rows.as_deref(), options.long)?;
     if options.list {
         rows.iter().for_each(|row| output::line(&row.id()));
         return Ok(ExitCode::SUCCESS);
     }
-    options.parent.map_or(Ok(()), end_with)?;
+    options.parent.map_or(Ok(()), exit_with_parent)?;
     let _own = work_folder::take(&options.dir)?;
     work_folder::check_room(&options.dir, options.rows.is_none())?;
-    let machine = Machine::look(&options.dir)?;
-    // One thread: what is not the generator's is the servers'. The kernel ends children with the thread that started them: this one.
+    let machine = Machine::detect(&options.dir)?;
+    // A single thread leaves the other cores to the servers. It also ties children to the main
+    // thread, since the kernel signals them when the spawning thread exits.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Fault::io("start", "a runtime", error))?;
     let found = runtime.block_on(async {
         let mut ending = Vec::new();
         for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
-            ending.push(signal(kind).map_err(|error| Fault::io("follow", "signals", error))?);
+            ending.push(signal(kind).map_err(|error| Fault::io("listen for", "signals", error))?);
         }
-        let ended = futures_util::future::select_all(ending.iter_mut().map(|signal| Box::pin(signal.recv())));
+        let signals = ending.iter_mut().map(|signal| Box::pin(signal.recv()));
+        let ended = futures_util::future::select_all(signals);
         tokio::select! {
             found = measure(options, &rows) => found,
-            _signal = ended => Err(Fault::new("interrupted; every process that was started is ended")),
+            _signal = ended => Err(Fault::new("interrupted; stopped all child processes")),
         }
     })?;
     let date = OffsetDateTime::now_utc()
@@ -101,7 +103,8 @@ async fn measure(options: &RunOptions, rows: &[Row]) -> Result<Vec<RowResult>, F
     Ok(found)
 }
 
-/// Rows run on the same clusters as those before them where this is the same. Large files have some of their own: what was written takes room until its cluster ends.
+/// Returns the key by which consecutive rows share clusters. Large files get their own clusters,
+/// because written data uses disk space until its cluster is deleted.
 fn stage_of(row: &Row) -> (usize, bool) {
     (row.setting.nodes, row.family == Family::Large)
 }

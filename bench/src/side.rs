@@ -1,4 +1,5 @@
-//! Something that is measured: Skep, an older Skep, the limit program, a peer. A workload knows no more of it than this.
+//! A side is a system being measured: Skep, an older Skep, the limit program or a peer. Workloads
+//! use only this interface.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,22 +8,22 @@ use http::{Method, Request};
 
 use crate::content::Content;
 use crate::fault::Fault;
-use crate::http_client::{Address, Connection, SendBody, Take};
+use crate::http_client::{Address, BodyHandling, Connection, SendBody};
 use crate::processes;
-use crate::protocol::{Operation, Protocol, Speaker};
+use crate::protocol::{Operation, Protocol, ProtocolClient};
 use crate::workload::as_f64;
 
-/// A node that is up must carry out a request within this after another was killed.
+/// The time within which the survivors must serve requests after a node is killed.
 pub const TAKE_OVER_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// What is measured.
+/// A handle to a system being measured.
 #[derive(Clone, Debug)]
 pub struct Side {
     /// `skep`, `limit`, or a name given on the command line.
     pub name: String,
-    /// How it is spoken to.
-    pub speaker: Arc<Speaker>,
+    /// The client for the system's protocol.
+    pub client: Arc<ProtocolClient>,
     /// The nodes that are up.
     pub addresses: Vec<Arc<Address>>,
     /// Their processes; empty if not known.
@@ -30,19 +31,19 @@ pub struct Side {
 }
 
 impl Side {
-    /// A connection of the client with this number; clients are dealt out over the nodes.
+    /// Returns a connection for the given client. Clients are assigned to nodes round-robin.
     ///
     /// # Panics
-    /// Never: a side has an address.
+    /// Never, since a side has at least one address.
     pub fn connection(&self, client: usize) -> Connection {
         Connection::new(Arc::clone(&self.addresses[client % self.addresses.len()]))
     }
 
-    /// Counters in `/metrics` of calls of fdatasync: of logs, and of contents.
+    /// Returns the names of the fdatasync counters for logs and for contents.
     fn sync_counters(&self) -> Option<(&'static str, &'static str)> {
-        match self.speaker.protocol() {
+        match self.client.protocol() {
             Protocol::Skep => Some(("skep_log_syncs_total", "skep_device_fsyncs_total")),
-            // It tells them together.
+            // The limit program has one counter for both.
             Protocol::Limit => Some(("", "limit_syncs_total")),
             Protocol::WebDav { .. } | Protocol::S3(_) => None,
         }
@@ -61,15 +62,15 @@ impl Side {
         Some(sum)
     }
 
-    /// A text from one node.
+    /// Fetches a path from one node as text.
     ///
     /// # Errors
-    /// If it does not answer with success.
+    /// If the request does not succeed.
     pub async fn get(&self, node: usize, path: &str) -> Result<String, Fault> {
         let request = Request::builder().method(Method::GET).uri(path).body(SendBody::Empty);
         let mut request = request.map_err(|error| Fault::new(error.to_string()))?;
-        self.speaker.add_authorization(request.headers_mut());
-        let answer = self.connection(node).request(request, Take::Keep).await?;
+        self.client.add_authorization(request.headers_mut());
+        let answer = self.connection(node).request(request, BodyHandling::Keep).await?;
         if !answer.status.is_success() {
             return Err(Fault::new(format!(
                 "GET {path} answered {}: {}",
@@ -80,10 +81,10 @@ impl Side {
         Ok(String::from_utf8_lossy(&answer.body).into_owned())
     }
 
-    /// Sends JSON to the first node; gives its answer.
+    /// Sends JSON to the first node and returns the response.
     ///
     /// # Errors
-    /// If it does not answer with success and JSON.
+    /// If the request does not succeed or the response is not JSON.
     pub async fn send(
         &self,
         method: Method,
@@ -97,8 +98,8 @@ impl Side {
         let mut request = request
             .body(SendBody::Full(body.to_string().into()))
             .map_err(|error| Fault::new(error.to_string()))?;
-        self.speaker.add_authorization(request.headers_mut());
-        let answer = self.connection(0).request(request, Take::Keep).await?;
+        self.client.add_authorization(request.headers_mut());
+        let answer = self.connection(0).request(request, BodyHandling::Keep).await?;
         if !answer.status.is_success() {
             return Err(Fault::new(format!(
                 "{path} answered {}: {}",
@@ -109,10 +110,10 @@ impl Side {
         serde_json::from_slice(&answer.body).map_err(|error| Fault::new(format!("{path}: {error}")))
     }
 
-    /// Waits until a file is written and read through every node; returns how long that took.
+    /// Waits until every node can write and read a file, and returns how long that took.
     ///
     /// # Errors
-    /// The last refusal, once the limit is over.
+    /// Returns the last error once `limit` has expired.
     pub async fn wait_serving(&self, seed: u64, limit: Duration) -> Result<Duration, Fault> {
         let begun = Instant::now();
         for node in 0..self.addresses.len() {
@@ -130,28 +131,28 @@ impl Side {
 
     async fn try_serve(&self, node: usize, seed: u64, attempt: u32) -> Result<(), Fault> {
         let mut connection = self.connection(node);
-        // One inline and one of shards.
+        // Test one inline file and one erasure-coded file.
         for length in [100, 200_000] {
             let content = Content { seed, length };
             let name = format!("probe-{seed}-{node}-{attempt}-{length}");
-            self.speaker.perform(&mut connection, &Operation::Put(name.clone(), content)).await?;
-            self.speaker.perform(&mut connection, &Operation::Get(name, content, None)).await?;
+            self.client.perform(&mut connection, &Operation::Put(name.clone(), content)).await?;
+            self.client.perform(&mut connection, &Operation::Get(name, content, None)).await?;
         }
         Ok(())
     }
 
-    /// Memory of the largest node now.
+    /// Returns the largest current resident size among the nodes.
     pub fn resident_bytes(&self) -> u64 {
         processes::resident_bytes(&self.pids)
     }
 }
 
-/// Calls of fdatasync.
+/// Counts of fdatasync calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Syncs {
-    /// By all nodes.
+    /// The total over all nodes.
     pub all: f64,
-    /// Of the log, by a node in the middle of all; 0 where that is not told apart.
+    /// The mean number of log syncs per node, or 0 if they are not counted separately.
     pub each_log: f64,
 }
 

@@ -1,5 +1,6 @@
-//! A plot of a family of rows: bars in hundredths of the machine's limit, with the spread of the rounds. Rows that the limit program does not have are drawn in
-//! hundredths of the ordinary work beside them, and say so.
+//! Plots a family of rows as bars that show the percentage of the limit and the spread of the
+//! rounds. Rows that the limit program does not support are shown relative to their base and
+//! labelled so.
 
 use std::fmt::Write;
 
@@ -14,11 +15,11 @@ const RIGHT: f64 = 190.0;
 const BAR: f64 = 14.0;
 const GAP: f64 = 10.0;
 const TOP: f64 = 56.0;
-/// Longer bars are cut; their label tells.
+/// Bars are truncated at this percentage. The label shows the real value.
 const PERCENT_MAX: f64 = 200.0;
 const COLOURS: [&str; 4] = ["#2a78b5", "#e08a1e", "#7a5195", "#4c9f70"];
 
-/// How long a side's bar is, in hundredths, and what its label says after the rate.
+/// Returns a bar's length in percent, and the text that follows the rate in its label.
 fn share(row: &RowResult, name: &str) -> Option<(f64, String)> {
     let of_base = row.percent_of_base().filter(|_percent| name == SKEP);
     match (row.percent_of_limit(name), of_base) {
@@ -31,7 +32,7 @@ fn share(row: &RowResult, name: &str) -> Option<(f64, String)> {
     }
 }
 
-/// The plot; `None` if no row of the family was measured against anything.
+/// Renders the plot. Returns `None` if no row has a limit or a base to compare with.
 pub fn plot(family: Family, rows: &[&RowResult]) -> Option<String> {
     let rows: Vec<&RowResult> =
         rows.iter().copied().filter(|row| share(row, SKEP).is_some()).collect();
@@ -78,11 +79,11 @@ pub fn plot(family: Family, rows: &[&RowResult]) -> Option<String> {
     Some(frame(family, &names, &body, LEFT + 100.0 * scale, y))
 }
 
-/// One bar.
+/// The position, size and label of one bar.
 struct Bar {
     y: f64,
     percent: f64,
-    /// Units of the plot for a hundredth of the limit.
+    /// SVG units per percentage point.
     scale: f64,
     colour: &'static str,
     label: String,
@@ -107,8 +108,10 @@ fn bar(out: &mut String, bar: &Bar, summary: &Summary) {
 
 fn frame(family: Family, names: &[&str], body: &str, limit_x: f64, height: f64) -> String {
     let mut out = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {:.0}\" font-family=\"sans-serif\" font-size=\"11\">\n\
-         <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n<text x=\"8\" y=\"18\" font-size=\"14\">{}</text>\n",
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {:.0}\" \
+         font-family=\"sans-serif\" font-size=\"11\">\n\
+         <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n\
+         <text x=\"8\" y=\"18\" font-size=\"14\">{}</text>\n",
         height + 10.0,
         family.title()
     );
@@ -117,14 +120,17 @@ fn frame(family: Family, names: &[&str], body: &str, limit_x: f64, height: f64) 
         let colour = COLOURS[place % COLOURS.len()];
         let _infallible = writeln!(
             out,
-            r#"<rect x="{x}" y="28" width="10" height="10" fill="{colour}"/><text x="{}" y="37">{name}</text>"#,
+            "<rect x=\"{x}\" y=\"28\" width=\"10\" height=\"10\" fill=\"{colour}\"/>\
+             <text x=\"{}\" y=\"37\">{name}</text>",
             x + 14.0
         );
         x += 120.0;
     }
     let _infallible = writeln!(
         out,
-        r##"<line x1="{limit_x:.1}" x2="{limit_x:.1}" y1="{}" y2="{height:.1}" stroke="#b00" stroke-dasharray="4 3"/><text x="{limit_x:.1}" y="{}" text-anchor="middle" fill="#b00">limit</text>"##,
+        "<line x1=\"{limit_x:.1}\" x2=\"{limit_x:.1}\" y1=\"{}\" y2=\"{height:.1}\" \
+         stroke=\"#b00\" stroke-dasharray=\"4 3\"/>\
+         <text x=\"{limit_x:.1}\" y=\"{}\" text-anchor=\"middle\" fill=\"#b00\">limit</text>",
         TOP - 6.0,
         TOP - 10.0
     );
@@ -151,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_limit_does_not_have_is_drawn_beside_the_base() {
+    fn rows_without_a_limit_are_plotted_against_the_base() {
         let mut row = result(400.0, 500.0);
         row.sides[1].name = BASE.to_owned();
         let svg = plot(Family::History, &[&row]).unwrap();

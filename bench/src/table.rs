@@ -1,4 +1,4 @@
-//! Results as a table for a terminal and for Markdown: a line for each row, and below it one for each side it was measured with.
+//! Formats results as terminal and Markdown tables, with one line per row and side.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table};
 
@@ -6,7 +6,7 @@ use crate::measure::Summary;
 use crate::results::{BASE, LIMIT, RowResult, SKEP};
 use crate::row::Unit;
 
-/// Heads of the columns.
+/// The column headings.
 pub const HEADER: [&str; 14] = [
     "row", "rate", "±", "of limit", "of base", "p50 ms", "p99", "p99.9", "CPU s", "gen s", "MiB",
     "syncs", "disk ×", "aim",
@@ -14,7 +14,7 @@ pub const HEADER: [&str; 14] = [
 
 const NONE: &str = "-";
 
-/// All lines of a row.
+/// Returns the cells of each of a row's lines.
 pub fn lines(row: &RowResult) -> Vec<Vec<String>> {
     let aim = row.aim.as_ref().map_or(String::new(), |aim| {
         format!("{} {}", aim.text, if aim.met { "met" } else { "MISSED" })
@@ -86,7 +86,7 @@ fn line(
     ]
 }
 
-/// Half the distance between the slowest and the fastest round, in hundredths of the median.
+/// Returns half the range between the slowest and fastest round, as a percentage of the median.
 pub fn spread_percent(summary: &Summary) -> f64 {
     if summary.rate > 0.0 {
         50.0 * (summary.rate_max - summary.rate_min) / summary.rate
@@ -99,7 +99,7 @@ fn milliseconds(value: f64) -> String {
     if value < 100.0 { format!("{value:.1}") } else { format!("{value:.0}") }
 }
 
-/// A figure with its unit.
+/// Formats a value with its unit.
 pub fn amount(value: f64, unit: Unit) -> String {
     match unit {
         Unit::Bytes => format!("{:.0} MiB/s", value / 1_048_576.0),
@@ -122,7 +122,7 @@ fn thousands(value: f64) -> String {
     out
 }
 
-/// For a terminal of 120 columns.
+/// Renders the table for a terminal of 120 columns.
 pub fn terminal(rows: &[&RowResult]) -> String {
     let mut table = Table::new();
     table
@@ -143,7 +143,7 @@ pub fn terminal(rows: &[&RowResult]) -> String {
     table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
 }
 
-/// For Markdown.
+/// Renders the table as Markdown.
 pub fn markdown(rows: &[&RowResult]) -> String {
     let mut out =
         format!("| {} |\n|---|{}---|\n", HEADER.join(" | "), "--:|".repeat(HEADER.len() - 2));

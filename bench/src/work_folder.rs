@@ -1,4 +1,5 @@
-//! The folder of one run's clusters: one run at a time in it, and what an earlier one was kept from removing goes first.
+//! The folder for a run's clusters. Only one run uses it at a time, and each run first removes the
+//! leftovers of earlier ones.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -8,26 +9,26 @@ use tempfile::TempDir;
 
 use crate::fault::Fault;
 
-/// What folders of clusters begin with.
+/// The name prefix of cluster folders.
 const PREFIX: &str = "skep-bench-";
-/// What must be free on its file system for a few rows, above what nodes leave free.
+/// The free space needed for a few rows, in addition to the nodes' reserve.
 const FREE_BYTES_MIN: u64 = 10 << 30;
-/// And for a run of all: nothing is given back before a cluster ends.
+/// The free space needed for a full run. Space is not reclaimed until a cluster is deleted.
 const FREE_BYTES_MIN_OF_ALL: u64 = 54 << 30;
-/// Nodes refuse writes below one part in so many of the disk.
+/// Nodes reject writes when the free space falls below the disk size divided by this.
 const LEFT_FREE_PART: u64 = 20;
 
-/// Makes the folder this run's until the file is dropped.
+/// Locks the folder until the returned file is dropped, and removes leftover clusters.
 ///
 /// # Errors
-/// If another run is in it.
+/// If another run holds the lock.
 pub fn take(folder: &Path) -> Result<File, Fault> {
     let cannot = |error: &dyn std::fmt::Display| Fault::io("use", folder.display(), error);
     fs::create_dir_all(folder).map_err(|error| cannot(&error))?;
     let lock = File::create(folder.join("bench.lock")).map_err(|error| cannot(&error))?;
     flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_taken| {
         Fault::new(format!("another benchmark runs in {}", folder.display()))
-            .advise("Wait for it: two would measure each other")
+            .advise("Wait for it to finish: concurrent runs distort each other's results")
     })?;
     for entry in fs::read_dir(folder).map_err(|error| cannot(&error))?.flatten() {
         if entry.file_name().to_string_lossy().starts_with(PREFIX) {
@@ -38,19 +39,19 @@ pub fn take(folder: &Path) -> Result<File, Fault> {
     Ok(lock)
 }
 
-/// Checks that there is room for what a run writes.
+/// Checks the free disk space for a run.
 ///
 /// # Errors
-/// If there is not.
+/// If there is too little.
 pub fn check_room(folder: &Path, all_rows: bool) -> Result<(), Fault> {
-    let cannot = |error: &dyn std::fmt::Display| Fault::io("look at", folder.display(), error);
+    let cannot = |error: &dyn std::fmt::Display| Fault::io("inspect", folder.display(), error);
     let stat = rustix::fs::statvfs(folder).map_err(|error| cannot(&error))?;
     let free = stat.f_bavail.saturating_mul(stat.f_frsize);
     let left_free = stat.f_blocks.saturating_mul(stat.f_frsize) / LEFT_FREE_PART;
     let wanted = left_free + if all_rows { FREE_BYTES_MIN_OF_ALL } else { FREE_BYTES_MIN };
     if free < wanted {
         let why = format!(
-            "{} GiB are free in {}, {} are wanted",
+            "{} GiB are free in {}, but {} are needed",
             free >> 30,
             folder.display(),
             wanted >> 30
@@ -62,13 +63,13 @@ pub fn check_room(folder: &Path, all_rows: bool) -> Result<(), Fault> {
     Ok(())
 }
 
-/// A folder for one cluster; goes with its value.
+/// Creates a cluster folder that is deleted on drop.
 ///
 /// # Errors
-/// If it cannot be made.
+/// If the folder cannot be created.
 pub fn cluster_folder(below: &Path) -> Result<TempDir, Fault> {
     let made = tempfile::Builder::new().prefix(PREFIX).tempdir_in(below);
-    made.map_err(|error| Fault::io("make a folder in", below.display(), error))
+    made.map_err(|error| Fault::io("create a folder in", below.display(), error))
 }
 
 #[cfg(test)]
@@ -76,7 +77,7 @@ mod tests {
     use super::{cluster_folder, take};
 
     #[test]
-    fn one_run_at_a_time_and_leftovers_go() {
+    fn locking_excludes_other_runs_and_removes_leftovers() {
         let folder = tempfile::tempdir().unwrap();
         let left = cluster_folder(folder.path()).unwrap().keep();
         let other = folder.path().join("other");

@@ -1,4 +1,4 @@
-//! Clients that carry out a row's work against one side for a while.
+//! The clients that run a row's workload against one side for one round.
 
 mod across;
 mod data;
@@ -15,19 +15,19 @@ use std::time::Instant;
 
 use futures_util::future::try_join_all;
 
-pub use data::{Data, list_whole, prepare};
+pub use data::{PreparedData, list_whole, prepare};
 use meter::Meter;
 pub(crate) use restore::restore;
 use steps::Steps;
 
 use crate::fault::Fault;
 use crate::measure::{Latencies, Round};
-use crate::row::{Row, Work};
+use crate::row::{Row, Workload};
 use crate::side::Side;
 
-/// What one client did.
+/// One client's measurements for a round.
 #[derive(Debug, Default)]
-struct Done {
+struct ClientTotals {
     latencies: Latencies,
     units: f64,
     logical_written_bytes: f64,
@@ -37,21 +37,26 @@ struct Done {
 ///
 /// # Errors
 /// The first request that failed; nothing is measured then.
-pub async fn round(side: &Side, row: &Row, data: &mut Data, seconds: f64) -> Result<Round, Fault> {
+pub async fn round(
+    side: &Side,
+    row: &Row,
+    data: &mut PreparedData,
+    seconds: f64,
+) -> Result<Round, Fault> {
     prepare(side, row, data).await?;
     let folder = data.next_round();
     match row.work {
-        Work::CopyAcross(_) | Work::MoveAcross(_) => {
-            across::round(side, row.work, data, (folder, seconds)).await
+        Workload::CopyAcross(_) | Workload::MoveAcross(_) => {
+            across::round(side, row.work, data, folder, seconds).await
         }
-        Work::Feed(_) | Work::SeenElsewhere(_) => {
-            feed::round(side, (row.work, row.clients), (folder, seconds)).await
+        Workload::Feed(_) | Workload::SeenElsewhere(_) => {
+            feed::round(side, row.work, row.clients, folder, seconds).await
         }
         _requests => requests(side, Steps::new(row.work, row.clients, folder, data), seconds).await,
     }
 }
 
-/// A round of requests that each client sends one after the other.
+/// Runs a round in which each client sends requests back to back.
 async fn requests(side: &Side, mut steps: Steps, seconds: f64) -> Result<Round, Fault> {
     steps.set_up(side).await?;
     let steps = Arc::new(steps);
@@ -66,7 +71,7 @@ async fn requests(side: &Side, mut steps: Steps, seconds: f64) -> Result<Round, 
     let running = connections.into_iter().enumerate().map(|(client, mut connection)| {
         let (side, steps) = (side.clone(), Arc::clone(&steps));
         let task = tokio::spawn(async move {
-            let mut done = Done::default();
+            let mut done = ClientTotals::default();
             let mut state = steps.client(client);
             while Instant::now() < until
                 && let Some(step) = steps.next(&mut state)
@@ -75,7 +80,7 @@ async fn requests(side: &Side, mut steps: Steps, seconds: f64) -> Result<Round, 
                 let mut bytes = 0;
                 for operation in &step.operations {
                     bytes += side
-                        .speaker
+                        .client
                         .perform_holding(&mut connection, operation, &mut state.held)
                         .await?;
                 }
@@ -98,13 +103,13 @@ async fn requests(side: &Side, mut steps: Steps, seconds: f64) -> Result<Round, 
     }
     steps.tear_down(side, round.latencies.count(), &states).await?;
     if round.latencies.count() == 0 {
-        return Err(Fault::new("not one request was made: there was nothing left to ask for")
+        return Err(Fault::new("the round finished without sending any request")
             .advise("Use a longer --seconds"));
     }
     Ok(round)
 }
 
-/// Whether the page cache can be dropped here.
+/// Returns whether this process may drop the page cache.
 pub fn can_drop_page_cache() -> bool {
     std::fs::File::options().write(true).open("/proc/sys/vm/drop_caches").is_ok()
 }
@@ -115,13 +120,13 @@ fn drop_page_cache() -> Result<(), Fault> {
         .map_err(|error| Fault::io("drop", "the page cache", error).advise("It needs root"))
 }
 
-/// Exact up to 2^53.
+/// Converts a count to a float. The result is exact up to 2^53.
 #[expect(clippy::cast_precision_loss, reason = "counts far below 2^53")]
 pub(crate) fn as_f64(number: u64) -> f64 {
     number as f64
 }
 
-/// Whether a side's protocol has the requests of some work.
-pub fn can(side: &Side, work: Work) -> bool {
-    steps::can(side, work)
+/// Returns whether a side's protocol supports a workload.
+pub fn supports(side: &Side, work: Workload) -> bool {
+    steps::supports(side, work)
 }

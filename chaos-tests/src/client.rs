@@ -1,21 +1,21 @@
-//! A WebDAV and REST client as people have them: HTTP and a password.
+//! An ordinary WebDAV and REST client that uses HTTP and a password.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use reqwest::{Method, StatusCode};
 
-/// How long an answer with metrics may be repeated, and a little more.
+/// Slightly more than the time for which a node caches its metrics response.
 const METRICS_SHARED: Duration = Duration::from_millis(250);
 
-/// What became of a request that changes something.
+/// The outcome of a mutating request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Answered with success.
+    /// The request succeeded.
     Acknowledged,
-    /// Answered with a refusal that promises no effect.
+    /// The request was rejected and is guaranteed to have had no effect.
     Refused(StatusCode, String),
-    /// No answer, or one that says unknown: it may have taken effect.
+    /// The response was missing or inconclusive, so the request may have taken effect.
     Unknown(String),
 }
 
@@ -29,10 +29,10 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client that signs in by password.
+    /// Creates a client that signs in with a password.
     ///
     /// # Panics
-    /// If no client can be made on this machine.
+    /// If the HTTP client cannot be built.
     pub fn new(base: &str, login: &str, password: &str) -> Self {
         let http = reqwest::Client::builder()
             .timeout(Duration::from_secs(120))
@@ -42,25 +42,25 @@ impl Client {
         Self { http, base: base.to_owned(), login: login.to_owned(), password: password.to_owned() }
     }
 
-    /// The same node for somebody else.
+    /// Returns a client for the same node with different credentials.
     #[must_use]
     pub fn signed_in_as(&self, login: &str, password: &str) -> Self {
         Self { login: login.to_owned(), password: password.to_owned(), ..self.clone() }
     }
 
-    /// Where it sends requests.
+    /// Returns the node's base URL.
     pub fn base(&self) -> &str {
         &self.base
     }
 
-    /// A request with the password.
+    /// Builds a request with Basic authentication.
     pub fn request(&self, method: Method, path: &str) -> reqwest::RequestBuilder {
         self.http
             .request(method, format!("{}{path}", self.base))
             .basic_auth(&self.login, Some(&self.password))
     }
 
-    /// A request by nobody.
+    /// Builds a request without credentials.
     pub fn anonymous(&self, method: Method, path: &str) -> reqwest::RequestBuilder {
         self.http.request(method, format!("{}{path}", self.base))
     }
@@ -70,7 +70,7 @@ impl Client {
         outcome(self.request(Method::PUT, &format!("/dav{path}")).body(bytes).send().await).await
     }
 
-    /// Makes a folder.
+    /// Creates a folder.
     pub async fn make_folder(&self, path: &str) -> Outcome {
         let method = Method::from_bytes(b"MKCOL").expect("a method");
         outcome(self.request(method, &format!("/dav{path}")).send().await).await
@@ -81,10 +81,10 @@ impl Client {
         outcome(self.request(Method::DELETE, &format!("/dav{path}")).send().await).await
     }
 
-    /// Reads a file whole; `None` if it is not there.
+    /// Reads a whole file. Returns `None` if it does not exist.
     ///
     /// # Errors
-    /// A sentence for anything that is neither the file nor a clear absence.
+    /// Fails unless the response is a complete 200 or a 404.
     pub async fn get(&self, path: &str) -> Result<Option<Bytes>, String> {
         let answer = self
             .request(Method::GET, &format!("/dav{path}"))
@@ -98,10 +98,10 @@ impl Client {
         }
     }
 
-    /// A range of a file.
+    /// Reads an inclusive byte range of a file.
     ///
     /// # Errors
-    /// A sentence for anything but 206.
+    /// Fails unless the response is a complete 206.
     pub async fn get_range(&self, path: &str, first: u64, last: u64) -> Result<Bytes, String> {
         let request = self
             .request(Method::GET, &format!("/dav{path}"))
@@ -113,12 +113,14 @@ impl Client {
         }
     }
 
-    /// An access token for REST calls.
+    /// Signs in and returns an access token for REST calls.
     ///
     /// # Errors
-    /// A sentence if the sign-in is refused.
+    /// Fails if the sign-in is rejected.
     pub async fn token(&self) -> Result<String, String> {
-        let info = serde_json::json!({"AuthInfo": {"type": "credentials", "login": self.login, "password": self.password}});
+        let info = serde_json::json!({
+            "AuthInfo": {"type": "credentials", "login": self.login, "password": self.password},
+        });
         let answer =
             self.http.post(format!("{}/a/frontend/session", self.base)).json(&info).send().await;
         let answer: serde_json::Value =
@@ -126,10 +128,10 @@ impl Client {
         answer["JWT"].as_str().map(str::to_owned).ok_or_else(|| format!("no JWT in {answer}"))
     }
 
-    /// A REST call; the status and the body.
+    /// Sends a REST request and returns the status and body.
     ///
     /// # Errors
-    /// A sentence if there is no answer or no JSON.
+    /// Fails if the node does not respond or the body is not JSON.
     pub async fn rest(
         &self,
         token: &str,
@@ -153,10 +155,10 @@ impl Client {
             .map_err(|error| format!("{status}: {error}: {text}"))
     }
 
-    /// A page without signing in.
+    /// Fetches a page without signing in.
     ///
     /// # Errors
-    /// A sentence if there is no answer.
+    /// Fails if the node does not respond.
     pub async fn open(&self, path: &str) -> Result<(StatusCode, String), String> {
         let answer = self
             .http
@@ -168,28 +170,28 @@ impl Client {
         Ok((status, answer.text().await.map_err(|error| error.to_string())?))
     }
 
-    /// `/metrics`, in Prometheus' text format.
+    /// Fetches `/metrics` in the Prometheus text format.
     ///
     /// # Errors
-    /// The node does not answer.
+    /// Fails if the node does not respond.
     pub async fn metrics(&self) -> Result<String, String> {
-        // Answers within a moment share one text.
+        // Wait for the node's cached response to expire.
         tokio::time::sleep(METRICS_SHARED).await;
         Ok(self.open("/metrics").await?.1)
     }
 
-    /// The value of a counter in `/metrics`, all labels added up.
+    /// Returns a counter's value, summed over all labels.
     ///
     /// # Errors
-    /// A sentence if there is no answer.
+    /// Fails if the node does not respond.
     pub async fn counter(&self, name: &str) -> Result<u64, String> {
         self.counter_of(name, "").await
     }
 
-    /// The value of a counter in `/metrics` where a label has a value (`name="value"`).
+    /// Returns a counter's value, summed over the series that match `label` (`name="value"`).
     ///
     /// # Errors
-    /// A sentence if there is no answer.
+    /// Fails if the node does not respond.
     pub async fn counter_of(&self, name: &str, label: &str) -> Result<u64, String> {
         let text = self.metrics().await?;
         let values = text

@@ -1,7 +1,7 @@
-//! A cluster of real processes on loopback, made by `skep dev`.
+//! A cluster of real processes on loopback, started by `skep dev`.
 //!
-//! Only processes that were started here are ended, by their ids. One cluster runs at a time: elections and time-outs are measured on what
-//! the machine has.
+//! Only processes started here are signalled, and only by pid. One cluster runs at a time, because
+//! elections and timeouts are sensitive to the machine's load.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,66 +15,66 @@ use tokio::sync::{Mutex, MutexGuard};
 
 use crate::client::Client;
 use crate::processes::{
-    Said, free_ports, is_running, is_skep, signal, skep_binary, skep_for, wait_until_gone,
+    CommandOutput, free_ports, is_running, is_skep, signal, skep_binary, skep_for, wait_until_gone,
 };
 use crate::wait::{INTERVAL, wait_for};
 
 /// How long a cluster may take until every node is ready.
 const READY_LIMIT: Duration = Duration::from_secs(90);
-/// How long killed processes may take to be gone.
+/// How long killed processes may take to exit.
 const GONE_LIMIT: Duration = Duration::from_secs(10);
-/// How long a node may take to end in order.
+/// How long a node may take to shut down gracefully.
 const STOP_LIMIT: Duration = Duration::from_secs(30);
 /// Lines of each log that a failed test shows.
 const LOG_LINES_SHOWN: usize = 40;
-/// Clusters take turns.
+/// Ensures that only one cluster runs at a time.
 pub(crate) static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 /// Password of the admin in all tests.
 pub const PASSWORD: &str = "correct horse battery staple";
 
-/// What `skep dev` writes when every node is ready.
+/// The file that `skep dev` writes once every node is ready.
 #[derive(Clone, Debug, Deserialize)]
-pub struct ClusterFile {
+pub struct TestClusterFile {
     /// The nodes in the order of their ids.
-    pub nodes: Vec<NodeEntry>,
+    pub nodes: Vec<TestNodeEntry>,
 }
 
-/// A node in the file.
+/// A node as listed in the [`TestClusterFile`].
 #[derive(Clone, Debug, Deserialize)]
-pub struct NodeEntry {
-    /// Its id.
+pub struct TestNodeEntry {
+    /// The node id.
     pub id: u64,
     /// URL of its API.
     pub api: String,
-    /// Its process when the file was written.
+    /// The process id at the time the file was written.
     pub pid: i32,
-    /// Its configuration.
+    /// The path of the configuration file.
     pub config: PathBuf,
-    /// Its data folders.
+    /// The node's data and device folders.
     pub data: Vec<PathBuf>,
 }
 
-/// How to make a cluster.
+/// Options for starting a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterOptions {
-    /// Nodes.
+    /// The number of nodes.
     pub nodes: usize,
-    /// More arguments of `skep dev`.
+    /// Extra arguments for `skep dev`.
     pub arguments: Vec<String>,
-    /// Where it lives; a temporary folder if absent.
+    /// The cluster's folder, or `None` for a temporary folder.
     pub folder: Option<PathBuf>,
-    /// Variables of all processes.
+    /// Environment variables for all processes.
     pub environment: Vec<(String, String)>,
 }
 
 impl ClusterOptions {
-    /// So many nodes with everything else by default.
+    /// Returns the default options for the given number of nodes.
     pub fn nodes(nodes: usize) -> Self {
         Self { nodes, arguments: Vec::new(), folder: None, environment: Vec::new() }
     }
 }
 
-/// A running cluster; ends with its value.
+/// A running cluster. Dropping it kills all nodes.
 #[derive(Debug)]
 pub struct Cluster {
     options: ClusterOptions,
@@ -82,11 +82,11 @@ pub struct Cluster {
     _temporary: Option<TempDir>,
     port: u16,
     dev: Child,
-    /// Nodes started again by hand.
+    /// Nodes that the test restarted itself, by index.
     own: Vec<(usize, Child)>,
     _turn: MutexGuard<'static, ()>,
-    /// What `skep dev` wrote.
-    pub file: ClusterFile,
+    /// The node list that `skep dev` wrote.
+    pub file: TestClusterFile,
 }
 
 impl Cluster {
@@ -102,10 +102,10 @@ impl Cluster {
             .folder
             .clone()
             .or_else(|| temporary.as_ref().map(|own| own.path().join("cluster")))
-            .expect("one of both");
+            .expect("the folder is either given or temporary");
         let port = free_ports(u16::try_from(options.nodes).expect("few nodes"));
         let dev = spawn_dev(&options, &folder, port);
-        let file = ClusterFile { nodes: Vec::new() };
+        let file = TestClusterFile { nodes: Vec::new() };
         let mut cluster = Self {
             options,
             folder,
@@ -120,7 +120,7 @@ impl Cluster {
         cluster
     }
 
-    /// Ends everything and starts it again from what is on the disks.
+    /// Kills all nodes and restarts them from their stored state.
     pub async fn restart_all(&mut self) {
         self.kill_all();
         self.start_all().await;
@@ -132,7 +132,7 @@ impl Cluster {
         self.wait_ready().await;
     }
 
-    /// Variables for all processes from the next start on.
+    /// Sets the environment variables of all processes started after this call.
     pub fn set_environment(&mut self, environment: &[(&str, &str)]) {
         self.options.environment = environment
             .iter()
@@ -146,10 +146,10 @@ impl Cluster {
         }
     }
 
-    /// Starts everything again, which may fail; it has so long.
+    /// Restarts all nodes and waits up to `limit` for them.
     ///
     /// # Errors
-    /// A sentence if the nodes are not ready in time.
+    /// Fails if the nodes are not ready in time.
     pub async fn try_start_all(&mut self, limit: Duration) -> Result<(), String> {
         self.dev = spawn_dev(&self.options, &self.folder, self.port);
         self.ready(limit).await
@@ -157,7 +157,7 @@ impl Cluster {
 
     async fn ready(&mut self, limit: Duration) -> Result<(), String> {
         let path = self.folder.join("cluster.json");
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
             if let Ok(file) = fs::read(&path) {
                 self.file = serde_json::from_slice(&file)
@@ -165,62 +165,62 @@ impl Cluster {
                 return Ok(());
             }
             let ended = self.dev.try_wait().map_err(|error| error.to_string())?;
-            if ended.is_some() || begun.elapsed() > limit {
+            if ended.is_some() || started.elapsed() > limit {
                 let log = fs::read_to_string(self.folder.with_extension("log")).unwrap_or_default();
                 return Err(format!(
-                    "the cluster is not ready after {:?}, skep dev ended: {ended:?}; it said:\n{log}",
-                    begun.elapsed()
+                    "cluster not ready after {:?}; skep dev exit status: {ended:?}; log:\n{log}",
+                    started.elapsed()
                 ));
             }
             tokio::time::sleep(INTERVAL).await;
         }
     }
 
-    /// A client of a node, by its place from 0, as the admin.
-    pub fn client(&self, place: usize) -> Client {
-        Client::new(&self.file.nodes[place].api, "admin", PASSWORD)
+    /// Returns an admin client for the node at a zero-based index.
+    pub fn client(&self, index: usize) -> Client {
+        Client::new(&self.file.nodes[index].api, "admin", PASSWORD)
     }
 
-    /// Clients of all nodes.
+    /// Returns an admin client for each node.
     pub fn clients(&self) -> Vec<Client> {
-        (0..self.file.nodes.len()).map(|place| self.client(place)).collect()
+        (0..self.file.nodes.len()).map(|index| self.client(index)).collect()
     }
 
-    /// Ends a node's process without warning.
-    pub fn kill(&mut self, place: usize) {
-        if let Some(found) = self.own.iter().position(|(own, _)| *own == place) {
+    /// Kills a node with SIGKILL.
+    pub fn kill(&mut self, index: usize) {
+        if let Some(found) = self.own.iter().position(|(own, _)| *own == index) {
             let (_, mut child) = self.own.remove(found);
             child.kill().expect("the child was started here");
-            child.wait().expect("it ends");
+            child.wait().expect("a killed child exits");
             return;
         }
-        signal(self.file.nodes[place].pid, Signal::KILL);
-        wait_until_gone(&[self.file.nodes[place].pid], GONE_LIMIT);
+        signal(self.file.nodes[index].pid, Signal::KILL);
+        wait_until_gone(&[self.file.nodes[index].pid], GONE_LIMIT);
     }
 
-    /// Ends several nodes' processes without warning.
-    pub fn kill_nodes(&mut self, places: &[usize]) {
-        places.iter().for_each(|place| self.kill(*place));
+    /// Kills several nodes with SIGKILL.
+    pub fn kill_nodes(&mut self, indexes: &[usize]) {
+        indexes.iter().for_each(|index| self.kill(*index));
     }
 
-    /// Tells a node to end in order and waits until it has.
+    /// Shuts a node down gracefully and waits for it to exit.
     ///
     /// # Panics
-    /// If it has not in time.
-    pub async fn stop(&mut self, place: usize) {
-        let pid = self.pid(place);
+    /// If it does not exit in time.
+    pub async fn stop(&mut self, index: usize) {
+        let pid = self.pid(index);
         signal(pid, Signal::TERM);
-        self.wait_ended(place, STOP_LIMIT).await;
+        self.wait_ended(index, STOP_LIMIT).await;
     }
 
-    /// Waits until a node's process has ended by itself.
+    /// Waits for a node to exit on its own.
     ///
     /// # Panics
-    /// If it has not in time.
-    pub async fn wait_ended(&mut self, place: usize, limit: Duration) {
-        let pid = self.pid(place);
-        wait_for("a node to end", limit, async || {
-            let ended = match self.own.iter_mut().find(|(own, _)| *own == place) {
+    /// If it does not exit in time.
+    pub async fn wait_ended(&mut self, index: usize, limit: Duration) {
+        let pid = self.pid(index);
+        wait_for("a node to exit", limit, async || {
+            let ended = match self.own.iter_mut().find(|(own, _)| *own == index) {
                 Some((_, child)) => child.try_wait().is_ok_and(|status| status.is_some()),
                 None => !is_running(pid),
             };
@@ -229,23 +229,23 @@ impl Cluster {
         .await;
     }
 
-    /// Starts a node again that was killed, and waits until it is ready.
-    pub async fn start_again(&mut self, place: usize) {
-        self.start_unready(place);
-        self.wait_node_ready(place).await;
+    /// Restarts a stopped node and waits until it is ready.
+    pub async fn start_again(&mut self, index: usize) {
+        self.start_unready(index);
+        self.wait_node_ready(index).await;
     }
 
-    fn spawn_node(&self, place: usize, environment: &[(&str, &str)]) -> Child {
+    fn spawn_node(&self, index: usize, environment: &[(&str, &str)]) -> Child {
         let log = fs::File::options()
             .append(true)
             .create(true)
-            .open(self.folder.with_extension(format!("n{place}.log")))
+            .open(self.folder.with_extension(format!("n{index}.log")))
             .expect("a log");
         let mut command = Command::new(skep_binary());
         command
             .arg("node")
             .arg("--config")
-            .arg(&self.file.nodes[place].config)
+            .arg(&self.file.nodes[index].config)
             .stdin(Stdio::null());
         command.envs(
             self.options.environment.iter().map(|(name, value)| (name.as_str(), value.as_str())),
@@ -258,27 +258,27 @@ impl Cluster {
     }
 
     /// Starts a node with a failpoint armed, without waiting for anything.
-    pub fn start_armed(&mut self, place: usize, armed: &str) {
-        self.forget_ended(place);
-        let child = self.spawn_node(place, &[("SKEP_FAILPOINTS", armed)]);
-        self.own.push((place, child));
+    pub fn start_armed(&mut self, index: usize, armed: &str) {
+        self.forget_ended(index);
+        let child = self.spawn_node(index, &[("SKEP_FAILPOINTS", armed)]);
+        self.own.push((index, child));
     }
 
-    /// Shows the last lines of all logs: the folder goes with the test.
-    #[expect(clippy::print_stderr, reason = "a failed test says what its processes said")]
-    fn tell_logs(&mut self) {
+    /// Prints the last lines of all logs, because the folder is deleted after the test.
+    #[expect(clippy::print_stderr, reason = "a failed test prints its nodes' logs")]
+    fn print_logs(&mut self) {
         let names = (1..=self.options.nodes)
             .map(|node| self.folder.join(format!("n{node}")).join("log.txt"));
         let again = (0..self.options.nodes)
-            .map(|place| self.folder.with_extension(format!("n{place}.log")));
+            .map(|index| self.folder.with_extension(format!("n{index}.log")));
         for log in names.chain(again).chain([self.folder.with_extension("log")]) {
             if let Ok(text) = fs::read_to_string(&log) {
                 eprintln!("== the end of {}\n{}", log.display(), end_of(&text, LOG_LINES_SHOWN));
             }
         }
-        for (place, child) in &mut self.own {
+        for (index, child) in &mut self.own {
             eprintln!(
-                "== node at place {place}, started again as process {}: {:?}",
+                "== node {index}, restarted as process {}: {:?}",
                 child.id(),
                 child.try_wait()
             );
@@ -286,28 +286,28 @@ impl Cluster {
     }
 
     /// Starts a node without waiting for anything.
-    pub fn start_unready(&mut self, place: usize) {
-        self.forget_ended(place);
-        let child = self.spawn_node(place, &[]);
-        self.own.push((place, child));
+    pub fn start_unready(&mut self, index: usize) {
+        self.forget_ended(index);
+        let child = self.spawn_node(index, &[]);
+        self.own.push((index, child));
     }
 
-    /// A node that was started again and has ended gives its place to the next process.
-    fn forget_ended(&mut self, place: usize) {
+    /// Forgets an exited process, so that its successor is found under the same index.
+    fn forget_ended(&mut self, index: usize) {
         self.own.retain_mut(|(own, child)| {
-            *own != place || child.try_wait().is_ok_and(|status| status.is_none())
+            *own != index || child.try_wait().is_ok_and(|status| status.is_none())
         });
     }
 
-    /// Whether a node that was started again has ended.
-    pub fn has_ended(&mut self, place: usize) -> bool {
-        let found = self.own.iter_mut().find(|(own, _)| *own == place);
+    /// Returns whether a restarted node has exited.
+    pub fn has_ended(&mut self, index: usize) -> bool {
+        let found = self.own.iter_mut().find(|(own, _)| *own == index);
         found.is_none_or(|(_, child)| child.try_wait().is_ok_and(|status| status.is_some()))
     }
 
-    /// Waits until a node says that it is ready.
-    pub async fn wait_node_ready(&self, place: usize) {
-        let client = self.client(place);
+    /// Waits until a node reports that it is ready.
+    pub async fn wait_node_ready(&self, index: usize) {
+        let client = self.client(index);
         wait_for("the node to be ready", READY_LIMIT, async || {
             match client.open("/readyz").await? {
                 (status, _) if status.is_success() => Ok(()),
@@ -318,46 +318,46 @@ impl Cluster {
     }
 
     /// Runs `skep` with these arguments and a node's configuration.
-    pub fn skep(&self, place: usize, arguments: &[&str]) -> Said {
-        skep_for(&self.file.nodes[place].config, arguments)
+    pub fn skep(&self, index: usize, arguments: &[&str]) -> CommandOutput {
+        skep_for(&self.file.nodes[index].config, arguments)
     }
 
-    /// `skep status --json` by a node's configuration.
+    /// Runs `skep status --json` on a node.
     ///
     /// # Errors
-    /// What the command said.
-    pub fn status(&self, place: usize) -> Result<serde_json::Value, String> {
-        let said = self.skep(place, &["status", "--json"]).good()?;
-        serde_json::from_str(&said).map_err(|error| error.to_string())
+    /// Returns the command's output if it fails.
+    pub fn status(&self, index: usize) -> Result<serde_json::Value, String> {
+        let output = self.skep(index, &["status", "--json"]).into_stdout()?;
+        serde_json::from_str(&output).map_err(|error| error.to_string())
     }
 
-    /// The place of the node that leads a group, as a node sees it.
+    /// Returns the index of a group's leader according to node `asked`.
     pub fn leader(&self, asked: usize, group: &str) -> Option<usize> {
         let status = self.status(asked).ok()?;
         let groups = status["groups"].as_array()?;
         let group = groups.iter().find(|row| row["name"] == group)?;
-        self.place_of(group["leader"].as_u64()?)
+        self.index_of(group["leader"].as_u64()?)
     }
 
-    /// The place of a node by its id.
-    pub fn place_of(&self, id: u64) -> Option<usize> {
+    /// Returns the index of the node with the given id.
+    pub fn index_of(&self, id: u64) -> Option<usize> {
         self.file.nodes.iter().position(|node| node.id == id)
     }
 
-    /// Stops a node's process in its tracks, as a machine does that hangs: its connections stay open and nothing answers.
-    pub fn freeze(&self, place: usize) {
-        signal(self.pid(place), Signal::STOP);
+    /// Suspends a node to simulate a hung machine: connections stay open but get no response.
+    pub fn freeze(&self, index: usize) {
+        signal(self.pid(index), Signal::STOP);
     }
 
-    /// Lets a frozen node go on.
-    pub fn thaw(&self, place: usize) {
-        signal(self.pid(place), Signal::CONT);
+    /// Resumes a frozen node.
+    pub fn thaw(&self, index: usize) {
+        signal(self.pid(index), Signal::CONT);
     }
 
-    /// The process of a node now.
-    pub fn pid(&self, place: usize) -> i32 {
-        let own = self.own.iter().find(|(own, _)| *own == place).map(|(_, child)| child.id());
-        own.map_or(self.file.nodes[place].pid, |id| {
+    /// Returns a node's current process id.
+    pub fn pid(&self, index: usize) -> i32 {
+        let own = self.own.iter().find(|(own, _)| *own == index).map(|(_, child)| child.id());
+        own.map_or(self.file.nodes[index].pid, |id| {
             i32::try_from(id).expect("process ids are small")
         })
     }
@@ -367,7 +367,7 @@ impl Cluster {
         let names = (1..=self.file.nodes.len().max(self.options.nodes))
             .map(|node| self.folder.join(format!("n{node}")).join("log.txt"));
         let again = (0..self.options.nodes)
-            .map(|place| self.folder.with_extension(format!("n{place}.log")));
+            .map(|index| self.folder.with_extension(format!("n{index}.log")));
         let files = names.chain(again).chain([self.folder.with_extension("log")]);
         files
             .filter_map(|file| fs::read(file).ok())
@@ -375,10 +375,10 @@ impl Cluster {
             .collect()
     }
 
-    /// Waits until nothing waits for repair.
-    pub async fn wait_repaired(&self, place: usize, limit: Duration) {
+    /// Waits until no chunk needs repair.
+    pub async fn wait_repaired(&self, index: usize, limit: Duration) {
         wait_for("full redundancy", limit, async || {
-            let status = self.status(place)?;
+            let status = self.status(index)?;
             let datasources = status["datasources"].as_array().cloned().unwrap_or_default();
             let all_there =
                 !datasources.is_empty() && datasources.iter().all(|row| row["available"] == true);
@@ -390,7 +390,7 @@ impl Cluster {
         .await;
     }
 
-    /// Ends all processes without warning.
+    /// Kills all processes with SIGKILL.
     pub fn kill_all(&mut self) {
         for (_, child) in &mut self.own {
             let _already_dead = child.kill();
@@ -398,7 +398,8 @@ impl Cluster {
         }
         self.own.clear();
         let pids: Vec<i32> = self.file.nodes.iter().map(|node| node.pid).collect();
-        // The nodes first: when `skep dev` ends, those that are left would end in order, and that takes them a while.
+        // Kill the nodes first. If `skep dev` died first, they would start a slow graceful
+        // shutdown.
         for pid in &pids {
             if is_skep(*pid) {
                 signal(*pid, Signal::KILL);
@@ -410,7 +411,7 @@ impl Cluster {
         let _absent = fs::remove_file(self.folder.join("cluster.json"));
     }
 
-    /// Where it lives.
+    /// Returns the cluster's folder.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -419,13 +420,13 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.tell_logs();
+            self.print_logs();
         }
         self.kill_all();
     }
 }
 
-/// The end of a text, from the beginning of a line.
+/// Returns the last `lines` lines of a text.
 fn end_of(text: &str, lines: usize) -> String {
     let from = text.lines().count().saturating_sub(lines);
     text.lines().skip(from).collect::<Vec<_>>().join("\n")

@@ -1,17 +1,18 @@
-//! Contents made from a seed, so that they are compared without being kept.
+//! Contents generated from a seed, so that tests can verify them without keeping a copy.
 
 use bytes::Bytes;
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
 
-/// Random bytes of a seed.
+/// Returns deterministic pseudo-random bytes.
 pub fn random_bytes(seed: u64, length: usize) -> Bytes {
     let mut bytes = vec![0; length];
     StdRng::seed_from_u64(seed).fill_bytes(&mut bytes);
     bytes.into()
 }
 
-/// A length of each size class in turn: inline, whole copies, erasure-coded, and several chunks.
+/// Returns a length that cycles through the size classes as the seed increases: inline, replicated,
+/// erasure-coded and multi-chunk.
 pub fn length_of(seed: u64) -> usize {
     let spread = usize::try_from(seed % 997).expect("below a thousand");
     match seed % 8 {

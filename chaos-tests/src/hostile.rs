@@ -1,12 +1,13 @@
-//! A hostile client: breaks off uploads and downloads at any byte, sends the same or nearly the same contents again, and renames,
-//! copies and deletes folders meanwhile.
+//! A hostile client that aborts transfers at any byte, resends identical or nearly identical
+//! contents, and renames, copies and deletes in between.
 //!
-//! Each client has a folder of its own, so that it knows exactly what must be there. Contents come from a small common stock, so
-//! that all clients store equal bytes all the time: one wrong deletion then shows in somebody else's file. Everything follows
-//! from a seed, except how the requests of several clients interleave.
+//! Each client has its own folder, so it knows exactly which files must exist. Contents come from a
+//! small shared set, so clients constantly store the same bytes and a wrong deletion shows up in
+//! another client's file. The seed determines everything except how clients interleave.
 
 mod content;
-mod upload;
+mod restore;
+pub mod upload;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -18,53 +19,60 @@ use reqwest::{Method, StatusCode};
 use crate::client::{Client, Outcome};
 use crate::oracle::READABLE_WITHIN;
 use crate::wait::INTERVAL;
-use content::Content;
+use content::StockContent;
 
-/// Files that a client changes in each folder: few, so that most uploads replace something.
+/// The number of file names per folder. It is small, so that most uploads overwrite a file.
 const NAMES: u32 = 5;
 /// Folders that a client changes at a time.
 const FOLDERS_MAX: usize = 4;
+/// A folder with more files than this is not changed any further.
+const FILES_MAX: usize = 12;
+/// The number of finished folders that a client keeps, so that a run of hours fits on a disk.
+const SETTLED_MAX: usize = 8;
 
-/// The contents that a file may have; `None` stands for an absent file. One entry alone is certain.
-type Possible = Vec<Option<Content>>;
+/// The contents that a file may have, where `None` means absent. A single element means that the
+/// state is known.
+type PossibleContents = Vec<Option<StockContent>>;
 
-/// A folder and the places where it may be: several after a renaming without an answer.
+/// A folder and its possible paths. It has several after a rename with an unknown outcome.
 #[derive(Clone, Debug, Default)]
-struct Folder {
+struct TrackedFolder {
     places: Vec<String>,
-    files: BTreeMap<String, Possible>,
-    /// Names that are not used any more. A request without an answer may still take effect, even after a later one that was
-    /// answered; so nothing else is done to its file.
+    files: BTreeMap<String, PossibleContents>,
+    /// The number of retired names per file number. An unanswered request may still take effect,
+    /// even after a later request completed, so its file is never modified again.
     left_alone: BTreeMap<u32, u32>,
 }
 
-/// Counts of what a client did.
+/// Counters of a client's operations.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Tally {
-    /// Uploads answered with success.
+pub struct HostileStats {
+    /// The number of successful uploads.
     pub acknowledged: u64,
-    /// Uploads broken off.
+    /// The number of aborted uploads.
     pub broken_off: u64,
     /// Folders renamed or copied.
     pub folders: u64,
+    /// Folders restored to an earlier instant.
+    pub restored: u64,
 }
 
-/// One client.
+/// A hostile client and the state it expects its files to have.
 #[derive(Debug)]
-pub struct Hostile {
+pub struct HostileClient {
     clients: Vec<Client>,
     random: StdRng,
     root: String,
     next_folder: usize,
-    folders: Vec<Folder>,
-    /// Folders of which it is not certain where they are; they are left alone until the end.
-    settled: Vec<Folder>,
-    /// What it did so far.
-    pub tally: Tally,
+    folders: Vec<TrackedFolder>,
+    /// Copies and folders with an uncertain path. They are not touched until the final check.
+    settled: Vec<TrackedFolder>,
+    /// The operations performed so far.
+    pub tally: HostileStats,
 }
 
-impl Hostile {
-    /// Makes a client that uses all nodes, with a folder below `/common-files`.
+impl HostileClient {
+    /// Creates a client that uses all nodes, and its folder under `/common-files`.
     pub async fn new(clients: Vec<Client>, seed: u64, number: usize) -> Self {
         let root = format!("/common-files/hostile-{number}");
         let random = StdRng::seed_from_u64(
@@ -79,20 +87,28 @@ impl Hostile {
             next_folder: 0,
             folders: Vec::new(),
             settled: Vec::new(),
-            tally: Tally::default(),
+            tally: HostileStats::default(),
         }
     }
 
-    /// Works until the time is over.
-    pub async fn run(&mut self, until: Instant) {
+    /// Performs random operations until the deadline.
+    pub async fn run(&mut self, until: Instant, pause: Duration) {
         while Instant::now() < until {
+            tokio::time::sleep(pause).await;
+            if self.settled.len() > SETTLED_MAX {
+                self.verify_and_delete_folder().await;
+            }
             if self.folders.len() < FOLDERS_MAX {
                 self.make_folder().await;
                 continue;
             }
             let place = self.random.random_range(0..self.folders.len());
             match self.random.random_range(0..100) {
-                0..40 => self.put(place).await,
+                _ if self.folders[place].files.len() > FILES_MAX => {
+                    self.settled.push(self.folders.remove(place));
+                }
+                0..36 => self.put(place).await,
+                36..40 => self.change_and_restore(place).await,
                 40..65 => self.put_broken_off(place).await,
                 65..80 => self.read(place).await,
                 80..84 => self.read_broken_off(place).await,
@@ -100,6 +116,18 @@ impl Hostile {
                 90..95 => self.copy(place).await,
                 _ => self.delete_file(place).await,
             }
+        }
+    }
+
+    /// Reads back one of the older finished folders and deletes it. It may share contents with
+    /// folders that remain.
+    async fn verify_and_delete_folder(&mut self) {
+        let folder = self.settled.remove(self.random.random_range(0..SETTLED_MAX / 2));
+        let client = self.client();
+        let wrong = folder.check(&client).await;
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+        for place in &folder.places {
+            let _any_outcome = client.delete(place).await;
         }
     }
 
@@ -116,7 +144,7 @@ impl Hostile {
     async fn make_folder(&mut self) {
         let (client, place) = (self.client(), self.new_place());
         if client.make_folder(&place).await == Outcome::Acknowledged {
-            self.folders.push(Folder { places: vec![place], ..Folder::default() });
+            self.folders.push(TrackedFolder { places: vec![place], ..TrackedFolder::default() });
         }
     }
 
@@ -130,16 +158,16 @@ impl Hostile {
 
     async fn put(&mut self, folder: usize) {
         let (client, (path, name), content) =
-            (self.client(), self.draw_file(folder), Content::draw(&mut self.random));
+            (self.client(), self.draw_file(folder), StockContent::draw(&mut self.random));
         let outcome = client.put(&path, content.bytes()).await;
         self.tally.acknowledged += u64::from(outcome == Outcome::Acknowledged);
         self.folders[folder].note(&name, Some(content), &outcome);
     }
 
-    /// Closes the connection after some bytes, or right after the last one while the server is still at work.
+    /// Closes the connection midway, or right after the last byte while the server is still busy.
     async fn put_broken_off(&mut self, folder: usize) {
         let (client, (path, name), content) =
-            (self.client(), self.draw_file(folder), Content::draw(&mut self.random));
+            (self.client(), self.draw_file(folder), StockContent::draw(&mut self.random));
         let length = content.length();
         let sent_max = if self.random.random_bool(0.5) {
             length
@@ -152,9 +180,13 @@ impl Hostile {
         self.tally.broken_off += 1;
         match was_answered {
             Some(outcome) => self.folders[folder].note(&name, Some(content), &outcome),
-            // A body that was sent whole may have become a file; one that was not must leave nothing.
+            // A complete body may have been committed. A partial body must have no effect.
             None if sent_max == length => {
-                self.folders[folder].note(&name, Some(content), &Outcome::Unknown("it left".into()))
+                self.folders[folder].note(
+                    &name,
+                    Some(content),
+                    &Outcome::Unknown("aborted".into()),
+                );
             }
             None => {}
         }
@@ -173,7 +205,7 @@ impl Hostile {
     async fn read_broken_off(&mut self, folder: usize) {
         let (client, (path, _)) = (self.client(), self.draw_file(folder));
         if let Ok(mut answer) = client.request(Method::GET, &format!("/dav{path}")).send().await {
-            // The rest is dropped with the answer.
+            // Dropping the response discards the rest of the body.
             for _ in 0..self.random.random_range(0..4) {
                 let _piece = answer.chunk().await;
             }
@@ -195,14 +227,22 @@ impl Hostile {
     }
 
     async fn copy(&mut self, folder: usize) {
-        let (client, to) = (self.client(), self.new_place());
+        let (client, mut to) = (self.client(), self.new_place());
+        if self.random.random_bool(0.3) {
+            // This is another datasource, so a job stores the contents again.
+            to = format!("/personal-files/copy{}", to.replace('/', "-"));
+        }
         // A file that may still change is not certain in the copy either.
         let files = self.folders[folder].files.clone();
         self.tally.folders += 1;
         if transfer(&client, "COPY", &self.folders[folder].places[0], &to).await
             == Outcome::Acknowledged
         {
-            self.settled.push(Folder { places: vec![to], files, ..Folder::default() });
+            self.settled.push(TrackedFolder {
+                places: vec![to],
+                files,
+                ..TrackedFolder::default()
+            });
         }
     }
 
@@ -217,31 +257,36 @@ impl Hostile {
         self.folders.iter().chain(&self.settled).map(|folder| folder.files.len()).sum()
     }
 
-    /// Reads every file through a node.
+    /// Reads and verifies every file through one node.
     ///
     /// # Errors
-    /// A sentence for each file that is not as it must be.
+    /// Returns one message per incorrect file.
     pub async fn check(&self, client: &Client) -> Result<(), Vec<String>> {
         let mut wrong = Vec::new();
         for folder in self.folders.iter().chain(&self.settled) {
-            let place = folder.find(client).await;
-            for name in folder.files.keys() {
-                let path = format!("{place}/{name}");
-                let judged = read_patiently(client, &path)
-                    .await
-                    .and_then(|found| folder.judge(name, found.as_deref()));
-                wrong.extend(
-                    judged.err().map(|why| format!("{path} through {}: {why}", client.base())),
-                );
-            }
+            wrong.extend(folder.check(client).await);
         }
         if wrong.is_empty() { Ok(()) } else { Err(wrong) }
     }
 }
 
-impl Folder {
-    /// Remembers what a request may have made of a file.
-    fn note(&mut self, name: &str, made: Option<Content>, outcome: &Outcome) {
+impl TrackedFolder {
+    /// Reads every file and returns a sentence for each one that is wrong.
+    async fn check(&self, client: &Client) -> Vec<String> {
+        let place = self.find(client).await;
+        let mut wrong = Vec::new();
+        for name in self.files.keys() {
+            let path = format!("{place}/{name}");
+            let found = read_with_retries(client, &path).await;
+            if let Err(why) = found.and_then(|found| self.judge(name, found.as_deref())) {
+                wrong.push(format!("{path} through {}: {why}", client.base()));
+            }
+        }
+        wrong
+    }
+
+    /// Records the possible states of a file after a request.
+    fn note(&mut self, name: &str, made: Option<StockContent>, outcome: &Outcome) {
         let possible = self.files.entry(name.to_owned()).or_insert_with(|| vec![None]);
         match outcome {
             Outcome::Acknowledged => *possible = vec![made],
@@ -261,7 +306,7 @@ impl Folder {
     fn judge(&self, name: &str, found: Option<&[u8]>) -> Result<(), String> {
         let absent = vec![None];
         let possible = self.files.get(name).unwrap_or(&absent);
-        let matches = |content: &Option<Content>| match (content, found) {
+        let matches = |content: &Option<StockContent>| match (content, found) {
             (None, None) => true,
             (Some(content), Some(found)) => {
                 content.length() == found.len() && content.bytes() == found
@@ -271,14 +316,14 @@ impl Folder {
         if possible.iter().any(matches) {
             return Ok(());
         }
-        Err(format!("found {:?} bytes, possible are {possible:?}", found.map(<[u8]>::len)))
+        Err(format!("found {:?} bytes, expected one of {possible:?}", found.map(<[u8]>::len)))
     }
 
-    /// Returns the place where the folder is.
+    /// Returns the folder's actual path.
     async fn find(&self, client: &Client) -> String {
         for place in self.places.iter().rev() {
-            let begun = Instant::now();
-            while begun.elapsed() < READABLE_WITHIN {
+            let started = Instant::now();
+            while started.elapsed() < READABLE_WITHIN {
                 let asked = client.request(
                     Method::from_bytes(b"PROPFIND").expect("a method"),
                     &format!("/dav{place}"),
@@ -302,13 +347,13 @@ async fn transfer(client: &Client, method: &str, from: &str, to: &str) -> Outcom
     crate::client::outcome(request.header("Overwrite", "F").send().await).await
 }
 
-/// Reads a file that may be refused for a while after a fault.
-async fn read_patiently(client: &Client, path: &str) -> Result<Option<bytes::Bytes>, String> {
-    let begun = Instant::now();
+/// Reads a file with retries, since reads may fail for a while after a fault.
+async fn read_with_retries(client: &Client, path: &str) -> Result<Option<bytes::Bytes>, String> {
+    let started = Instant::now();
     loop {
         match client.get(path).await {
-            Err(_not_yet) if begun.elapsed() < READABLE_WITHIN => {
-                tokio::time::sleep(INTERVAL).await
+            Err(_not_yet) if started.elapsed() < READABLE_WITHIN => {
+                tokio::time::sleep(INTERVAL).await;
             }
             other => return other,
         }

@@ -1,4 +1,4 @@
-//! A client that speaks HTTPS in the version of HTTP that it is told, and trusts one certificate only.
+//! An HTTPS client that uses a fixed HTTP version and trusts a single certificate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,37 +22,37 @@ use crate::cluster::PASSWORD;
 
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// A client of one node as the admin.
+/// An admin client for one node.
 #[derive(Debug)]
-pub struct Https {
+pub struct HttpsClient {
     address: String,
     config: Arc<ClientConfig>,
     version: Version,
 }
 
-/// An answer.
+/// A fully buffered response.
 #[derive(Clone, Debug)]
-pub struct Answer {
-    /// Its status.
+pub struct HttpsResponse {
+    /// The HTTP status code.
     pub status: StatusCode,
-    /// The version it came in.
+    /// The HTTP version of the response.
     pub version: Version,
-    /// All of it.
+    /// The complete response body.
     pub body: Bytes,
 }
 
-impl Answer {
-    /// Its body for people.
+impl HttpsResponse {
+    /// Returns the body as text, replacing invalid UTF-8.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 }
 
-impl Https {
-    /// Trusts the certificate (PEM).
+impl HttpsClient {
+    /// Creates a client that trusts the given PEM certificate.
     ///
     /// # Panics
-    /// If it is none.
+    /// If the certificate is invalid.
     pub fn new(address: &str, certificate: &str, version: Version) -> Self {
         let mut roots = RootCertStore::empty();
         let trusted =
@@ -61,31 +61,36 @@ impl Https {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
-            .expect("both are there");
+            .expect("ring supports the default TLS versions");
         let mut config = builder.with_root_certificates(roots).with_no_client_auth();
         config.alpn_protocols =
             vec![if version == Version::HTTP_2 { b"h2".to_vec() } else { b"http/1.1".to_vec() }];
         Self { address: address.to_owned(), config: Arc::new(config), version }
     }
 
-    /// The version that it speaks.
+    /// Returns the HTTP version that the client uses.
     pub fn version(&self) -> Version {
         self.version
     }
 
-    /// Reads.
+    /// Sends a GET request.
     ///
     /// # Errors
-    /// A sentence if there is no answer.
-    pub async fn get(&self, path: &str) -> Result<Answer, String> {
+    /// Fails if the node does not respond.
+    pub async fn get(&self, path: &str) -> Result<HttpsResponse, String> {
         self.send("GET", path, Bytes::new()).await
     }
 
-    /// Sends a request over a connection of its own.
+    /// Sends a request over a new connection.
     ///
     /// # Errors
-    /// A sentence if there is no answer.
-    pub async fn send(&self, method: &str, path: &str, body: Bytes) -> Result<Answer, String> {
+    /// Fails if the node does not respond.
+    pub async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        body: Bytes,
+    ) -> Result<HttpsResponse, String> {
         let uri = format!("https://{}{path}", self.address);
         let credentials = STANDARD.encode(format!("admin:{PASSWORD}"));
         let request =
@@ -98,7 +103,7 @@ impl Https {
         asked.map_err(|_elapsed| format!("no answer within {LIMIT:?}"))?
     }
 
-    async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<Answer, String> {
+    async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<HttpsResponse, String> {
         let io = TokioIo::new(self.connect().await?);
         let response = if self.version == Version::HTTP_2 {
             let (mut sender, connection) =
@@ -134,13 +139,13 @@ impl Https {
         match agreed {
             Some(b"h2") if self.version == Version::HTTP_2 => Ok(stream),
             Some(b"http/1.1") if self.version == Version::HTTP_11 => Ok(stream),
-            other => Err(format!("{:?} was asked for, {other:?} agreed on", self.version)),
+            other => Err(format!("requested {:?}, but negotiated {other:?}", self.version)),
         }
     }
 }
 
-async fn whole(response: Response<Incoming>) -> Result<Answer, String> {
+async fn whole(response: Response<Incoming>) -> Result<HttpsResponse, String> {
     let (status, version) = (response.status(), response.version());
     let body = response.into_body().collect().await.map_err(|error| error.to_string())?.to_bytes();
-    Ok(Answer { status, version, body })
+    Ok(HttpsResponse { status, version, body })
 }

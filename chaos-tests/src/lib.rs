@@ -1,16 +1,19 @@
-//! Clusters of real processes under faults: starts them, kills them, cuts their power, and checks that what was acknowledged is there.
+//! A harness that runs clusters of real Skep processes under faults.
 //!
-//! The oracle is simple on purpose: a write that was answered with success is *acknowledged* and must be read back unchanged for ever; one
-//! that failed or timed out is *unknown* and may be there or not.
+//! A test starts a [`cluster::Cluster`], writes through a [`client::Client`], and then kills or
+//! suspends nodes or cuts their [`power`]. The tests themselves are in `tests/it`.
+//!
+//! The [`oracle`] is deliberately simple. A successful write is *acknowledged* and must always read
+//! back unchanged. A write that failed or timed out is *unknown* and may or may not be present.
 
-#![expect(clippy::missing_panics_doc, reason = "a test that cannot go on ends so")]
+#![expect(clippy::missing_panics_doc, reason = "the harness fails tests by panicking")]
 
-pub mod by_hand;
 pub mod client;
 pub mod cluster;
 pub mod content;
 pub mod hostile;
 pub mod https;
+pub mod manual_cluster;
 pub mod memory;
 pub mod oracle;
 pub mod power;

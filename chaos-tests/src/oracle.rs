@@ -1,4 +1,4 @@
-//! Remembers what was acknowledged and checks that it is there.
+//! Records acknowledged writes and verifies that they can be read back.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -7,65 +7,65 @@ use crate::client::{Client, Outcome};
 use crate::content::{length_of, random_bytes};
 use crate::wait::INTERVAL;
 
-/// How long a file may be refused after a fault.
+/// How long reads of a file may fail after a fault.
 pub const READABLE_WITHIN: Duration = Duration::from_secs(30);
 
-/// What is known of each path: seeds of contents that may be there; with one seed that one must.
+/// The possible states of each path. A file with one possible state must be in that state.
 #[derive(Clone, Debug, Default)]
 pub struct Oracle {
-    files: BTreeMap<String, Vec<Possible>>,
+    files: BTreeMap<String, Vec<PossibleState>>,
     next_seed: u64,
 }
 
-/// A file that is not as acknowledged.
+/// A file that does not match its acknowledged state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wrong {
-    /// The file.
+pub struct FileMismatch {
+    /// The path of the file.
     pub path: String,
-    /// It was refused until the limit, and nobody said what it is; else it was answered, wrongly.
+    /// True if reads failed until the time limit, false if a read returned a wrong result.
     pub is_refused: bool,
-    /// In a sentence.
+    /// A description of the mismatch.
     pub why: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Possible {
+enum PossibleState {
     Absent,
     Content(u64, usize),
 }
 
 impl Oracle {
-    /// One that knows nothing; its contents begin with a seed, so that several do not write the same ones.
+    /// Creates an empty oracle. Use distinct seeds to make oracles write distinct contents.
     pub fn from_seed(seed: u64) -> Self {
         Self { files: BTreeMap::new(), next_seed: seed }
     }
 
-    /// Writes a new file of the next size class and remembers what became of it.
+    /// Writes a new file of the next size class and records the outcome.
     pub async fn put_next(&mut self, client: &Client, folder: &str) -> Outcome {
         let seed = self.next_seed;
         self.put(client, &format!("{folder}/file-{seed:05}.bin"), length_of(seed)).await
     }
 
-    /// Writes a new file that is small enough for the metadata.
+    /// Writes a new file that is small enough to be stored inline.
     pub async fn put_next_small(&mut self, client: &Client, folder: &str) -> Outcome {
         let path = format!("{folder}/small-{:05}.bin", self.next_seed);
         self.put(client, &path, 4_000).await
     }
 
-    /// Writes a file and remembers what became of it.
+    /// Writes a file and records the outcome.
     pub async fn put(&mut self, client: &Client, path: &str, length: usize) -> Outcome {
         let seed = self.next_seed;
         self.next_seed += 1;
         self.put_content(client, path, seed, length).await
     }
 
-    /// Forgets what it knows, so that the next check is of what comes from now on; returns what it knew.
+    /// Moves the recorded files into a new oracle, so that the next check covers only later writes.
     #[must_use]
     pub fn take(&mut self) -> Self {
         Self { files: std::mem::take(&mut self.files), next_seed: self.next_seed }
     }
 
-    /// Takes in what another one knows of other paths.
+    /// Merges the records of an oracle that tracks different paths.
     pub fn absorb(&mut self, other: Self) {
         self.files.extend(other.files);
         self.next_seed = self.next_seed.max(other.next_seed);
@@ -79,61 +79,64 @@ impl Oracle {
         length: usize,
     ) -> Outcome {
         let outcome = client.put(path, random_bytes(seed, length)).await;
-        let possible = self.files.entry(path.to_owned()).or_insert_with(|| vec![Possible::Absent]);
+        let possible =
+            self.files.entry(path.to_owned()).or_insert_with(|| vec![PossibleState::Absent]);
         match &outcome {
-            Outcome::Acknowledged => *possible = vec![Possible::Content(seed, length)],
-            Outcome::Unknown(_) => possible.push(Possible::Content(seed, length)),
+            Outcome::Acknowledged => *possible = vec![PossibleState::Content(seed, length)],
+            Outcome::Unknown(_) => possible.push(PossibleState::Content(seed, length)),
             Outcome::Refused(..) => {}
         }
         outcome
     }
 
-    /// How many files are acknowledged.
+    /// Returns the number of acknowledged files.
     pub fn acknowledged(&self) -> usize {
         self.files
             .values()
-            .filter(|possible| matches!(possible.as_slice(), [Possible::Content(..)]))
+            .filter(|possible| matches!(possible.as_slice(), [PossibleState::Content(..)]))
             .count()
     }
 
-    /// Reads everything through a client.
+    /// Reads and verifies every file.
     ///
     /// # Panics
-    /// If anything acknowledged is not there unchanged within [`READABLE_WITHIN`], or anything is there that was never written.
+    /// If an acknowledged file cannot be read back unchanged within [`READABLE_WITHIN`], or a file
+    /// has content that was never written.
     pub async fn check(&self, client: &Client) {
-        if let Some(wrong) = self.first_wrong(client, READABLE_WITHIN).await {
+        if let Some(wrong) = self.first_mismatch(client, READABLE_WITHIN).await {
             panic!("{}", wrong.why);
         }
     }
 
-    /// The first file that is not as acknowledged, or can't be read within the limit; `None` if there is none.
-    pub async fn first_wrong(&self, client: &Client, limit: Duration) -> Option<Wrong> {
+    /// Returns the first file that is wrong or cannot be read within `limit`, if any.
+    pub async fn first_mismatch(&self, client: &Client, limit: Duration) -> Option<FileMismatch> {
         for (path, possible) in &self.files {
-            let wrong = |is_refused, why| Some(Wrong { path: path.clone(), is_refused, why });
-            // Right after a fault a read may be refused for a while; a wrong answer is wrong at once.
-            let begun = Instant::now();
+            let wrong =
+                |is_refused, why| Some(FileMismatch { path: path.clone(), is_refused, why });
+            // Retry failed reads, which are expected after a fault. Never retry a wrong result.
+            let started = Instant::now();
             let found = loop {
                 match client.get(path).await {
                     Ok(found) => break found,
-                    Err(why) if begun.elapsed() > limit => {
+                    Err(why) if started.elapsed() > limit => {
                         return wrong(true, format!("{path} through {}: {why}", client.base()));
                     }
                     Err(_not_yet) => tokio::time::sleep(INTERVAL).await,
                 }
             };
             let matches = possible.iter().any(|possible| match (possible, &found) {
-                (Possible::Absent, None) => true,
-                (Possible::Content(seed, length), Some(bytes)) => {
+                (PossibleState::Absent, None) => true,
+                (PossibleState::Content(seed, length), Some(bytes)) => {
                     bytes.len() == *length && *bytes == random_bytes(*seed, *length)
                 }
-                (Possible::Absent, Some(_)) | (Possible::Content(..), None) => false,
+                (PossibleState::Absent, Some(_)) | (PossibleState::Content(..), None) => false,
             });
             if !matches {
                 let found = found.map(|bytes| bytes.len());
                 return wrong(
                     false,
                     format!(
-                        "{path} through {}: found {found:?} bytes, possible are {possible:?}",
+                        "{path} through {}: found {found:?} bytes, expected one of {possible:?}",
                         client.base()
                     ),
                 );

@@ -1,7 +1,7 @@
-//! Power cuts: a folder on a loop-mounted ext4 whose unsynced bytes are lost by the shutdown ioctl.
+//! Simulates power cuts on a loop-mounted ext4 file system.
 //!
-//! The ioctl (`EXT4_IOC_SHUTDOWN`, flag 2: no flush of the journal) makes the file system refuse everything from then on; what the page cache
-//! held and was not synced never reaches the image. Source: Linux `fs/ext4/ioctl.c`.
+//! `EXT4_IOC_SHUTDOWN` with flag 2 (do not flush the journal) makes the file system reject all
+//! further I/O, so unsynced data never reaches the image. Source: Linux `fs/ext4/ioctl.c`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,8 +22,8 @@ pub struct Disk {
     is_mounted: bool,
 }
 
-/// Why this machine cannot cut the power of a disk; `None` if it can.
-pub fn why_not() -> Option<String> {
+/// Returns the reason why this machine cannot simulate power cuts, or `None` if it can.
+pub fn unsupported_reason() -> Option<String> {
     if !rustix::process::geteuid().is_root() {
         return Some("mounting needs root".into());
     }
@@ -40,9 +40,9 @@ pub fn why_not() -> Option<String> {
     probe.err()
 }
 
-/// Whether a test has to be skipped because this machine cannot cut the power of a disk; says so.
+/// Returns true, and reports the test as skipped, if this machine cannot simulate power cuts.
 pub fn is_skipped(test: &str) -> bool {
-    let why = why_not();
+    let why = unsupported_reason();
     if let Some(why) = &why {
         skip(test, why);
     }
@@ -61,10 +61,10 @@ fn run(command: &mut Command) -> Result<(), String> {
 }
 
 impl Disk {
-    /// Makes an image of so many MiB and mounts it.
+    /// Creates and mounts an image of the given size.
     ///
     /// # Errors
-    /// What the tool said.
+    /// Returns the error output of `mkfs.ext4` or `mount`.
     pub fn create(folder: &Path, name: &str, mebibytes: u64) -> Result<Self, String> {
         let image = folder.join(format!("{name}.img"));
         let mount = folder.join(name);
@@ -79,24 +79,24 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Mounts it again; the journal is replayed.
+    /// Mounts the image, which replays the journal.
     ///
     /// # Errors
-    /// What the tool said.
+    /// Returns the error output of `mount`.
     pub fn mount(&mut self) -> Result<(), String> {
         run(Command::new("mount").args(["-o", "loop"]).arg(&self.image).arg(&self.mount))?;
         self.is_mounted = true;
         Ok(())
     }
 
-    /// Gives the power back: takes the file system off, once the processes that used it are gone, and mounts it anew.
+    /// Restores power: waits until the file system can be unmounted, then mounts it again.
     ///
     /// # Errors
-    /// What the tool said last.
+    /// Returns the last error output of `umount` or `mount`.
     pub async fn remount(&mut self) -> Result<(), String> {
-        let begun = Instant::now();
+        let started = Instant::now();
         while let Err(why) = self.unmount() {
-            if begun.elapsed() > UNMOUNT_LIMIT {
+            if started.elapsed() > UNMOUNT_LIMIT {
                 return Err(why);
             }
             tokio::time::sleep(INTERVAL).await;
@@ -104,23 +104,23 @@ impl Disk {
         self.mount()
     }
 
-    /// Where it is mounted.
+    /// Returns the mount point.
     pub fn folder(&self) -> &Path {
         &self.mount
     }
 
-    /// Cuts the power: nothing that is not synced by now will be there after the next mount.
+    /// Cuts the power, which discards all unsynced data.
     ///
     /// # Errors
-    /// What the kernel said.
+    /// Fails if the ioctl fails.
     pub fn cut(&self) -> Result<(), String> {
         Self::cut_all(std::slice::from_ref(self))
     }
 
-    /// Cuts the power of several, as near to one moment as a process can.
+    /// Cuts the power of several disks as close to simultaneously as possible.
     ///
     /// # Errors
-    /// What the kernel said.
+    /// Fails if the ioctl fails.
     pub fn cut_all(disks: &[Self]) -> Result<(), String> {
         const SHUTDOWN: &str = "import fcntl,os,struct,sys\n\
             disks=[os.open(path, os.O_RDONLY) for path in sys.argv[1:]]\n\
@@ -130,10 +130,10 @@ impl Disk {
             .args(disks.iter().map(|disk| &disk.mount)))
     }
 
-    /// Takes it off; no process may have files open on it.
+    /// Unmounts the file system. No process may have files open on it.
     ///
     /// # Errors
-    /// What the tool said.
+    /// Returns the error output of `umount`.
     pub fn unmount(&mut self) -> Result<(), String> {
         run(Command::new("umount").arg(&self.mount))?;
         self.is_mounted = false;
@@ -144,9 +144,9 @@ impl Disk {
 impl Drop for Disk {
     fn drop(&mut self) {
         // Files of a process that was just killed are closed a moment later.
-        let begun = Instant::now();
+        let started = Instant::now();
         while self.is_mounted && self.unmount().is_err() {
-            if begun.elapsed() > UNMOUNT_LIMIT {
+            if started.elapsed() > UNMOUNT_LIMIT {
                 let _left_to_the_kernel =
                     run(Command::new("umount").arg("--lazy").arg(&self.mount));
                 return;

@@ -1,4 +1,4 @@
-//! The binary under test and its processes: only those that were started here are signalled, by their ids.
+//! Runs the binary under test. Only processes started here are signalled, and only by pid.
 
 use std::fs;
 use std::net::TcpListener;
@@ -18,89 +18,91 @@ pub fn skep_binary() -> PathBuf {
         return PathBuf::from(named);
     }
     let own = std::env::current_exe().expect("a process knows its file");
-    let release = own.parent().and_then(Path::parent).expect("tests lie in target/release/deps");
+    let release = own.parent().and_then(Path::parent).expect("tests are in target/PROFILE/deps");
     let binary = release.join("skep");
     assert!(
         binary.exists(),
-        "{} is missing: run it by `cargo xtask test`, which builds it",
+        "{} is missing: run the tests with `cargo xtask test`, which builds it",
         binary.display()
     );
     binary
 }
 
-/// What a command said when it ended.
+/// The exit status and output of a finished command.
 #[derive(Clone, Debug)]
-pub struct Said {
-    /// It ended with 0.
+pub struct CommandOutput {
+    /// True if the exit status was 0.
     pub is_success: bool,
-    /// On standard output.
+    /// The captured standard output.
     pub out: String,
-    /// On standard error.
+    /// The captured standard error.
     pub err: String,
 }
 
-impl Said {
-    /// Standard output of a command that has to succeed.
+impl CommandOutput {
+    /// Returns the standard output of a successful command.
     ///
     /// # Errors
-    /// What it said, if it did not.
-    pub fn good(self) -> Result<String, String> {
+    /// Returns both output streams if the command failed.
+    pub fn into_stdout(self) -> Result<String, String> {
         if self.is_success { Ok(self.out) } else { Err(format!("{}{}", self.out, self.err)) }
     }
 }
 
-/// Runs `skep` with these arguments to its end.
-pub fn skep(arguments: &[&str]) -> Said {
+/// Runs `skep` with the given arguments and waits for it to exit.
+pub fn skep(arguments: &[&str]) -> CommandOutput {
     let output = Command::new(skep_binary())
         .args(arguments)
         .stdin(Stdio::null())
         .output()
         .expect("the binary starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    Said {
+    CommandOutput {
         is_success: output.status.success(),
         out: text(&output.stdout),
         err: text(&output.stderr),
     }
 }
 
-/// Runs `skep` for a node, by its configuration.
-pub fn skep_for(config: &Path, arguments: &[&str]) -> Said {
+/// Runs `skep` with a node's configuration file.
+pub fn skep_for(config: &Path, arguments: &[&str]) -> CommandOutput {
     let config = config.display().to_string();
     skep(&[arguments, &["--config", &config]].concat())
 }
 
-/// The failpoints of the binary's write path, of repair and of recovery; none if it was built without.
+/// Lists the binary's failpoints. The list is empty if it was built without them.
 ///
 /// # Panics
-/// If the binary does not answer.
+/// If the command fails.
 pub fn failpoints() -> Vec<String> {
-    let said = skep(&["debug", "failpoints"]).good().expect("the binary answers");
-    said.lines().map(str::to_owned).collect()
+    let output = skep(&["debug", "failpoints"]).into_stdout().expect("the binary answers");
+    output.lines().map(str::to_owned).collect()
 }
 
-/// So many ports in a row that nobody listens on.
+/// Returns the first of `count` consecutive free ports.
 pub fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    let start = 20_000 + u16::try_from(std::process::id() % 200).expect("below 200") * 100;
+    // Linux gives ports from 32,768 on to outgoing connections. One of those could take the port of
+    // a node while it restarts.
+    let start = 20_000 + u16::try_from(std::process::id() % 100).expect("below 100") * 100;
     loop {
-        let port = start + NEXT.fetch_add(count + 1, Ordering::Relaxed) % 20_000;
+        let port = start + NEXT.fetch_add(count + 1, Ordering::Relaxed) % 2_000;
         if (port..port + count).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()) {
             return port;
         }
     }
 }
 
-/// Waits until processes have given up their ports, files and locks, which a killed one does a moment after it was killed.
+/// Waits until killed processes have released their ports, files and locks.
 pub fn wait_until_gone(pids: &[i32], limit: Duration) {
-    let begun = Instant::now();
-    while pids.iter().any(|pid| is_running(*pid)) && begun.elapsed() < limit {
+    let started = Instant::now();
+    while pids.iter().any(|pid| is_running(*pid)) && started.elapsed() < limit {
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
-/// Whether a process has not ended altogether. One that is ending has no command line any more and holds its files still; one that has ended and
-/// was not waited for has no other thread left.
+/// Returns whether a process has not yet fully exited. An exiting process has an empty command line
+/// but still holds its files. A zombie has fully exited only once its other threads are gone.
 pub fn is_running(pid: i32) -> bool {
     let Ok(stat) = fs::read_to_string(format!("/proc/{pid}/stat")) else { return false };
     let has_ended =
@@ -108,12 +110,12 @@ pub fn is_running(pid: i32) -> bool {
     if has_ended && fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count) <= 1 {
         return false;
     }
-    // Somebody else may have been given the number since.
+    // The pid may have been reused.
     fs::read_to_string(format!("/proc/{pid}/cmdline"))
         .is_ok_and(|line| line.is_empty() || line.contains("skep"))
 }
 
-/// Guards against a process id that was given to somebody else since.
+/// Returns whether the pid still belongs to a Skep process, to guard against pid reuse.
 pub fn is_skep(pid: i32) -> bool {
     fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.contains("skep"))
 }

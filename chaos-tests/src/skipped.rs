@@ -1,20 +1,25 @@
-//! Tests that a machine cannot run say so, visibly.
+//! Reports skipped tests, so that they do not pass silently.
 
 use std::io::Write;
 
 /// Names the file that skipped tests are listed in; the test command counts its lines.
 const LOG_VARIABLE: &str = "SKEP_SKIPPED_LOG";
 
-/// Whether a test that takes minutes is left out of this run; says so.
+/// Returns true under `cargo xtask test --long`.
+pub fn is_long_run() -> bool {
+    std::env::var_os("SKEP_LONG").is_some()
+}
+
+/// Returns true, and reports the test as skipped, if this run excludes slow tests.
 pub fn is_short_run(test: &str) -> bool {
-    let is_short = std::env::var_os("SKEP_LONG").is_none();
+    let is_short = !is_long_run();
     if is_short {
         skip(test, "it takes minutes: `cargo xtask test --long`");
     }
     is_short
 }
 
-/// Says that a test cannot run here.
+/// Reports that a test was skipped.
 pub fn skip(test: &str, reason: &str) {
     let line = format!("SKIPPED: {test}: {reason}\n");
     let log = std::env::var_os(LOG_VARIABLE)
@@ -24,6 +29,6 @@ pub fn skip(test: &str, reason: &str) {
     {
         return;
     }
-    // Without a list the test runner shows it.
+    // Without a log file, fall back to the test runner's output.
     let _unwritable = std::io::stderr().write_all(line.as_bytes());
 }

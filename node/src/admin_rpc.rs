@@ -1,7 +1,8 @@
-//! What an operator does from a node's own machine: `skep status`, `skep user`, … call this service over the port between nodes.
+//! The admin service, which `skep status`, `skep user` and similar commands call on the RPC port.
 //!
-//! Invariant: a caller has the certificate of a node of the cluster (the port refuses everybody else), which is why it may do everything an
-//! administrator may; each call is logged with the node it came from. Decisions stay in the use cases of `skep_api`.
+//! Invariant: every caller holds the certificate of a cluster node (the port rejects all others),
+//! so it has full administrator rights. Each call is logged with the calling node. The business
+//! rules stay in the use cases of `skep_api`.
 
 mod accounts;
 mod debug_chunk;
@@ -23,9 +24,9 @@ use skep_api::auth::rights::{Administer, Authorized, Cluster};
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::NodePort;
 use skep_api::request_context::RequestContext;
+use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{DeviceId, NodeId};
 use skep_raft::handle::Metadata;
-use skep_raft::system_view::SystemView;
 use tonic::{Request, Response, Status};
 
 use crate::chunk_rpc::ShardTransport;
@@ -44,27 +45,27 @@ pub mod wire {
         clippy::allow_attributes_without_reason,
         clippy::missing_errors_doc,
         clippy::too_many_lines,
-        reason = "generated; the comments stand in the proto file"
+        reason = "generated; documented in the proto file"
     )]
     tonic::include_proto!("skep.admin.v1");
 }
 
-/// What the service is made of.
+/// The dependencies of the admin service.
 #[derive(Clone)]
 pub struct AdminParts {
-    /// This node.
+    /// The id of this node.
     pub node: NodeId,
-    /// The only door to metadata.
+    /// The handle for all metadata access.
     pub metadata: Metadata,
     /// The use cases.
     pub app: App,
-    /// Answers the status.
+    /// Provides the cluster status.
     pub port: Arc<dyn NodePort>,
-    /// Names the cluster in join tokens.
+    /// The master key, which supplies the cluster id for join tokens.
     pub master: MasterKey,
     /// The cluster map.
     pub maps: ClusterMaps,
-    /// Asks devices what they have.
+    /// Queries devices for their shards.
     pub transport: Arc<dyn ShardTransport>,
     /// The folders of this node's devices.
     pub devices: Vec<(DeviceId, PathBuf)>,
@@ -78,102 +79,131 @@ impl fmt::Debug for AdminParts {
     }
 }
 
-/// The service behind the port, which listens before the node is whole: it answers that the node starts until it is given its parts.
-/// A group is recovered also before: a node need not become whole without one.
+/// The gRPC admin service.
+///
+/// The RPC port listens before start-up is complete, so calls fail with "the node is starting"
+/// until [`AdminService::provide`] is called. Group recovery works earlier, because start-up may be
+/// unable to finish without it.
 #[derive(Clone, Debug)]
 pub struct AdminService {
     metadata: Metadata,
     parts: Arc<OnceLock<AdminParts>>,
 }
 
-/// One call: its context, a fresh view of the system group, and the proof that an operator may.
-struct Call {
+/// The context of one call, with an up-to-date view of the system group.
+struct AdminCall {
     context: RequestContext,
     view: SystemView,
 }
 
-impl Call {
-    /// The proof; each use case takes one.
+impl AdminCall {
+    /// Returns the proof of operator rights that each use case requires.
     fn proof(&self) -> Result<Authorized<Administer, Cluster>, Status> {
         Authorized::operator(&self.view).map_err(status)
     }
 }
 
 impl AdminService {
-    /// Makes the service of a node that starts.
+    /// Creates the service for a node that is still starting.
     pub fn new(metadata: Metadata) -> Self {
         Self { metadata, parts: Arc::default() }
     }
 
-    /// Answers by these parts from now on.
+    /// Supplies the dependencies, which enables all calls.
     pub fn provide(&self, parts: AdminParts) {
         if self.parts.set(parts).is_err() {
-            tracing::error!("the admin service has its parts already");
+            tracing::error!("the admin service was initialised twice");
         }
+    }
+
+    fn parts(&self) -> Result<&AdminParts, Status> {
+        self.parts
+            .get()
+            .ok_or_else(|| Status::unavailable("the node is starting; try again in a moment"))
     }
 }
 
 impl AdminParts {
-    /// Begins a call; refuses one that does not come from a node, which the port has refused already.
-    async fn begin<T>(&self, request: &Request<T>, name: &'static str) -> Result<Call, Status> {
+    /// Authenticates a call and reads an up-to-date view of the system group for it.
+    async fn begin<T>(
+        &self,
+        request: &Request<T>,
+        name: &'static str,
+    ) -> Result<AdminCall, Status> {
         let context =
             RequestContext::new(admit(request, name)?.into(), IpAddr::V4(Ipv4Addr::LOCALHOST));
         let view =
             self.metadata.system(context.deadline()).await.map_err(|error| status(error.into()))?;
-        Ok(Call { context, view })
+        Ok(AdminCall { context, view })
     }
 }
 
-/// Lets a node's call in and notes it; gives its request id.
+/// Checks that the caller is a node (as the port already did), logs the call and returns a new
+/// request id.
 fn admit<T>(request: &Request<T>, name: &'static str) -> Result<String, Status> {
     let caller = request
         .extensions()
         .get::<PeerIdentity>()
-        .ok_or_else(|| Status::unauthenticated("only nodes may call this"))?;
+        .ok_or_else(|| Status::unauthenticated("only cluster nodes can make this call"))?;
     let request_id = uuid::Uuid::from_bytes(System.new_id()).to_string();
-    tracing::info!(%request_id, caller = %caller.node, call = name, "an operator asks");
+    tracing::info!(%request_id, caller = %caller.node, call = name, "admin call received");
     Ok(request_id)
 }
 
-/// A failure of a use case as the command line shows it.
+/// Converts the failure of a use case into the status that the command line prints.
 fn status(failure: Failure) -> Status {
-    let sentence = failure.to_string();
+    let message = failure.to_string();
     match failure.code {
-        ErrorCode::NotFound => Status::not_found(sentence),
-        ErrorCode::AlreadyExists => Status::already_exists(sentence),
-        ErrorCode::Unavailable => Status::unavailable(sentence),
-        ErrorCode::Internal => Status::internal(sentence),
-        _ => Status::failed_precondition(sentence),
+        ErrorCode::NotFound => Status::not_found(message),
+        ErrorCode::AlreadyExists => Status::already_exists(message),
+        ErrorCode::Unavailable => Status::unavailable(message),
+        ErrorCode::Internal => Status::internal(message),
+        _ => Status::failed_precondition(message),
     }
 }
 
-/// Answers of the service's calls, each written in the file of its area. What only looks at what is here needs no quorum: it is asked for most
-/// when there is none.
+/// Implements the gRPC trait by dispatching to the handlers in the submodules. Diagnostic calls
+/// work without a quorum, since they are needed most when there is none.
 macro_rules! calls {
-    (by_view { $($call:ident: $request:ident -> $reply:ident;)* } without_quorum { $($here:ident: $asked:ident -> $told:ident;)* }) => {
+    (
+        by_view { $($call:ident: $request:ident -> $reply:ident;)* }
+        without_quorum { $($local:ident: $local_request:ident -> $local_reply:ident;)* }
+    ) => {
         #[tonic::async_trait]
         impl Admin for AdminService {
             $(
-                async fn $call(&self, request: Request<wire::$request>) -> Result<Response<wire::$reply>, Status> {
-                    let parts = self.parts.get().ok_or_else(|| Status::unavailable("the node is starting; ask again in a moment"))?;
+                async fn $call(
+                    &self,
+                    request: Request<wire::$request>,
+                ) -> Result<Response<wire::$reply>, Status> {
+                    let parts = self.parts()?;
                     let call = parts.begin(&request, stringify!($call)).await?;
                     parts.$call(call, request.into_inner()).await.map(Response::new)
                 }
             )*
 
             $(
-                async fn $here(&self, request: Request<wire::$asked>) -> Result<Response<wire::$told>, Status> {
-                    let parts = self.parts.get().ok_or_else(|| Status::unavailable("the node is starting; ask again in a moment"))?;
-                    admit(&request, stringify!($here))?;
-                    parts.$here(request.into_inner()).await.map(Response::new)
+                async fn $local(
+                    &self,
+                    request: Request<wire::$local_request>,
+                ) -> Result<Response<wire::$local_reply>, Status> {
+                    let parts = self.parts()?;
+                    admit(&request, stringify!($local))?;
+                    parts.$local(request.into_inner()).await.map(Response::new)
                 }
             )*
 
-            async fn survey_group(&self, request: Request<wire::SurveyGroupRequest>) -> Result<Response<wire::SurveyGroupReply>, Status> {
+            async fn survey_group(
+                &self,
+                request: Request<wire::SurveyGroupRequest>,
+            ) -> Result<Response<wire::SurveyGroupReply>, Status> {
                 recovery::survey_group(&self.metadata, request).await.map(Response::new)
             }
 
-            async fn recover_group(&self, request: Request<wire::RecoverGroupRequest>) -> Result<Response<wire::RecoverGroupReply>, Status> {
+            async fn recover_group(
+                &self,
+                request: Request<wire::RecoverGroupRequest>,
+            ) -> Result<Response<wire::RecoverGroupReply>, Status> {
                 recovery::recover_group(&self.metadata, request).await.map(Response::new)
             }
         }

@@ -1,27 +1,35 @@
-//! Contents in chunks over the devices of the cluster: the node's side of [`skep_api::ports::ChunkIo`].
+//! Stores file contents as chunks on the cluster's devices. Implements
+//! [`skep_api::ports::ChunkIo`].
 //!
-//! Writing: cut, hash, encode, send, wait for durability; then the caller commits. Reading: the blocks a range touches, from the shards that
-//! answer. Invariants: nothing is returned as written before the write rule holds; no byte is returned that failed a checksum; shards of
-//! different instances are never put together; no more memory is used than the budget allows ([`memory`]); an instance that a record may
-//! name is never deleted ([`owned_instances`]).
+//! A write splits the body into chunks, hashes and encodes them, sends the shards, and waits until
+//! they are durable. The caller then commits the content. A read fetches the blocks that overlap
+//! the range from the available shards.
+//!
+//! Invariants:
+//! - A write returns only after every chunk has a write quorum of durable shards.
+//! - A read never returns a byte that failed a checksum.
+//! - Shards of different instances are never combined.
+//! - Memory use stays within the budget ([`memory`]).
+//! - An instance that a record may reference is never deleted ([`owned_instances`]).
 
 mod chunk_reader;
 mod chunk_store;
 mod content_pin;
 mod content_reader;
 mod content_writer;
+mod durability_check;
 mod encoded;
 mod file_hashes;
 mod groups;
 mod instance_ids;
-mod last_look;
 pub mod limits;
 mod memory;
 pub mod metrics;
 mod open_upload;
 mod owned_instances;
+mod range_read;
 mod repairer;
-mod sound_shards;
+mod shard_search;
 #[cfg(test)]
 mod tests;
 mod unnamed_content;
@@ -30,9 +38,9 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::BoxFuture;
-use skep_api::ports::{ByteStream, ChunkIo, ReadRequest, WriteError, WriteRequest, Written};
+use skep_api::ports::{ByteStream, ChunkIo, ContentWriteRequest, ReadRequest, WriteError, Written};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ChunkId, DatasourceId, InstanceId, NodeId, Stamp};
-use skep_raft::wire::meta::v1 as meta;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::task::TaskTracker;
 
@@ -47,22 +55,22 @@ pub use groups::Groups;
 pub use instance_ids::NotRegistered;
 pub use repairer::{RepairError, Repaired};
 
-/// A shard that a reader found damaged or absent, for the repair queue.
+/// A report of damaged or missing shards, for the repair queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {
-    /// Whose chunk it is.
+    /// The datasource that owns the chunk.
     pub datasource: DatasourceId,
-    /// The chunk.
+    /// The affected chunk.
     pub chunk: ChunkId,
-    /// The instance.
+    /// The instance that the shards belong to.
     pub instance: InstanceId,
-    /// Bit i: shard i.
+    /// A bit mask in which bit i is set if shard i is damaged or missing.
     pub missing: u32,
 }
 
-/// What everything here works with.
+/// The state shared by all reads, writes and repairs.
 #[derive(Debug)]
-struct Shared {
+struct ChunkIoContext {
     node: NodeId,
     ids: InstanceIds,
     maps: ClusterMaps,
@@ -70,29 +78,47 @@ struct Shared {
     transport: Arc<dyn ShardTransport>,
     metadata: Arc<dyn Groups>,
     memory: memory::Memory,
-    /// Late shards and deletions, joined at the stop.
+    /// Tasks for late shards and deletions, joined at shutdown.
     background: TaskTracker,
     damages: mpsc::Sender<Damage>,
     times: Times,
-    /// Held while a chunk is looked for among wrong shards.
+    /// Allows only one search for wrong shards at a time.
     searches: tokio::sync::Mutex<()>,
 }
 
-/// Times that decide what a slow client or device costs; a test sets shorter ones.
+/// Timeouts for slow clients and devices. Tests shorten them.
 #[derive(Clone, Copy, Debug)]
 pub struct Times {
-    /// A client that takes longer to fill a chunk gets it cut.
+    /// How long a client may take to fill a chunk before the partial chunk is stored.
     pub chunk_fill_max: Duration,
-    /// After it a write becomes a registered upload.
+    /// The duration after which a write becomes a registered upload.
     pub unregistered_max: Duration,
-    /// Stored chunks of an upload are named by a command at least this often, if there are any.
+    /// The interval at which stored chunks are appended to their upload.
     pub append_after: Duration,
-    /// A shard that takes longer is hedged by parity.
+    /// How long a shard read may take before another shard is requested as a hedge.
     pub hedge_after: Duration,
-    /// A content that no version refers to is kept for so long; who reads for more than half of it pins what he reads.
+    /// How long a content without versions is kept. Long reads pin their content.
     pub grace: Duration,
-    /// How long chunks are kept for a client that takes nothing.
+    /// How long fetched chunks are kept for a stalled client.
     pub unread_max: Duration,
+    /// How long an upload lives without an append.
+    pub upload_lease: Duration,
+}
+
+impl Times {
+    /// Returns the defaults, shortened so that a slow upload records its chunks before the orphan
+    /// sweep may take them.
+    pub fn for_collection(collection: &crate::config::CollectionConfig) -> Self {
+        let (usual, orphan_after) = (Self::default(), collection.orphan_after);
+        Self {
+            chunk_fill_max: usual.chunk_fill_max.min(orphan_after / 12),
+            unregistered_max: usual.unregistered_max.min(orphan_after / 4),
+            append_after: usual.append_after.min(orphan_after / 6),
+            upload_lease: usual.upload_lease.min(orphan_after * 2),
+            grace: collection.grace,
+            ..usual
+        }
+    }
 }
 
 impl Default for Times {
@@ -104,11 +130,12 @@ impl Default for Times {
             hedge_after: limits::HEDGE_AFTER,
             grace: limits::GRACE,
             unread_max: limits::UNREAD_TIME_MAX,
+            upload_lease: limits::UPLOAD_LEASE,
         }
     }
 }
 
-/// Every failpoint of a gateway's writing and of repair. At each the process may end without any acknowledged thing being lost.
+/// All failpoints in writes and repairs. A crash at any of them loses no acknowledged data.
 pub const FAILPOINTS: &[&str] = &[
     "chunk-before-send",
     "chunk-acknowledged",
@@ -121,36 +148,36 @@ pub const FAILPOINTS: &[&str] = &[
 /// Writes and reads contents.
 #[derive(Clone, Debug)]
 pub struct Chunks {
-    shared: Arc<Shared>,
+    shared: Arc<ChunkIoContext>,
 }
 
-/// What [`Chunks`] are made from.
+/// The dependencies and settings of [`Chunks`].
 #[derive(Debug)]
 pub struct ChunksOptions {
-    /// This node.
+    /// This node's id.
     pub node: NodeId,
-    /// The boot number of its process once the cluster has registered it. Nothing is written before.
+    /// The boot number of this process, once registered. Writes wait for it.
     pub boot: watch::Receiver<Option<BootNumber>>,
     /// The cluster map.
     pub maps: ClusterMaps,
-    /// Beliefs on devices.
+    /// This node's view of which devices are down, slow or full.
     pub health: DeviceHealth,
-    /// Reaches the devices.
+    /// The transport to local and remote devices.
     pub transport: Arc<dyn ShardTransport>,
-    /// The groups.
+    /// The metadata groups.
     pub metadata: Arc<dyn Groups>,
-    /// Bytes that all requests together may hold.
+    /// The memory budget shared by all requests.
     pub budget_bytes: usize,
-    /// Where damage goes that readers find; what does not fit is found again by the next reader.
+    /// The channel for damage reports. If it is full, the next read reports the damage again.
     pub damages: mpsc::Sender<Damage>,
-    /// What is slow.
+    /// The timeouts for slow clients and devices.
     pub times: Times,
 }
 
 impl Chunks {
-    /// Begins with nothing under way.
+    /// Creates the chunk I/O layer of a node.
     pub fn new(options: ChunksOptions) -> Self {
-        let shared = Shared {
+        let shared = ChunkIoContext {
             node: options.node,
             ids: InstanceIds::new(options.node, options.boot),
             maps: options.maps,
@@ -166,16 +193,16 @@ impl Chunks {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Waits for late shards and deletions; nothing may be begun after it.
+    /// Waits for late shards and deletions. Do not start new operations afterwards.
     pub async fn close(&self) {
         self.shared.background.close();
         self.shared.background.wait().await;
     }
 }
 
-impl Shared {
-    /// Runs work in a task of its own, which goes on when the caller is dropped. A result that nobody waits for any more is dropped within the task, so that a
-    /// stop waits for what its drop does.
+impl ChunkIoContext {
+    /// Runs `work` in a task that continues if the caller is cancelled. An unclaimed result is
+    /// dropped inside the task, so shutdown also waits for any cleanup that the drop starts.
     fn spawn<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
@@ -186,18 +213,18 @@ impl Shared {
     }
 }
 
-/// Microseconds since the Unix epoch by this node's clock.
+/// Returns this node's clock in microseconds since the Unix epoch.
 pub fn clock_stamp() -> Stamp {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Stamp(u64::try_from(since.as_micros()).unwrap_or(u64::MAX))
 }
 
-/// An id from a record.
+/// Converts an instance id from its stored form.
 pub fn instance_id(record: &meta::InstanceId) -> InstanceId {
     InstanceId::from(*record)
 }
 
-/// An id as it is stored.
+/// Converts an instance id to its stored form.
 pub fn instance_record(instance: InstanceId) -> meta::InstanceId {
     meta::InstanceId::from(instance)
 }
@@ -207,28 +234,10 @@ fn content_command(what: meta::content_command::What) -> meta::Command {
     meta::Command { what, ..meta::Command::default() }
 }
 
-/// The record that a commit of this chunk would make.
-pub fn record_of(stored: &meta::StoredChunk) -> meta::ChunkRecord {
-    meta::ChunkRecord {
-        instance: stored.instance,
-        begun: stored.begun,
-        length: stored.length,
-        code: stored.code,
-        pool: stored.pool,
-        epoch: stored.epoch,
-        devices: stored.devices.clone(),
-        missing: stored.missing,
-        key_version: stored.key_version,
-        blake3: stored.blake3.clone(),
-        nonce: stored.nonce.clone(),
-        ..meta::ChunkRecord::default()
-    }
-}
-
 impl ChunkIo for Chunks {
     fn write<'a>(
         &'a self,
-        request: WriteRequest,
+        request: ContentWriteRequest,
         body: ByteStream,
     ) -> BoxFuture<'a, Result<Written, WriteError>> {
         Box::pin(content_writer::write(Arc::clone(&self.shared), request, body))

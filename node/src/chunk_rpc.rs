@@ -1,7 +1,8 @@
-//! Shards between nodes: [`ShardTransport`] reaches any device of the cluster, a local one directly, a remote one by frames over mutual TLS.
+//! Transfers shards between nodes. [`ShardTransport`] reaches local devices directly and remote
+//! ones with frames over mutual TLS.
 //!
-//! Invariant: a request names the node, the device and the instance it is for; who is asked for another's answers with an error, never with
-//! another's bytes. Every call has a deadline.
+//! Invariant: each request specifies its node, device and instance. A misdirected request gets an
+//! error, never the bytes of another shard. Every call has a deadline.
 
 pub mod client;
 pub mod server;
@@ -16,39 +17,40 @@ pub use skep_frames::{frame, messages, wire};
 
 use crate::device_store::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
-/// The protocol name that a connection for shards is opened with (ALPN).
+/// The ALPN protocol name for shard connections.
 pub const SHARD_PROTOCOL: &[u8] = b"skep-shard/1";
 
-/// Reaches the devices of the cluster.
+/// Shard operations on any device of the cluster.
 pub trait ShardTransport: Send + Sync + fmt::Debug {
-    /// Stores a shard; durable when it returns.
+    /// Stores a shard and returns once it is durable.
     fn put(
         &self,
         device: DeviceId,
         record: ShardRecord,
     ) -> BoxFuture<'_, Result<(), TransportError>>;
-    /// Reads 64 KiB blocks of a shard; checksums were verified by the device and are verified again on arrival.
+    /// Reads 64 KiB blocks of a shard; checksums were verified by the device and are verified again
+    /// on arrival.
     fn read(
         &self,
         device: DeviceId,
         key: ShardKey,
         blocks: Range<u32>,
     ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>>;
-    /// What is stored of a shard beside its bytes.
+    /// Returns a shard's header without reading its payload.
     fn stat(
         &self,
         device: DeviceId,
         key: ShardKey,
     ) -> BoxFuture<'_, Result<ShardHeader, TransportError>>;
-    /// Deletes a shard durably; one that is not there is no error.
+    /// Deletes a shard durably. Succeeds if the shard does not exist.
     fn delete(&self, device: DeviceId, key: ShardKey) -> BoxFuture<'_, Result<(), TransportError>>;
-    /// All shards of an instance on a device.
+    /// Lists all shards of an instance on a device.
     fn find(
         &self,
         device: DeviceId,
         instance: InstanceId,
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>>;
-    /// Shards of a placement group on a device, in order.
+    /// Lists the shards of a placement group on a device, in key order.
     fn list(
         &self,
         device: DeviceId,
@@ -56,67 +58,67 @@ pub trait ShardTransport: Send + Sync + fmt::Debug {
         after: Option<ShardKey>,
         limit: u32,
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>>;
-    /// Asks a node for its devices.
+    /// Requests the state of a node's devices.
     fn ping(&self, node: NodeId) -> BoxFuture<'_, Result<NodeReport, TransportError>>;
 }
 
-/// What a node says of itself and its devices.
+/// A node's reply to a ping.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeReport {
-    /// Its boot number.
+    /// The boot number of the node's process.
     pub boot: u64,
-    /// Its devices.
+    /// The usage and condition of each device.
     pub devices: Vec<wire::DeviceUsage>,
 }
 
-/// Why a device did not do what was asked.
+/// An error from a shard operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// The node can't be reached, broke the connection, or did not answer in time; whether the request was carried out is unknown.
+    /// The connection failed or timed out. The request may or may not have been executed.
     #[error("node {node} does not answer: {why}")]
     Unreachable {
-        /// The node.
+        /// The unreachable node.
         node: NodeId,
-        /// What happened.
+        /// The connection error.
         why: String,
     },
     /// No node has the device.
     #[error("device {0} is on no node that is known here")]
     UnknownDevice(DeviceId),
-    /// The shard is not there.
+    /// The device does not have the shard.
     #[error("device {0} does not have the shard")]
     NotFound(DeviceId),
     /// The stored bytes fail their checksum.
     #[error("the shard on device {device} is damaged: {why}")]
     Corrupt {
-        /// Where.
+        /// The device that holds the shard.
         device: DeviceId,
-        /// What is wrong.
+        /// A description of the damage.
         why: String,
     },
-    /// The writer's epoch is old.
+    /// The writer's epoch is stale.
     #[error("the placement group is at epoch {current}")]
     StaleEpoch {
-        /// The lowest epoch taken.
+        /// The lowest epoch that the device accepts.
         current: Epoch,
     },
-    /// No space.
+    /// The device has no free space.
     #[error("device {0} is full")]
     Full(DeviceId),
-    /// The device is out.
-    #[error("device {device} takes no requests: {why}")]
+    /// The device is out of service.
+    #[error("device {device} is out of service: {why}")]
     Failed {
-        /// Which.
+        /// The failed device.
         device: DeviceId,
-        /// Why.
+        /// The cause of the failure.
         why: String,
     },
-    /// The request was refused as it stands.
+    /// The device rejected the request, or its reply was malformed.
     #[error("device {device} refuses the request: {why}")]
     Refused {
-        /// Which.
+        /// The addressed device.
         device: DeviceId,
-        /// Why.
+        /// The reason for the rejection.
         why: String,
     },
 }

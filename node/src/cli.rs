@@ -1,4 +1,4 @@
-//! The command line: `skep node`, `skep init`, `skep status` and the rest; each command in a file of its own.
+//! The command line: `skep node`, `skep init`, `skep status` and so on, one module per command.
 
 mod amount;
 mod client;
@@ -29,24 +29,31 @@ use crate::config::{Config, Overrides};
 use errors::CliError;
 
 const AFTER_HELP: &str = "\
-A cluster in three steps:
-  skep config example > n1.toml          write a configuration and change what must be changed
-  skep init --config n1.toml             begin a cluster with this node; keep the recovery sheet
+Create a cluster:
+  skep config example > n1.toml          write a configuration file, then edit it
+  skep init --config n1.toml             create the cluster; keep the recovery sheet it prints
   skep node --config n1.toml             run the node
 
-A further node:
-  skep join-token --config n1.toml       on a node that runs: prints a token that lives an hour
+Add a node:
+  skep join-token --config n1.toml       on a running node: print a token, valid for one hour
   skep join --config n2.toml --token …   on the new machine
   skep node --config n2.toml
 
-To try it on one machine, with everything in one folder:
+Try it on one machine:
   skep dev --nodes 3 --dir /tmp/skep --port 7000
 
-Exit codes: 0 done; 1 it failed; 2 wrong usage or configuration; 3 no node could be reached.";
+Exit codes: 0 success; 1 failure; 2 invalid usage or configuration; 3 no node could be reached.";
 
-/// A clustered store for people's files: any node serves every request, any node may die.
+/// A clustered file store: any node can serve any request, and any node can fail.
 #[derive(Debug, Parser)]
-#[command(name = "skep", version, about, after_help = AFTER_HELP, disable_help_subcommand = true, propagate_version = true)]
+#[command(
+    name = "skep",
+    version,
+    about,
+    after_help = AFTER_HELP,
+    disable_help_subcommand = true,
+    propagate_version = true
+)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -72,20 +79,20 @@ enum Command {
     Dev(dev::DevArguments),
 }
 
-/// Which node, by its configuration.
+/// The arguments that select a node's configuration.
 #[derive(Clone, Debug, Args)]
 struct ConfigSource {
-    /// Configuration file of the node; `skep config example` prints one.
+    /// The node's configuration file; `skep config example` prints a template.
     #[arg(long, value_name = "FILE", env = "SKEP_CONFIG", hide_env_values = true)]
     config: PathBuf,
-    /// Sets a key of the configuration over file and environment; may be repeated.
+    /// Overrides a configuration key from the file or the environment; can be repeated.
     #[arg(long = "set", value_name = "SECTION.KEY=VALUE", value_parser = key_value)]
     set: Vec<(String, String)>,
 }
 
 fn key_value(text: &str) -> Result<(String, String), String> {
     let (key, value) =
-        text.split_once('=').ok_or("it must be section.key=value, like node.zone=west")?;
+        text.split_once('=').ok_or("expected section.key=value, such as node.zone=west")?;
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
@@ -95,7 +102,7 @@ impl ConfigSource {
     }
 }
 
-/// Runs the command that the process was started with.
+/// Parses the process's arguments and runs the command.
 pub fn run() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
@@ -105,7 +112,7 @@ pub fn run() -> ExitCode {
             return ExitCode::from(code);
         }
     };
-    match carry_out(cli.command) {
+    match dispatch(cli.command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             output::error(&error.to_string());
@@ -114,7 +121,7 @@ pub fn run() -> ExitCode {
     }
 }
 
-fn carry_out(command: Command) -> Result<(), CliError> {
+fn dispatch(command: Command) -> Result<(), CliError> {
     match command {
         Command::Node(arguments) => node::run(&arguments),
         Command::Init(arguments) => init::run(&arguments),
@@ -139,7 +146,7 @@ fn carry_out(command: Command) -> Result<(), CliError> {
 fn block_on<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime
-        .map_err(|error| CliError::failed(format!("no runtime can be started: {error}")))?
+        .map_err(|error| CliError::failed(format!("cannot start the async runtime: {error}")))?
         .block_on(work)
 }
 
@@ -150,20 +157,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_sound_and_every_command_is_explained() {
+    fn every_command_and_argument_has_help() {
         let mut command = Cli::command();
         command.build();
         let mut waiting = vec![command.clone()];
         while let Some(command) = waiting.pop() {
-            assert!(
-                command.get_about().is_some(),
-                "`{}` has no line that says what it does",
-                command.get_name()
-            );
+            assert!(command.get_about().is_some(), "`{}` has no description", command.get_name());
             for argument in command.get_arguments().filter(|argument| !argument.is_hide_set()) {
                 assert!(
                     argument.get_help().is_some(),
-                    "`{}` of `{}` is not explained",
+                    "`{}` of `{}` has no help text",
                     argument.get_id(),
                     command.get_name()
                 );

@@ -1,4 +1,4 @@
-//! Time and chance as the operating system gives them; everything else takes them as arguments.
+//! The operating system's clock and randomness. Other code takes both as arguments.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -7,28 +7,28 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub struct System;
 
 impl System {
-    /// Microseconds since the Unix epoch; 0 on a machine whose clock stands before it.
+    /// Returns the microseconds since the Unix epoch, or 0 if the clock is set before it.
     pub fn now_micros(self) -> u64 {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Fills the buffer with unpredictable bytes.
+    /// Fills the buffer with cryptographically secure random bytes.
     ///
     /// # Panics
-    /// If the system has no randomness: nothing that needs ids or keys may run then.
+    /// If the system has no source of randomness, since ids and keys would not be safe.
     pub fn fill(self, buffer: &mut [u8]) {
-        getrandom::fill(buffer).expect("the operating system gives random bytes");
+        getrandom::fill(buffer).expect("the operating system provides random bytes");
     }
 
-    /// Sixteen unpredictable bytes: a new id.
+    /// Returns a new random UUID.
     ///
     /// # Panics
-    /// As [`System::fill`].
+    /// See [`System::fill`].
     pub fn new_id(self) -> [u8; 16] {
         let mut bytes = [0; 16];
         self.fill(&mut bytes);
-        // The marks of a random UUID, for tools that look at them.
+        // Set the version and variant bits of a version 4 UUID, for tools that check them.
         bytes[6] = (bytes[6] & 0x0f) | 0x40;
         bytes[8] = (bytes[8] & 0x3f) | 0x80;
         bytes

@@ -1,34 +1,36 @@
-//! The cluster map as this node last applied it: nodes, devices, pools, placement groups and datasources.
+//! This node's snapshot of the cluster: nodes, devices, pools, placement groups and datasources.
 //!
-//! Built from the node's own replica of the system group, which may lag: a writer that uses an old set is told so by the devices, and
-//! a record names the epoch it was written at, so a reader finds its set whatever the map's age. Invariant: a map is never changed, only
-//! replaced by a newer one.
+//! The map is built from the local replica of the system group, which may lag. That is safe:
+//! devices reject a writer that uses a stale set, and each chunk record stores the epoch it was
+//! written at, so a reader finds the right set whatever the map's age.
+//!
+//! Invariant: a map is immutable and is only ever replaced by a newer one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_metadata::store::StateError;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::chunk::{InvalidPgCount, PgCount};
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Epoch, NodeId, PgId, PoolId};
 use skep_placement::placement_map::PlacementGroup;
 use skep_placement::profile::{Code, FailureDomain, Profile};
 use skep_raft::handle::Metadata;
-use skep_raft::store::StateError;
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::chunk_rpc::client::DeviceDirectory;
 
-/// How long changes of the system group are gathered before the map is built anew.
+/// How long changes to the system group are batched before the map is rebuilt.
 const GATHER: Duration = Duration::from_millis(100);
 
-/// One placement group: where it is written, and where instances of older epochs lie.
+/// The current and past device sets of one placement group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PgSets {
-    /// What a writer goes by.
+    /// The current sets, which writers use.
     pub group: PlacementGroup,
     /// Older sets by epoch, newest first.
     pub past: Vec<(Epoch, Vec<DeviceId>)>,
@@ -37,33 +39,33 @@ pub struct PgSets {
 /// A pool's profile and placement groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PoolMap {
-    /// In force.
+    /// The current profile.
     pub profile: Profile,
-    /// Whether the code follows the number of nodes.
+    /// True if the profile adapts to the number of nodes.
     pub automatic: bool,
-    /// How many placement groups.
+    /// The number of placement groups.
     pub count: PgCount,
-    /// By index.
+    /// The placement groups, by index.
     pub groups: Vec<PgSets>,
 }
 
-/// How a datasource stores.
+/// The storage settings of a datasource.
 #[derive(Clone, Debug)]
 pub struct DatasourceMap {
-    /// Its pool.
+    /// The pool that stores its chunks.
     pub pool: PoolId,
-    /// Its name.
+    /// The name of the datasource.
     pub name: String,
-    /// Whether devices count as domains where the profile's are too few.
+    /// True if writes may spread over devices when too few of the profile's domains are up.
     pub degraded_to_devices: bool,
 }
 
-/// The map.
+/// An immutable snapshot of the cluster's topology and placement.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterMap {
-    /// Applied index of the system group that it was built at.
+    /// The applied index of the system group when the map was built.
     pub index: u64,
-    /// All devices, in the state that the system group gives them.
+    /// All devices, with the state that the system group records.
     pub view: ClusterView,
     /// All nodes.
     pub nodes: BTreeMap<NodeId, meta::NodeRecord>,
@@ -73,14 +75,14 @@ pub struct ClusterMap {
     pub datasources: BTreeMap<DatasourceId, DatasourceMap>,
 }
 
-/// Why no map can be built.
+/// An error while building the map.
 #[derive(Debug, thiserror::Error)]
 pub enum MapError {
     /// The replica can't be read.
     #[error(transparent)]
     State(#[from] StateError),
-    /// A record contradicts the rules for pools.
-    #[error("pool {0} has a profile or number of placement groups that is none")]
+    /// The record of this pool is invalid.
+    #[error("pool {0} has an invalid profile or number of placement groups")]
     Pool(u64),
 }
 
@@ -114,7 +116,7 @@ impl ClusterMap {
         Ok(map)
     }
 
-    /// The placement group of a chunk, with its sets.
+    /// Returns the placement group of a chunk, with its sets and its pool.
     pub fn place(&self, pool: PoolId, chunk: &ChunkId) -> Option<(PgId, &PgSets, &PoolMap)> {
         let map = self.pools.get(&pool)?;
         let id = map.count.group_of(pool, chunk);
@@ -122,7 +124,7 @@ impl ClusterMap {
         Some((id, sets, map))
     }
 
-    /// The devices of a chunk by shard index, as its record says.
+    /// Returns the devices of a chunk by shard index, according to its record.
     pub fn devices_of(&self, chunk: &ChunkId, record: &meta::ChunkRecord) -> Vec<DeviceId> {
         if !record.devices.is_empty() {
             return record.devices.iter().copied().map(DeviceId).collect();
@@ -133,7 +135,7 @@ impl ClusterMap {
 }
 
 impl PgSets {
-    /// The set of an epoch; the acting one for an epoch that is not known here.
+    /// Returns the device set at `epoch`, or the acting set if that epoch is unknown.
     pub fn home_at(&self, epoch: Epoch) -> &[DeviceId] {
         let past =
             self.past.iter().find(|(at, _)| *at == epoch).map(|(_, devices)| devices.as_slice());
@@ -193,7 +195,7 @@ fn sets(record: meta::PgRecord) -> PgSets {
     PgSets { group, past }
 }
 
-/// A stored profile as the placement crate has it; `None` if it is none.
+/// Converts a stored profile. Returns `None` if it is invalid.
 pub fn profile(record: &meta::Profile) -> Option<Profile> {
     let domain = match record.domain() {
         meta::DomainKind::Device => FailureDomain::Device,
@@ -204,34 +206,34 @@ pub fn profile(record: &meta::Profile) -> Option<Profile> {
     Some(Profile { code: code(record.code.as_ref()?)?, domain })
 }
 
-/// A stored code as the placement crate has it; `None` if it is none.
+/// Converts a stored erasure code. Returns `None` if it is invalid.
 pub fn code(record: &meta::Code) -> Option<Code> {
     Code::new(u8::try_from(record.data).ok()?, u8::try_from(record.parity).ok()?).ok()
 }
 
-/// A code as it is stored.
+/// Converts an erasure code to its stored form.
 pub fn code_record(code: Code) -> meta::Code {
     meta::Code { data: u32::from(code.data()), parity: u32::from(code.parity()) }
 }
 
-/// Holds the newest map and keeps it new.
+/// A shared handle to the latest map.
 #[derive(Clone, Debug)]
 pub struct ClusterMaps {
     newest: Arc<watch::Sender<Arc<ClusterMap>>>,
 }
 
 impl ClusterMaps {
-    /// Begins with a map.
+    /// Creates a handle with an initial map.
     pub fn new(map: ClusterMap) -> Self {
         Self { newest: Arc::new(watch::Sender::new(Arc::new(map))) }
     }
 
-    /// The newest map.
+    /// Returns the latest map.
     pub fn current(&self) -> Arc<ClusterMap> {
         Arc::clone(&self.newest.borrow())
     }
 
-    /// Says when there is a newer one.
+    /// Subscribes to map updates.
     pub fn watch(&self) -> watch::Receiver<Arc<ClusterMap>> {
         self.newest.subscribe()
     }
@@ -245,7 +247,7 @@ impl ClusterMaps {
         Ok(())
     }
 
-    /// Takes a map, unless one that is as new is there.
+    /// Replaces the current map if `map` is newer.
     pub(crate) fn publish(&self, map: ClusterMap) {
         self.newest.send_if_modified(|newest| {
             let newer = map.index > newest.index;
@@ -256,12 +258,12 @@ impl ClusterMaps {
         });
     }
 
-    /// Follows the system group until it is told to stop.
+    /// Rebuilds the map whenever the system group changes, until `stop` is cancelled.
     pub async fn follow(self, metadata: Metadata, stop: CancellationToken) {
         let mut applied = metadata.watch_system();
         loop {
             if let Err(error) = self.refresh(&metadata) {
-                tracing::error!(%error, "the cluster map was not rebuilt");
+                tracing::error!(%error, "cannot rebuild the cluster map");
             }
             tokio::select! {
                 () = stop.cancelled() => return,

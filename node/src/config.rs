@@ -1,7 +1,10 @@
-//! A node's configuration: one TOML file, each key also by environment variable and by flag.
+//! A node's configuration: one TOML file, with overrides from environment variables and flags.
 //!
-//! Invariants: flag over environment over file over default; a key nobody knows is a fault; all faults are told at once, each with where the
-//! value came from, its key and the reason. Secrets are never values here, only the names of files that hold them.
+//! Invariants:
+//! - The order of precedence is flag, environment, file, default.
+//! - An unknown key is an error.
+//! - All errors are reported together, each with the value's origin, its key and the reason.
+//! - The configuration contains no secrets, only the paths of files that hold them.
 
 mod example;
 mod keys;
@@ -21,185 +24,189 @@ pub use source::{Fault, Faults, Overrides};
 
 use crate::telemetry::LogOptions;
 
-/// Everything that a node is told.
+/// The complete, validated configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// The file it came from, absolute.
+    /// The absolute path of the configuration file.
     pub file: PathBuf,
-    /// Who the node is and where its own files are.
+    /// The node's name, zone and local files.
     pub node: NodeConfig,
     /// The port for clients.
     pub api: ApiConfig,
-    /// The port between nodes.
+    /// The port for traffic between nodes.
     pub rpc: RpcConfig,
     /// The data directories, at least one.
     pub devices: Vec<DeviceConfig>,
     /// Timing of consensus and the size of its log.
     pub raft: RaftConfig,
-    /// What memory may be used for.
+    /// Memory limits.
     pub memory: MemoryConfig,
-    /// How long stored bytes are kept that nobody needs.
+    /// The timing of garbage collection.
     pub collection: CollectionConfig,
-    /// What is logged.
+    /// The log level and format.
     pub log: LogOptions,
-    /// Upper bounds.
+    /// Limits on connections, shutdown time and disk usage.
     pub limits: LimitsConfig,
 }
 
-/// Who the node is and where its own files are.
+/// The node's name, zone and local files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeConfig {
-    /// For people.
+    /// The node's name, unique in the cluster.
     pub name: String,
-    /// What fails together with it, beyond the node.
+    /// The failure domain that contains the node, such as a rack or a site.
     pub zone: String,
-    /// Log, metadata, identity and certificate.
+    /// The folder for the log, metadata, identity and certificate.
     pub data_dir: PathBuf,
-    /// The cluster's master key; outside of all data folders.
+    /// The file with the cluster's master key. It is outside all data folders.
     pub master_key_file: PathBuf,
 }
 
 /// The port for clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiConfig {
-    /// Where to listen.
+    /// The address to listen on.
     pub listen: SocketAddr,
-    /// host:port by which others reach it; `None`: as it listens.
+    /// The host:port that clients connect to, or `None` to use `listen`.
     pub advertise: Option<String>,
-    /// Certificate chain and key; `None`: plain HTTP.
+    /// The certificate chain and key, or `None` for plain HTTP.
     pub tls: Option<ApiTls>,
-    /// URL under which clients reach the cluster, without a slash at its end; `None`: what each request was addressed to.
+    /// The cluster's public URL without a trailing slash, or `None` to derive it from each request.
     pub public_url: Option<String>,
-    /// Proxies that are believed when they name a client's address.
+    /// The proxies that are trusted to report a client's address.
     pub trusted_proxies: Vec<IpNet>,
-    /// `/metrics` answers without signing in.
+    /// True if `/metrics` needs no authentication.
     pub metrics_public: bool,
 }
 
 /// The operator's certificate of the API port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiTls {
-    /// Chain, PEM.
+    /// The PEM file with the certificate chain.
     pub certificate_file: PathBuf,
-    /// Key, PEM.
+    /// The PEM file with the private key.
     pub key_file: PathBuf,
 }
 
-/// The port between nodes.
+/// The port for traffic between nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RpcConfig {
-    /// Where to listen.
+    /// The address to listen on.
     pub listen: SocketAddr,
-    /// host:port by which the other nodes reach it; `None`: as it listens.
+    /// The host:port that other nodes connect to, or `None` to use `listen`.
     pub advertise: Option<String>,
-    /// RPC addresses of other nodes, for a start without any cluster map.
+    /// RPC addresses of other nodes, for starting without a cluster map.
     pub peers: Vec<(NodeId, String)>,
 }
 
 /// One data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceConfig {
-    /// The folder.
+    /// The device's folder.
     pub path: PathBuf,
-    /// Share of the data it takes, in GiB; `None`: the size of its file system.
+    /// The device's relative share of the data in GiB, or `None` for the size of its file system.
     pub weight: Option<u64>,
 }
 
 /// Timing of consensus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RaftConfig {
-    /// Between a leader's heartbeats.
+    /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// Silence after which an election begins, at least.
+    /// The minimum election timeout.
     pub election_min: Duration,
-    /// Silence after which an election begins, at most.
+    /// The maximum election timeout.
     pub election_max: Duration,
-    /// Silence after which a voter is replaced.
+    /// How long a voter may be unresponsive before it is replaced.
     pub silent_voter: Duration,
-    /// Between two looks for what is to be pruned.
+    /// The interval between pruning passes.
     pub prune_interval: Duration,
-    /// Size of a file of the log, bytes.
+    /// The size of a log segment file.
     pub segment_bytes: u64,
-    /// Log kept at most, all groups together, bytes.
+    /// The maximum size of the log of all groups together.
     pub log_bytes_max: u64,
-    /// A snapshot is built after so much log, bytes.
+    /// The amount of log that triggers a snapshot.
     pub snapshot_bytes: u64,
-    /// A snapshot is built after so many commands.
+    /// The number of commands that triggers a snapshot.
     pub snapshot_commands: u64,
 }
 
-/// What memory may be used for.
+/// Memory limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryConfig {
-    /// For bytes of files and of requests on their way in and out.
+    /// The memory for file data and request bodies in flight.
     pub budget_bytes: u64,
-    /// For blocks of the metadata databases.
+    /// The block cache of the metadata databases.
     pub block_cache_bytes: u64,
-    /// For metadata not yet flushed.
+    /// The memory for metadata that is not yet flushed.
     pub write_buffer_bytes: u64,
 }
 
-/// How long stored bytes are kept that nobody needs.
+/// The timing of garbage collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CollectionConfig {
-    /// Of contents without versions, for those who are still reading them.
+    /// How long unreferenced contents are kept, so that reads in progress can finish.
     pub grace: Duration,
-    /// Of instances that no record names.
+    /// How long instances that no record refers to are kept.
     pub orphan_after: Duration,
 }
 
 impl MemoryConfig {
-    /// The part of the budget for requests that are not files, bytes.
+    /// Returns the part of the budget for request bodies other than file data.
     pub fn requests_bytes(&self) -> usize {
         usize::try_from(self.budget_bytes / 8).unwrap_or(usize::MAX)
     }
 
-    /// The part of the budget for files, bytes.
+    /// Returns the part of the budget for file data.
     pub fn files_bytes(&self) -> usize {
         usize::try_from(self.budget_bytes - self.budget_bytes / 8).unwrap_or(usize::MAX)
     }
 }
 
-/// Upper bounds.
+/// Limits on connections, shutdown time and disk usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitsConfig {
-    /// Client connections at a time.
+    /// The maximum number of concurrent client connections.
     pub connections_max: usize,
-    /// How long requests may take to finish once the node is to stop.
+    /// How long requests may take to finish during shutdown.
     pub drain: Duration,
-    /// Free space on a device below which it takes no more, bytes.
+    /// The free space below which a device accepts no new shards.
     pub device_reserve_bytes: u64,
 }
 
 impl Config {
-    /// Reads the file, then environment and flags over it.
+    /// Reads the file and applies the overrides.
     ///
     /// # Errors
-    /// [`Faults`]: everything that is wrong, not only the first.
+    /// [`Faults`], which lists every error in the configuration.
     pub fn load(file: &Path, overrides: &Overrides) -> Result<Self, Faults> {
         read::load(file, overrides)
     }
 
-    /// Whether the API speaks TLS.
+    /// Returns the URL scheme of the API: `https` or `http`.
     pub fn api_scheme(&self) -> &'static str {
         if self.api.tls.is_some() { "https" } else { "http" }
     }
 
-    /// What one node with these devices does not protect from; `None` if it is more than a start.
+    /// Returns a warning about the failures that a single node with these devices cannot survive.
     pub fn lone_node_warning(&self) -> String {
         match self.devices.len() {
-            1 => "One node with one device stores every chunk once (1+0): when the device dies, its files are gone. A second node makes it 1+1, \
-                  three nodes 2+1; a backup elsewhere protects in the meantime."
+            1 => "One node with one device stores every chunk once (1+0): if the device fails, \
+                 all files are lost. Add a second node for 1+1 redundancy, or two more for 2+1. \
+                 Until then, keep a backup elsewhere."
                 .to_owned(),
-            2 => "One node with two devices stores every chunk once (1+0): when a device dies, its files are gone. A third device makes it 2+1 over \
-                  the devices of this node, further nodes protect from the loss of this one."
+            2 => "One node with two devices stores every chunk once (1+0): if a device fails, \
+                 its files are lost. Add a third device for 2+1 redundancy within this node, or \
+                 more nodes to survive the loss of this one."
                 .to_owned(),
-            _ => "One node stores chunks over its devices (2+1): one device may die, but not this node. Further nodes protect from its loss.".to_owned(),
+            _ => "One node spreads chunks over its devices (2+1): files survive the loss of one \
+                 device, but not of this node. Add more nodes to protect against that."
+                .to_owned(),
         }
     }
 }
 
-/// Whether an address can be reached from this machine only.
+/// Returns true if the address is reachable only from this machine.
 fn is_loopback(address: IpAddr) -> bool {
     address.to_canonical().is_loopback()
 }

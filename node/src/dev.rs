@@ -1,8 +1,10 @@
-//! `skep dev`: a whole cluster of node *processes* on loopback in one folder, for trying and testing.
+//! `skep dev`: runs a cluster of node processes on loopback, for evaluation and testing.
 //!
-//! The folder holds a plan (who listens where, the administrator's password), a folder a node, and `cluster.json` for scripts while the cluster
-//! is ready. Invariants: the nodes end when this process ends, however it ends; a node that was killed stays dead; what was begun and
-//! interrupted is finished by the next start.
+//! One folder holds the plan (ports and the administrator password), a subfolder per node and,
+//! while the cluster is ready, `cluster.json` for scripts.
+//!
+//! Invariants: the nodes exit when this process exits for any reason; a killed node is not
+//! restarted; an interrupted set-up is completed by the next start.
 
 mod children;
 mod plan;
@@ -21,61 +23,62 @@ use zeroize::Zeroizing;
 use crate::durable_file::{self, FileError, MODE_SECRET};
 use crate::identity::require_member;
 use children::Children;
-use plan::{NodePlan, Plan};
+use plan::{DevPlan, NodePlan};
 
-/// Name of the file for scripts.
+/// The name of the file that describes the running cluster to scripts.
 pub const CLUSTER_FILE: &str = "cluster.json";
 
 /// How long the nodes may take to become ready.
-const READY_PATIENCE: Duration = Duration::from_secs(180);
+const READY_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long the nodes may take to stop.
-const STOP_PATIENCE: Duration = Duration::from_secs(40);
+const STOP_TIMEOUT: Duration = Duration::from_secs(40);
 const PROBE_PAUSE: Duration = Duration::from_millis(100);
-/// How long voters and pools may take to follow the number of nodes.
-const SETTLE_PATIENCE: Duration = Duration::from_secs(60);
+/// How long voters and pools may take to adapt to the number of nodes.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 const SETTLE_PAUSE: Duration = Duration::from_millis(300);
-/// How long ports may be taken by nodes that are about to end.
-const PORTS_PATIENCE: Duration = Duration::from_secs(20);
+/// How long to wait for exiting nodes to release their ports.
+const PORTS_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What the person says.
+/// The options of `skep dev`.
 #[derive(Clone, Debug)]
 pub struct DevOptions {
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u16,
-    /// Where everything is kept.
+    /// The folder for all of the cluster's files.
     pub dir: PathBuf,
-    /// API port of the first node; node i has this plus i, from 0.
+    /// The API port of the first node. The other nodes use the following ports.
     pub port: u16,
-    /// Of the user admin; `None`: the one kept in the folder, or a drawn one.
+    /// The password of the user admin, or `None` to use the stored one or generate one.
     pub admin_password: Option<Zeroizing<String>>,
-    /// Nodes are dealt out over so many zones.
+    /// The number of zones to spread the nodes over.
     pub zones: u16,
-    /// Devices of each node.
+    /// The number of devices per node.
     pub devices_per_node: u16,
-    /// auto or K+M.
+    /// The profile: `auto` or `K+M`.
     pub profile: String,
-    /// The grace period of deleted contents, in seconds; `None`: that of a real cluster. Of a new cluster.
+    /// The grace period of deleted contents, or `None` for the default. Applies only to a new
+    /// cluster.
     pub collect_after_seconds: Option<u64>,
 }
 
-/// Why the cluster did not run: a sentence.
+/// An error that prevents the cluster from running.
 #[derive(Debug, thiserror::Error)]
 pub enum DevError {
     /// A file cannot be read or written.
     #[error(transparent)]
     File(#[from] FileError),
-    /// Something is in the way; a whole sentence.
+    /// Any other failure, with a message for the user.
     #[error("{0}")]
     Refused(String),
 }
 
-/// Tells the person what happens.
-pub type Tell<'a> = &'a (dyn Fn(&str) + 'a);
+/// A callback that shows progress messages to the user.
+pub type ProgressFn<'a> = &'a (dyn Fn(&str) + 'a);
 
 #[derive(Serialize)]
 struct ClusterFile<'a> {
     nodes: Vec<ClusterNode<'a>>,
-    admin: Admin<'a>,
+    admin: AdminCredentials<'a>,
 }
 
 #[derive(Serialize)]
@@ -90,21 +93,21 @@ struct ClusterNode<'a> {
 }
 
 #[derive(Serialize)]
-struct Admin<'a> {
+struct AdminCredentials<'a> {
     login: &'a str,
     password: &'a str,
 }
 
-/// Both signals that end a process in order.
-struct Ending {
+/// Listeners for SIGTERM and SIGINT.
+struct ShutdownSignals {
     terminate: Signal,
     interrupt: Signal,
 }
 
-impl Ending {
+impl ShutdownSignals {
     fn follow() -> Result<Self, DevError> {
         let refused = |error: std::io::Error| {
-            DevError::Refused(format!("signals cannot be followed: {error}"))
+            DevError::Refused(format!("cannot install signal handlers: {error}"))
         };
         Ok(Self {
             terminate: signal(SignalKind::terminate()).map_err(refused)?,
@@ -112,7 +115,7 @@ impl Ending {
         })
     }
 
-    async fn told(&mut self) {
+    async fn recv(&mut self) {
         tokio::select! {
             _signal = self.terminate.recv() => {}
             _signal = self.interrupt.recv() => {}
@@ -120,36 +123,36 @@ impl Ending {
     }
 }
 
-/// Runs the cluster of a folder until this process is told to end. Must run on the process's main thread: the nodes end with the thread
-/// that started them.
+/// Runs the cluster until this process receives SIGTERM or SIGINT. Must run on the main thread,
+/// because the nodes are terminated when the thread that spawned them exits.
 ///
 /// # Errors
-/// [`DevError`]; no node runs on then.
-pub async fn run(options: &DevOptions, tell: Tell<'_>) -> Result<(), DevError> {
+/// [`DevError`]. No node is left running.
+pub async fn run(options: &DevOptions, report: ProgressFn<'_>) -> Result<(), DevError> {
     durable_file::create_folder(&options.dir)?;
     let dir = options.dir.canonicalize().map_err(FileError::at("find", &options.dir))?;
     let _lock = lock(&dir)?;
-    let mut ending = Ending::follow()?;
-    let plan = Plan::of(&dir, options)?;
+    let mut signals = ShutdownSignals::follow()?;
+    let plan = DevPlan::of(&dir, options)?;
     let mut children = Children::default();
     let started = tokio::select! {
-        started = start(&dir, &plan, &mut children, tell) => started.map(|()| true),
-        () = ending.told() => Ok(false),
+        started = start(&dir, &plan, &mut children, report) => started.map(|()| true),
+        () = signals.recv() => Ok(false),
     };
     let run = match started {
         Ok(true) => {
-            watch(&mut children, &mut ending, tell).await;
+            watch(&mut children, &mut signals, report).await;
             Ok(())
         }
         Ok(false) => Ok(()),
         Err(error) => Err(error),
     };
-    tell("the nodes are told to end");
-    let stubborn = children.stop(STOP_PATIENCE).await;
+    report("stopping the nodes");
+    let stubborn = children.stop(STOP_TIMEOUT).await;
     for name in stubborn {
-        tell(&format!("{name} did not end within {STOP_PATIENCE:?} and was killed"));
+        report(&format!("{name} did not stop within {STOP_TIMEOUT:?} and was killed"));
     }
-    forget_cluster_file(&dir)?;
+    remove_cluster_file(&dir)?;
     run
 }
 
@@ -159,15 +162,15 @@ fn lock(dir: &Path) -> Result<File, DevError> {
     match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(file),
         Err(rustix::io::Errno::WOULDBLOCK) => Err(DevError::Refused(format!(
-            "another `skep dev` runs in {}: end that one first",
+            "another `skep dev` is running in {}: stop it first",
             dir.display()
         ))),
         Err(error) => Err(FileError::at("lock", &path)(error.into()).into()),
     }
 }
 
-/// A file that says "ready" must not outlive the readiness.
-fn forget_cluster_file(dir: &Path) -> Result<(), DevError> {
+/// Removes `cluster.json`, which must exist only while the cluster is ready.
+fn remove_cluster_file(dir: &Path) -> Result<(), DevError> {
     let path = dir.join(CLUSTER_FILE);
     match std::fs::remove_file(&path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -179,56 +182,56 @@ fn forget_cluster_file(dir: &Path) -> Result<(), DevError> {
 
 async fn start(
     dir: &Path,
-    plan: &Plan,
+    plan: &DevPlan,
     children: &mut Children,
-    tell: Tell<'_>,
+    report: ProgressFn<'_>,
 ) -> Result<(), DevError> {
-    forget_cluster_file(dir)?;
-    wait_until_ports_are_free(plan, tell).await?;
+    remove_cluster_file(dir)?;
+    wait_until_ports_are_free(plan, report).await?;
     let is_new = |node: &NodePlan| require_member(&node.data_folder).is_err();
     let Some(first) = plan.nodes.first() else {
-        return Err(DevError::Refused("a cluster has one node at least".to_owned()));
+        return Err(DevError::Refused("a cluster needs at least one node".to_owned()));
     };
     if is_new(first) {
-        tell("a new cluster is made");
+        report("creating a new cluster");
         children::init(first, plan).await?;
     }
-    // Nodes that are members already start together: one alone has no quorum.
+    // Start all existing members together, because one alone has no quorum.
     for node in plan.nodes.iter().filter(|node| !is_new(node)) {
         children.start(node)?;
     }
     for node in plan.nodes.iter().filter(|node| is_new(node)) {
         wait_until_ready(first, children).await?;
-        tell(&format!("{} joins", node.name));
+        report(&format!("{} is joining", node.name));
         children::join(first, node).await?;
         children.start(node)?;
-        // One after another: each changes who decides.
+        // Join one node at a time, because each join changes the voters.
         wait_until_ready(node, children).await?;
     }
     for node in &plan.nodes {
         wait_until_ready(node, children).await?;
-        tell(&format!("{} is ready at {}", node.name, node.api_url()));
+        report(&format!("{} is ready at {}", node.name, node.api_url()));
     }
-    wait_until_settled(first, plan, tell).await?;
+    wait_until_settled(first, plan, report).await?;
     write_cluster_file(dir, plan, children)?;
-    tell(&format!(
+    report(&format!(
         "all nodes are ready; admin's password is in {}",
         dir.join(CLUSTER_FILE).display()
     ));
     Ok(())
 }
 
-/// Waits for the ports: nodes of a killed `skep dev` end by themselves a moment later.
-async fn wait_until_ports_are_free(plan: &Plan, tell: Tell<'_>) -> Result<(), DevError> {
-    let deadline = tokio::time::Instant::now() + PORTS_PATIENCE;
-    let mut is_told = false;
+/// Waits until the ports are free. The nodes of a killed `skep dev` take a moment to exit.
+async fn wait_until_ports_are_free(plan: &DevPlan, report: ProgressFn<'_>) -> Result<(), DevError> {
+    let deadline = tokio::time::Instant::now() + PORTS_TIMEOUT;
+    let mut is_reported = false;
     while let Err(error) = plan.check_ports() {
         if tokio::time::Instant::now() >= deadline {
             return Err(error);
         }
-        if !is_told {
-            tell(&format!("waiting for a port: {error}"));
-            is_told = true;
+        if !is_reported {
+            report(&format!("waiting for a port: {error}"));
+            is_reported = true;
         }
         tokio::time::sleep(PROBE_PAUSE).await;
     }
@@ -236,10 +239,10 @@ async fn wait_until_ports_are_free(plan: &Plan, tell: Tell<'_>) -> Result<(), De
 }
 
 async fn wait_until_ready(node: &NodePlan, children: &mut Children) -> Result<(), DevError> {
-    let deadline = tokio::time::Instant::now() + READY_PATIENCE;
+    let deadline = tokio::time::Instant::now() + READY_TIMEOUT;
     loop {
         if let Some(ended) = children.first_ended() {
-            return Err(DevError::Refused(ended.sentence()));
+            return Err(DevError::Refused(ended.message()));
         }
         let why = match probe::ready(node.api_port).await {
             Ok(()) => return Ok(()),
@@ -248,7 +251,7 @@ async fn wait_until_ready(node: &NodePlan, children: &mut Children) -> Result<()
         if tokio::time::Instant::now() >= deadline {
             let log = node.log_file.display();
             return Err(DevError::Refused(format!(
-                "{} is not ready after {READY_PATIENCE:?}: {why}; its log is {log}",
+                "{} is not ready after {READY_TIMEOUT:?}: {why}; its log is {log}",
                 node.name
             )));
         }
@@ -256,25 +259,32 @@ async fn wait_until_ready(node: &NodePlan, children: &mut Children) -> Result<()
     }
 }
 
-/// Waits until the voters and the pools are what they are to be with so many nodes, so that what is written first is spread already.
-async fn wait_until_settled(first: &NodePlan, plan: &Plan, tell: Tell<'_>) -> Result<(), DevError> {
-    let deadline = tokio::time::Instant::now() + SETTLE_PATIENCE;
+/// Waits until voters and pools match the number of nodes, so that even the first writes get full
+/// redundancy.
+async fn wait_until_settled(
+    first: &NodePlan,
+    plan: &DevPlan,
+    report: ProgressFn<'_>,
+) -> Result<(), DevError> {
+    let deadline = tokio::time::Instant::now() + SETTLE_TIMEOUT;
     loop {
         let unsettled = match children::status(first).await {
-            Ok(status) => settled::what_is_missing(&status, plan.nodes.len(), first.devices.len()),
-            // A leadership may just change.
+            Ok(status) => settled::first_unsettled(&status, plan.nodes.len(), first.devices.len()),
+            // An election may be in progress.
             Err(error) => Some(error.to_string()),
         };
         let Some(what) = unsettled else { return Ok(()) };
         if tokio::time::Instant::now() >= deadline {
-            tell(&format!("the cluster serves, but {what}; `skep status` shows when that is done"));
+            report(&format!(
+                "the cluster is serving, but {what}; `skep status` shows the progress"
+            ));
             return Ok(());
         }
         tokio::time::sleep(SETTLE_PAUSE).await;
     }
 }
 
-fn write_cluster_file(dir: &Path, plan: &Plan, children: &Children) -> Result<(), DevError> {
+fn write_cluster_file(dir: &Path, plan: &DevPlan, children: &Children) -> Result<(), DevError> {
     let mut nodes = Vec::with_capacity(plan.nodes.len());
     for node in &plan.nodes {
         let identity = require_member(&node.data_folder)
@@ -289,19 +299,25 @@ fn write_cluster_file(dir: &Path, plan: &Plan, children: &Children) -> Result<()
             data: node.devices.iter().map(PathBuf::as_path).collect(),
         });
     }
-    let file =
-        ClusterFile { nodes, admin: Admin { login: "admin", password: &plan.admin_password } };
+    let file = ClusterFile {
+        nodes,
+        admin: AdminCredentials { login: "admin", password: &plan.admin_password },
+    };
     let text =
         serde_json::to_vec_pretty(&file).map_err(|error| DevError::Refused(error.to_string()))?;
     Ok(durable_file::write(&dir.join(CLUSTER_FILE), &text, MODE_SECRET)?)
 }
 
-/// Tells of nodes that end, until this process is told to.
-async fn watch(children: &mut Children, ending: &mut Ending, tell: Tell<'_>) {
+/// Reports nodes that exit, until this process receives a shutdown signal.
+async fn watch(children: &mut Children, signals: &mut ShutdownSignals, report: ProgressFn<'_>) {
     loop {
         tokio::select! {
-            () = ending.told() => return,
-            ended = children.next_ended() => tell(&format!("{}; start it again with: skep node --config {}", ended.sentence(), ended.config_file.display())),
+            () = signals.recv() => return,
+            ended = children.next_ended() => report(&format!(
+                "{}; start it again with: skep node --config {}",
+                ended.message(),
+                ended.config_file.display()
+            )),
         }
     }
 }

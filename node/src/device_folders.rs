@@ -1,7 +1,9 @@
-//! Which folder of this node is which device: the ids that the cluster gave out, by folder, in the data folder's `devices.json`.
+//! Maps this node's device folders to the ids that the cluster assigned, in `devices.json`.
 //!
-//! Invariants: a folder is made into a device once, when the list says that this was not done yet; afterwards an empty folder is a missing disk
-//! and is refused. A nonce is durable before the cluster is asked, so that asking again gives the same id.
+//! Invariants:
+//! - A folder is initialised as a device only once. After that, an empty folder indicates a missing
+//!   disk and is rejected.
+//! - A device's nonce is durable before it is registered, so that a retry gets the same id.
 
 use std::path::{Path, PathBuf};
 
@@ -17,22 +19,22 @@ const FORMAT: u32 = 1;
 const FILE_BYTES_MAX: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// One folder.
+/// The entry of one device folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeviceFolder {
-    /// Where it is.
+    /// The path of the folder.
     pub path: PathBuf,
-    /// Drawn once; the cluster knows the device again by it.
+    /// A random value by which the cluster recognises a repeated registration.
     pub nonce: [u8; 16],
-    /// The id that the cluster gave; 0: none yet.
+    /// The id that the cluster assigned, or 0 before registration.
     device: u64,
-    /// The folder was made into this device.
+    /// True once the folder has been initialised as this device.
     pub made: bool,
 }
 
 impl DeviceFolder {
-    /// The id that the cluster gave.
+    /// Returns the id that the cluster assigned, if any.
     pub fn device(&self) -> Option<DeviceId> {
         (self.device != 0).then_some(DeviceId(self.device))
     }
@@ -40,28 +42,32 @@ impl DeviceFolder {
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Stored {
+struct DevicesFile {
     format: u32,
     devices: Vec<DeviceFolder>,
 }
 
-/// A list that cannot be used.
+/// An error while reading or writing the device list.
 #[derive(Debug, thiserror::Error)]
 pub enum DeviceFoldersError {
     /// The file or a folder cannot be read or written.
     #[error(transparent)]
     File(#[from] FileError),
-    /// The list is no list of this format.
-    #[error("{} is no list of devices of format {FORMAT}: take it from a backup or run the version that wrote it ({why})", path.display())]
+    /// The file is malformed or has another format version.
+    #[error(
+        "{} is not a device list of format {FORMAT}: restore it from a backup or run the version \
+         that wrote it ({why})",
+        path.display()
+    )]
     Malformed {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The parse error.
         why: String,
     },
 }
 
-/// The list.
+/// The persistent list of this node's device folders.
 #[derive(Debug)]
 pub struct DeviceFolders {
     file: PathBuf,
@@ -69,17 +75,17 @@ pub struct DeviceFolders {
 }
 
 impl DeviceFolders {
-    /// Reads the list of a data folder; none is an empty one.
+    /// Reads the list from a data folder. A missing file yields an empty list.
     ///
     /// # Errors
-    /// [`DeviceFoldersError`] if it is there and cannot be used.
+    /// [`DeviceFoldersError`] if the file is unreadable or malformed.
     pub fn load(data_folder: &Path) -> Result<Self, DeviceFoldersError> {
         let file = data_folder.join(FILE);
         let malformed = |why: String| DeviceFoldersError::Malformed { path: file.clone(), why };
         let folders = match durable_file::read(&file, FILE_BYTES_MAX)? {
             None => Vec::new(),
             Some(text) => {
-                let stored: Stored =
+                let stored: DevicesFile =
                     serde_json::from_slice(&text).map_err(|error| malformed(error.to_string()))?;
                 if stored.format != FORMAT {
                     return Err(malformed(format!("it has format {}", stored.format)));
@@ -90,7 +96,7 @@ impl DeviceFolders {
         Ok(Self { file, folders })
     }
 
-    /// The entry of each configured device, new ones with a nonce that is durable.
+    /// Returns the entry of each configured device. New devices first get a durable nonce.
     ///
     /// # Errors
     /// The list cannot be written.
@@ -118,7 +124,7 @@ impl DeviceFolders {
         Ok(configured.iter().filter_map(entry).collect())
     }
 
-    /// Notes the id that the cluster gave a folder.
+    /// Records the id that the cluster assigned to a folder.
     ///
     /// # Errors
     /// The list cannot be written.
@@ -126,11 +132,11 @@ impl DeviceFolders {
         self.change(path, |folder| folder.device = device.0)
     }
 
-    /// Notes that a folder was made into its device.
+    /// Records that a folder has been initialised as a device.
     ///
     /// # Errors
     /// The list cannot be written.
-    pub fn set_made(&mut self, path: &Path) -> Result<(), DeviceFoldersError> {
+    pub fn set_initialised(&mut self, path: &Path) -> Result<(), DeviceFoldersError> {
         self.change(path, |folder| folder.made = true)
     }
 
@@ -146,7 +152,7 @@ impl DeviceFolders {
     }
 
     fn store(&self) -> Result<(), DeviceFoldersError> {
-        let stored = Stored { format: FORMAT, devices: self.folders.clone() };
+        let stored = DevicesFile { format: FORMAT, devices: self.folders.clone() };
         let text = serde_json::to_vec_pretty(&stored).map_err(|error| {
             DeviceFoldersError::Malformed { path: self.file.clone(), why: error.to_string() }
         })?;
@@ -154,10 +160,11 @@ impl DeviceFolders {
     }
 }
 
-/// The weight of a new device in GiB: as configured, or the size of its file system. Makes the folder if it is missing.
+/// Returns the weight of a new device in GiB: the configured value, or the size of its file system.
+/// Creates the folder if it is missing.
 ///
 /// # Errors
-/// The folder cannot be made or measured.
+/// The folder cannot be created or measured.
 pub fn weigh(device: &DeviceConfig) -> Result<u64, FileError> {
     durable_file::create_folder(&device.path)?;
     if let Some(weight) = device.weight {
@@ -185,7 +192,7 @@ mod tests {
             [first[1].clone(), first[0].clone()]
         );
         again.set_device(&first[0].path, DeviceId(7)).unwrap();
-        again.set_made(&first[0].path).unwrap();
+        again.set_initialised(&first[0].path).unwrap();
         let known =
             DeviceFolders::load(data.path()).unwrap().of(&[config("a"), config("c")]).unwrap();
         assert_eq!((known[0].device(), known[0].made), (Some(DeviceId(7)), true));

@@ -1,7 +1,9 @@
-//! What this node believes of devices at this moment: who failed, who is full or slow, and how full each is.
+//! This node's local view of device health: which devices are down, full or slow, and their usage.
 //!
-//! Beliefs come from failed requests at once and from a ping a second; they are this node's own and never replicated. Invariant: a belief
-//! only makes a writer pass a device over and a reader ask it last; nothing is declared lost by it.
+//! The view is updated by failed requests and periodic pings, and is never replicated.
+//!
+//! Invariant: the view only makes writers skip a device and readers try it last. It never causes a
+//! device to be declared lost.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,19 +18,19 @@ use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 use crate::chunk_rpc::{ShardTransport, TransportError};
 use crate::cluster_map::ClusterMaps;
 
-/// Between two pings of a node.
+/// The interval between pings of a node.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
-/// How long nodes are asked before a writer is refused.
+/// The timeout for the extra round of pings before a write is rejected.
 const ASK_LIMIT: Duration = Duration::from_secs(1);
-/// How long a device that was slow once is passed over.
+/// How long writers skip a device after a slow response.
 const SLOW_PENALTY: Duration = Duration::from_secs(10);
-/// Put latencies that the time limit is made from.
+/// The number of recent put latencies from which the slowness threshold is computed.
 const LATENCIES: usize = 256;
-/// Least time a device is given for one shard.
+/// The lower bound of the slowness threshold for one shard.
 const SLOW_AFTER_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
-struct Beliefs {
+struct HealthState {
     failed: BTreeMap<DeviceId, Failure>,
     slow_until: BTreeMap<DeviceId, Instant>,
     usage: BTreeMap<DeviceId, DeviceUsage>,
@@ -37,37 +39,38 @@ struct Beliefs {
     next_latency: usize,
 }
 
-/// The beliefs of this node.
+/// A shared handle to this node's view of device health.
 #[derive(Clone, Debug, Default)]
 pub struct DeviceHealth {
-    beliefs: Arc<Mutex<Beliefs>>,
+    state: Arc<Mutex<HealthState>>,
 }
 
 impl DeviceHealth {
-    fn beliefs(&self) -> MutexGuard<'_, Beliefs> {
-        self.beliefs.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, HealthState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Devices that a writer passes over, and why.
+    /// Returns the devices that writers should skip, with the reason for each.
     pub fn failures(&self) -> BTreeMap<DeviceId, Failure> {
-        let beliefs = self.beliefs();
+        let state = self.state();
         let now = Instant::now();
-        let slow = beliefs
+        let slow = state
             .slow_until
             .iter()
             .filter(|(_, until)| **until > now)
             .map(|(device, _)| (*device, Failure::Slow));
         let mut failures: BTreeMap<DeviceId, Failure> = slow.collect();
-        failures.extend(beliefs.failed.iter().map(|(device, failure)| (*device, *failure)));
+        failures.extend(state.failed.iter().map(|(device, failure)| (*device, *failure)));
         failures
     }
 
-    /// Whether a device is believed to answer reads.
+    /// Returns true unless the device is considered down.
     pub fn answers(&self, device: DeviceId) -> bool {
-        self.beliefs().failed.get(&device) != Some(&Failure::Down)
+        self.state().failed.get(&device) != Some(&Failure::Down)
     }
 
-    /// Takes a failed request into account; what it means to a writer, if it is the device's failure.
+    /// Records a failed request. Returns how a writer should treat the device, or `None` if the
+    /// error is not a device failure.
     pub fn note(&self, device: DeviceId, error: &TransportError) -> Option<Failure> {
         let failure = match error {
             TransportError::Unreachable { .. }
@@ -79,70 +82,70 @@ impl DeviceHealth {
             | TransportError::Corrupt { .. }
             | TransportError::StaleEpoch { .. } => return None,
         };
-        self.beliefs().failed.insert(device, failure);
+        self.state().failed.insert(device, failure);
         Some(failure)
     }
 
-    /// A device took longer than [`Self::slow_after`].
+    /// Records that a device took longer than [`Self::slow_after`].
     pub fn note_slow(&self, device: DeviceId) {
-        self.beliefs().slow_until.insert(device, Instant::now() + SLOW_PENALTY);
+        self.state().slow_until.insert(device, Instant::now() + SLOW_PENALTY);
     }
 
-    /// A shard was stored in this time.
+    /// Records the time that it took to store a shard.
     pub fn note_latency(&self, took: Duration) {
-        let mut beliefs = self.beliefs();
-        let place = beliefs.next_latency;
-        match beliefs.latencies.get_mut(place) {
+        let mut state = self.state();
+        let place = state.next_latency;
+        match state.latencies.get_mut(place) {
             Some(latency) => *latency = took,
-            None => beliefs.latencies.push(took),
+            None => state.latencies.push(took),
         }
-        beliefs.next_latency = (place + 1) % LATENCIES;
+        state.next_latency = (place + 1) % LATENCIES;
     }
 
-    /// After which a device is slow: max(1 s, 4 × p99 of the last stored shards).
+    /// Returns the latency above which a device is slow: max(1 s, 4 × p99 of recent puts).
     pub fn slow_after(&self) -> Duration {
-        let mut latencies = self.beliefs().latencies.clone();
+        let mut latencies = self.state().latencies.clone();
         latencies.sort_unstable();
         let p99 = latencies.get(latencies.len() * 99 / 100).copied().unwrap_or_default();
         SLOW_AFTER_MIN.max(4 * p99)
     }
 
-    /// The newest word of each device on how full it is.
+    /// Returns the latest usage report of each device.
     pub fn usage(&self) -> BTreeMap<DeviceId, DeviceUsage> {
-        self.beliefs().usage.clone()
+        self.state().usage.clone()
     }
 
-    /// Which nodes answered their last ping.
+    /// Returns, for each node, whether it answered its last ping.
     pub fn alive(&self) -> BTreeMap<NodeId, bool> {
-        self.beliefs().alive.clone()
+        self.state().alive.clone()
     }
 
-    fn take(
+    fn record_ping(
         &self,
         node: NodeId,
         devices: &[DeviceId],
         report: Result<Vec<DeviceUsage>, TransportError>,
     ) {
-        let mut beliefs = self.beliefs();
-        beliefs.alive.insert(node, report.is_ok());
+        let mut state = self.state();
+        state.alive.insert(node, report.is_ok());
         let Ok(report) = report else {
-            beliefs.failed.extend(devices.iter().map(|device| (*device, Failure::Down)));
+            state.failed.extend(devices.iter().map(|device| (*device, Failure::Down)));
             return;
         };
         for device in devices {
             let usage = report.iter().find(|usage| usage.device == device.0);
             match usage.map(DeviceUsage::condition) {
-                Some(DeviceCondition::Working) => beliefs.failed.remove(device),
-                Some(DeviceCondition::Full) => beliefs.failed.insert(*device, Failure::Full),
+                Some(DeviceCondition::Working) => state.failed.remove(device),
+                Some(DeviceCondition::Full) => state.failed.insert(*device, Failure::Full),
                 Some(DeviceCondition::Failed | DeviceCondition::Unspecified) | None => {
-                    beliefs.failed.insert(*device, Failure::Down)
+                    state.failed.insert(*device, Failure::Down)
                 }
             };
         }
-        beliefs.usage.extend(report.into_iter().map(|usage| (DeviceId(usage.device), usage)));
+        state.usage.extend(report.into_iter().map(|usage| (DeviceId(usage.device), usage)));
     }
 
-    /// Asks every node for its devices, once.
+    /// Pings every node once and records the state of its devices.
     pub async fn ping_all(&self, maps: &ClusterMaps, transport: &dyn ShardTransport) {
         let map = maps.current();
         let asked = map.nodes.keys().map(|node| {
@@ -154,24 +157,27 @@ impl DeviceHealth {
                 .collect();
             async move {
                 let report = transport.ping(*node).await;
-                self.take(*node, &devices, report.map(|report| report.devices));
+                self.record_ping(*node, &devices, report.map(|report| report.devices));
             }
         });
         join_all(asked).await;
     }
 
-    /// Asks every node before a writer is refused, and gives who was slow another chance: what is believed may be a second old, and a slow device is better than
-    /// none. Whether a device is believed in now that was not.
+    /// Pings every node and clears the penalties for slowness. Returns true if a device became
+    /// usable.
+    ///
+    /// Writers call this before they give up, because the view may be a second old and a slow
+    /// device is better than none.
     pub async fn ask_again(&self, maps: &ClusterMaps, transport: &dyn ShardTransport) -> bool {
         let before = self.failures();
-        self.beliefs().slow_until.clear();
-        // Who does not answer in time is believed in as before.
+        self.state().slow_until.clear();
+        // A node that does not respond in time keeps its previous state.
         let _late = tokio::time::timeout(ASK_LIMIT, self.ping_all(maps, transport)).await;
         let after = self.failures();
         before.keys().any(|device| !after.contains_key(device))
     }
 
-    /// Pings every node each second until it is told to stop.
+    /// Pings every node periodically until `stop` is cancelled.
     pub async fn follow(
         self,
         maps: ClusterMaps,
@@ -198,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failed_request_is_believed_until_a_ping_says_otherwise() {
+    fn a_failure_persists_until_a_ping_clears_it() {
         let health = DeviceHealth::default();
         let device = DeviceId(3);
         let gone = TransportError::Unreachable { node: NodeId(1), why: "refused".into() };
@@ -210,17 +216,17 @@ mod tests {
             condition: condition.into(),
             ..DeviceUsage::default()
         };
-        health.take(NodeId(1), &[device], Ok(vec![usage(DeviceCondition::Full)]));
+        health.record_ping(NodeId(1), &[device], Ok(vec![usage(DeviceCondition::Full)]));
         assert_eq!(health.failures().get(&device), Some(&Failure::Full));
         assert!(health.answers(device));
-        health.take(NodeId(1), &[device], Ok(vec![usage(DeviceCondition::Working)]));
+        health.record_ping(NodeId(1), &[device], Ok(vec![usage(DeviceCondition::Working)]));
         assert!(health.failures().is_empty());
-        health.take(NodeId(1), &[device], Err(gone));
+        health.record_ping(NodeId(1), &[device], Err(gone));
         assert_eq!((health.failures().len(), health.alive().get(&NodeId(1))), (1, Some(&false)));
     }
 
     #[test]
-    fn the_limit_for_slow_follows_the_tail() {
+    fn the_slowness_threshold_tracks_tail_latency() {
         let health = DeviceHealth::default();
         assert_eq!(health.slow_after(), Duration::from_secs(1));
         (0..LATENCIES * 2).for_each(|_| health.note_latency(Duration::from_millis(700)));

@@ -1,11 +1,12 @@
-//! The device store: shards on one data directory.
+//! The device store keeps shards in one data directory.
 //!
-//! A device is one folder with segment files, to which records are appended, and an index that can be made anew from
-//! them. It knows nothing of other devices: who wants which shard here is decided elsewhere. One thread writes, some
-//! read; callers wait for their answers asynchronously.
+//! A device is a folder with append-only segment files and an index that can be rebuilt from them.
+//! It knows nothing about other devices or about placement. One thread writes, several read, and
+//! one compacts. Callers await their replies asynchronously.
 //!
-//! **What [`DeviceStore::put`] has acknowledged is durable, and is read back as it was or not at all.** Nothing is
-//! overwritten, and nothing is deleted but by [`DeviceStore::delete`].
+//! **A shard acknowledged by [`DeviceStore::put`] is durable, and a read returns either its exact
+//! bytes or an error.** Shards are never overwritten, and only [`DeviceStore::delete`] deletes
+//! them.
 
 mod allocation;
 mod appender;
@@ -64,36 +65,37 @@ pub use usage::{DeviceState, DeviceUsage};
 use compaction::Compactor;
 use events::Events;
 use fences::{FENCE_FILE, Fences};
-use requests::{Answer, ReadRequest, WriteRequest};
+use requests::{ReaderRequest, ReplySender, WriterRequest};
 use reserve::Reserve;
 use segment_set::{SEGMENT_FOLDER, SegmentSet};
-use shared::{Parts, Shared};
+use shared::{DeviceContext, DeviceParts};
 use writer::Writer;
 
 /// One open device.
 #[derive(Debug)]
 pub struct DeviceStore {
-    shared: Arc<Shared>,
+    shared: Arc<DeviceContext>,
     /// `None` once the store is closed.
     queues: RwLock<Option<Queues>>,
-    /// Closes when the last thread has ended.
+    /// Closes when the last thread has exited.
     ended: tokio::sync::Mutex<mpsc::Receiver<Infallible>>,
 }
 
 #[derive(Clone, Debug)]
 struct Queues {
-    writes: mpsc::Sender<WriteRequest>,
-    reads: mpsc::Sender<ReadRequest>,
-    /// Nothing is sent; compaction ends when this is dropped.
+    writes: mpsc::Sender<WriterRequest>,
+    reads: mpsc::Sender<ReaderRequest>,
+    /// Dropping this sender stops compaction. Nothing is ever sent on it.
     _open: std::sync::mpsc::Sender<Infallible>,
 }
 
 impl DeviceStore {
-    /// Opens a device: checks whose folder it is, locks it, and brings its index up to date. Blocks for as long as the
-    /// scan of what the index lacks takes: call it where blocking is allowed.
+    /// Opens a device: verifies its identity, locks the folder, and brings the index up to date.
+    ///
+    /// This blocks while it scans unindexed records, so call it where blocking is allowed.
     ///
     /// # Errors
-    /// [`OpenError`], a sentence that names the folder and what to do.
+    /// [`OpenError`], whose message includes the folder and a remedy.
     pub fn open(mut options: DeviceOptions) -> Result<DeviceStore, OpenError> {
         let faults = options.validate();
         if !faults.is_empty() {
@@ -115,7 +117,7 @@ impl DeviceStore {
         let events = Events { device: options.identity.device, sender: options.events.clone() };
         let recovery::Recovered { index, appender, corrupt } =
             recovery::recover(&options, &segments, &events)?;
-        let shared = Arc::new(Shared::new(Parts {
+        let shared = Arc::new(DeviceContext::new(DeviceParts {
             folder: folder.to_owned(),
             identity: options.identity,
             files: Arc::clone(&options.files),
@@ -134,81 +136,81 @@ impl DeviceStore {
         start(shared, writer, &options).map_err(io)
     }
 
-    /// Which device it is.
+    /// Returns the device's id.
     pub fn device(&self) -> DeviceId {
         self.shared.identity.device
     }
 
-    /// Stores a shard durably. Storing the same again succeeds and changes nothing; if what is stored is found damaged
-    /// it is replaced.
+    /// Stores a shard durably. Storing the same shard again succeeds, and replaces the stored copy
+    /// only if that is damaged.
     ///
     /// # Errors
-    /// [`PutError`]; after `Failed` it is unknown whether the shard is stored.
+    /// [`PutError`]. After `Failed`, the shard may or may not be stored.
     ///
     /// # Cancel safety
-    /// The shard may be stored or not when the future is dropped.
+    /// If the future is dropped, the shard may or may not be stored.
     pub async fn put(&self, record: ShardRecord) -> Result<(), PutError> {
         let (answer, answered) = oneshot::channel();
         let writes = self.queues().ok_or(PutError::Closed)?.writes;
         writes
-            .send(WriteRequest::Put { record, answer })
+            .send(WriterRequest::Put { record, answer })
             .await
             .map_err(|_closed| PutError::Closed)?;
         drop(writes);
         answered.await.unwrap_or_else(|_ended| Err(PutError::Failed { reason: self.unanswered() }))
     }
 
-    /// Deletes a shard durably and frees its space; false if it wasn't there.
+    /// Deletes a shard durably and frees its space. Returns `false` if it did not exist.
     ///
     /// # Errors
-    /// [`ChangeError`]; after `Failed` it is unknown whether the shard is deleted.
+    /// [`ChangeError`]. After `Failed`, the shard may or may not be deleted.
     ///
     /// # Cancel safety
-    /// The shard may be deleted or not when the future is dropped.
+    /// If the future is dropped, the shard may or may not be deleted.
     pub async fn delete(&self, key: ShardKey) -> Result<bool, ChangeError> {
-        self.change(|answer| WriteRequest::Delete { key, answer }).await
+        self.change(|answer| WriterRequest::Delete { key, answer }).await
     }
 
-    /// Refuses writes for the placement group with an epoch below this one from now on, durably. Returns the lowest
-    /// epoch taken now, which is a higher one if the group was fenced further. Every write acknowledged before is found
-    /// by a listing made after this.
+    /// Durably fences a placement group, so that writes with a lower epoch are rejected.
+    ///
+    /// Returns the lowest accepted epoch, which exceeds `epoch` if a higher fence already exists. A
+    /// listing started afterwards includes every write acknowledged before the fence.
     ///
     /// # Errors
-    /// [`ChangeError`]; after `Failed` it is unknown whether the fence holds after a restart.
+    /// [`ChangeError`]. After `Failed`, the fence may or may not survive a restart.
     ///
     /// # Cancel safety
-    /// The fence may hold or not when the future is dropped.
+    /// If the future is dropped, the fence may or may not take effect.
     pub async fn fence(&self, pg: PgId, epoch: Epoch) -> Result<Epoch, ChangeError> {
-        self.change(|answer| WriteRequest::Fence { pg, epoch, answer }).await
+        self.change(|answer| WriterRequest::Fence { pg, epoch, answer }).await
     }
 
-    /// Reads blocks of a shard; an end past its last block means all from the first on. Every byte returned has passed
-    /// its checksum.
+    /// Reads and verifies blocks of a shard. The end of the range is clamped to the shard's length.
     ///
     /// # Errors
-    /// [`ReadError`]; after `Corrupt` an event has been sent.
+    /// [`ReadError`]. For `Corrupt`, the device also sends an event.
     pub async fn read(&self, key: ShardKey, blocks: Range<u32>) -> Result<ShardBlocks, ReadError> {
-        self.ask(|answer| ReadRequest::Read { key, blocks, answer }).await
+        self.ask(|answer| ReaderRequest::Read { key, blocks, answer }).await
     }
 
-    /// What is known of a shard, without reading it; `None` if it isn't here.
+    /// Returns a shard's header from the index, or `None` if the shard does not exist.
     ///
     /// # Errors
     /// [`ReadError`].
     pub async fn stat(&self, key: ShardKey) -> Result<Option<ShardHeader>, ReadError> {
-        self.ask(|answer| ReadRequest::Stat { key, answer }).await
+        self.ask(|answer| ReaderRequest::Stat { key, answer }).await
     }
 
-    /// All shards of an instance, in their order; at most `LIST_LIMIT_MAX`.
+    /// Returns the shards of an instance in order, up to `LIST_LIMIT_MAX`.
     ///
     /// # Errors
     /// [`ReadError`].
     pub async fn find(&self, instance: InstanceId) -> Result<Vec<ShardHeader>, ReadError> {
-        self.ask(|answer| ReadRequest::Find { instance, answer }).await
+        self.ask(|answer| ReaderRequest::Find { instance, answer }).await
     }
 
-    /// Shards of a placement group after the one named, in the order instance, shard; at most `limit` and at most
-    /// `LIST_LIMIT_MAX`. The listing is at its end when it is empty.
+    /// Lists the shards of a placement group that follow `after`, in key order. `limit` is capped
+    /// at `LIST_LIMIT_MAX`. An empty page marks the end.
     ///
     /// # Errors
     /// [`ReadError`].
@@ -218,24 +220,25 @@ impl DeviceStore {
         after: Option<ShardKey>,
         limit: usize,
     ) -> Result<Vec<ShardHeader>, ReadError> {
-        self.ask(|answer| ReadRequest::List { pg, after, limit, answer }).await
+        self.ask(|answer| ReaderRequest::List { pg, after, limit, answer }).await
     }
 
-    /// How the device is.
+    /// Returns the device's state and statistics.
     ///
     /// # Errors
-    /// What the file system says when asked for its space.
+    /// Any error from querying the file system's free space.
     pub fn usage(&self) -> io::Result<DeviceUsage> {
         usage::measure(&self.shared)
     }
 
-    /// Ends the threads, flushes the index and lets the folder go. Requests that wait are done before; later ones get
-    /// `Closed`. Closing twice is no error.
+    /// Finishes queued requests, flushes the index, stops the threads and unlocks the folder. Later
+    /// requests fail with `Closed`. Closing is idempotent.
     ///
     /// # Errors
-    /// [`ChangeError::Failed`] if the device was out or the index can't be flushed: the next start scans more.
+    /// [`ChangeError::Failed`] if the device had failed or the flush fails. The next start then has
+    /// more to scan.
     pub async fn close(&self) -> Result<(), ChangeError> {
-        let result = match self.change(|answer| WriteRequest::Close { answer }).await {
+        let result = match self.change(|answer| WriterRequest::Close { answer }).await {
             Err(ChangeError::Closed) => Ok(()),
             other => other,
         };
@@ -244,7 +247,7 @@ impl DeviceStore {
         result
     }
 
-    /// Lets the queues go and waits until the threads have ended.
+    /// Drops the queues and waits for the threads to exit.
     async fn end(&self) {
         self.queues.write().unwrap_or_else(PoisonError::into_inner).take();
         let nothing = self.ended.lock().await.recv().await;
@@ -257,7 +260,7 @@ impl DeviceStore {
 
     async fn change<T>(
         &self,
-        request: impl FnOnce(Answer<Result<T, ChangeError>>) -> WriteRequest,
+        request: impl FnOnce(ReplySender<Result<T, ChangeError>>) -> WriterRequest,
     ) -> Result<T, ChangeError> {
         let (answer, answered) = oneshot::channel();
         let writes = self.queues().ok_or(ChangeError::Closed)?.writes;
@@ -270,7 +273,7 @@ impl DeviceStore {
 
     async fn ask<T>(
         &self,
-        request: impl FnOnce(Answer<Result<T, ReadError>>) -> ReadRequest,
+        request: impl FnOnce(ReplySender<Result<T, ReadError>>) -> ReaderRequest,
     ) -> Result<T, ReadError> {
         let (answer, answered) = oneshot::channel();
         let reads = self.queues().ok_or(ReadError::Closed)?.reads;
@@ -279,13 +282,13 @@ impl DeviceStore {
         answered.await.unwrap_or(Err(ReadError::Closed))
     }
 
-    /// Why a request got no answer.
+    /// Returns the reason why a request got no reply.
     fn unanswered(&self) -> String {
-        self.shared.failure().unwrap_or("its writing thread ended").to_owned()
+        self.shared.failure().unwrap_or("its writer thread exited").to_owned()
     }
 }
 
-/// Locks the folder, makes it a device if that is asked for, and checks whose it is.
+/// Locks the folder, initializes it if requested, and verifies its identity.
 fn admit(options: &DeviceOptions) -> Result<File, OpenError> {
     let DeviceOptions { folder, identity, .. } = options;
     let io = |source| OpenError::io(folder, source);
@@ -297,15 +300,15 @@ fn admit(options: &DeviceOptions) -> Result<File, OpenError> {
         return Err(OpenError::NotEmpty { folder: folder.clone() });
     }
     if is_device {
-        // Before the lock, which may create a file: nothing is written to another node's device.
+        // Check before locking, which may create a file: never write to another node's device.
         identity::check_owner(folder, *identity)?;
     }
     let lock = identity::lock(folder)?;
-    // Another process may have been faster.
+    // Check again under the lock, since another process may have initialized the folder.
     if !identity::exists(folder).map_err(io)? {
         std::fs::create_dir_all(folder.join(SEGMENT_FOLDER)).map_err(io)?;
         Fences::new(identity.device).write(folder).map_err(io)?;
-        // Last, so that a folder with an identity is a whole device.
+        // Write the identity last, so that its presence implies a fully initialized device.
         identity::write(folder, *identity)?;
     }
     identity::check(folder, *identity, options.accept_moved)?;
@@ -323,7 +326,11 @@ fn read_fences(folder: &Path, device: DeviceId) -> Result<Fences, OpenError> {
 }
 
 /// Starts the threads.
-fn start(shared: Arc<Shared>, writer: Writer, options: &DeviceOptions) -> io::Result<DeviceStore> {
+fn start(
+    shared: Arc<DeviceContext>,
+    writer: Writer,
+    options: &DeviceOptions,
+) -> io::Result<DeviceStore> {
     let device = shared.identity.device;
     let (writes, write_queue) = mpsc::channel(options.queue_max);
     let (reads, read_queue) = mpsc::channel(options.queue_max);
@@ -334,7 +341,8 @@ fn start(shared: Arc<Shared>, writer: Writer, options: &DeviceOptions) -> io::Re
             (Arc::clone(&shared), Arc::clone(&read_queue), running.clone());
         std::thread::Builder::new().name(format!("device-{device}-read")).spawn(move || {
             reader::run(&shared, &queue);
-            // Before the word that this thread has ended, so that the folder's lock goes with the last of them.
+            // Drop the state before signaling the exit, so that no thread still holds the folder
+            // lock once all have signaled.
             drop(shared);
             drop(running);
         })?;
@@ -358,7 +366,7 @@ fn start(shared: Arc<Shared>, writer: Writer, options: &DeviceOptions) -> io::Re
             std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| writer.run(write_queue)))
                 .is_err();
         if is_panic {
-            failing.fail("its writing thread panicked");
+            failing.fail("its writer thread panicked");
         }
         drop(failing);
         drop(running);

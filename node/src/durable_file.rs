@@ -1,6 +1,7 @@
-//! Small files that must survive a power cut: written beside, synced, renamed, the folder synced.
+//! Small files that must survive a power cut: write a temporary file, sync it, rename it, and sync
+//! the folder.
 //!
-//! Invariant: a reader finds the file as it was before or as it is now, never a part of it.
+//! Invariant: a reader sees either the old or the new contents, never a partial write.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -16,25 +17,25 @@ pub const MODE_PLAIN: u32 = 0o644;
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {action} {}: {source}", path.display())]
 pub struct FileError {
-    /// What was tried: read, write, create.
+    /// The operation that failed, such as "read" or "write".
     pub action: &'static str,
-    /// Which file or folder.
+    /// The affected file or folder.
     pub path: PathBuf,
-    /// Why it failed.
+    /// The underlying error.
     pub source: io::Error,
 }
 
 impl FileError {
-    /// Names what was tried on which path.
+    /// Returns a closure that adds the operation and the path to an I/O error.
     pub fn at(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self { action, path: path.to_owned(), source }
     }
 }
 
-/// Replaces a file by `bytes`, durably; `mode` are its permissions from its first moment on.
+/// Replaces a file atomically and durably. The file has the permissions `mode` from its creation.
 ///
 /// # Errors
-/// [`FileError`] if any step failed; the old file is then still there, or the new one whole.
+/// [`FileError`] if any step fails. The path then holds either the old or the complete new file.
 pub fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), FileError> {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".new");
@@ -55,18 +56,19 @@ pub fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), FileError> {
     written().map_err(FileError::at("write", path))
 }
 
-/// Most bytes of a file that [`write_in_place`] can change: what a disk writes whole or not at all.
+/// The largest file for [`write_in_place`]: one sector, which a disk writes atomically.
 pub const IN_PLACE_BYTES_MAX: usize = 512;
 
-/// Replaces the bytes of a small file by as many others, durably. This needs no space, so it works on a full disk.
+/// Durably overwrites a small file with contents of the same length. This allocates no space, so it
+/// works on a full disk.
 ///
 /// # Errors
-/// [`FileError`] if the file is missing or has another length, or any step failed.
+/// [`FileError`] if the file is missing or has a different length, or if any step fails.
 ///
 /// # Panics
-/// If there are more than [`IN_PLACE_BYTES_MAX`] bytes: a power failure could leave some old and some new ones.
+/// If `bytes` is longer than [`IN_PLACE_BYTES_MAX`], because a power cut could tear the write.
 pub fn write_in_place(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
-    assert!(bytes.len() <= IN_PLACE_BYTES_MAX, "{} bytes can be torn", bytes.len());
+    assert!(bytes.len() <= IN_PLACE_BYTES_MAX, "a write of {} bytes could be torn", bytes.len());
     let written = || -> io::Result<()> {
         let mut file = OpenOptions::new().write(true).open(path)?;
         if file.metadata()?.len() != u64::try_from(bytes.len()).map_err(io::Error::other)? {
@@ -99,10 +101,10 @@ pub fn read(path: &Path, limit: u64) -> Result<Option<Vec<u8>>, FileError> {
     read().map_err(FileError::at("read", path))
 }
 
-/// Makes a folder with its parents, durably; a new one is readable by its owner only.
+/// Durably creates a folder and its parents. New folders are accessible only to their owner.
 ///
 /// # Errors
-/// [`FileError`] if it cannot be made or is not a folder.
+/// [`FileError`] if it cannot be created, or if the path is not a folder.
 pub fn create_folder(path: &Path) -> Result<(), FileError> {
     if path.is_dir() {
         return Ok(());
@@ -118,10 +120,10 @@ pub fn create_folder(path: &Path) -> Result<(), FileError> {
     made().map_err(FileError::at("create the folder", path))
 }
 
-/// Makes the names in a folder durable.
+/// Makes the entries of a folder durable.
 ///
 /// # Errors
-/// Whatever opening or syncing it gave.
+/// The folder cannot be opened or synced.
 pub fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
@@ -142,7 +144,7 @@ mod tests {
         write(&path, b"two", MODE_SECRET).unwrap();
         assert_eq!(read(&path, 10).unwrap().unwrap(), b"two");
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "nothing is left beside");
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "no temporary file remains");
         write_in_place(&path, b"six").unwrap();
         assert_eq!(read(&path, 10).unwrap().unwrap(), b"six");
         assert!(write_in_place(&path, b"seven").unwrap_err().to_string().contains("length"));

@@ -1,9 +1,10 @@
-//! Ends this process at a named point of the write path, for tests of what is left behind. Compiled in by the feature `failpoints` only.
+//! Fault injection for crash tests. It is compiled in only with the `failpoints` feature.
 //!
-//! `SKEP_FAILPOINTS=name:hits,…` kills the process, as `kill -9` does, when the point is reached for that time. `name:on` leaves out the sync
-//! of that name: a node that lies, by which the tests of power cuts show that they would notice. A sync that fails does so from that time on.
+//! `SKEP_FAILPOINTS=name:n,…` kills the process with SIGKILL when it reaches the named point for
+//! the nth time. For the failable sync, that call and all later ones fail instead. `name:on` skips
+//! the named sync, which lets the power-cut tests prove that they would detect a missing one.
 
-/// Every failpoint of the write path, of repair and of recovery, from the code that has them.
+/// Returns the names of all failpoints in the write path, repair and recovery.
 pub fn all() -> Vec<&'static str> {
     let parts = [
         skep_raft::log::FAILPOINTS,
@@ -18,20 +19,20 @@ pub fn all() -> Vec<&'static str> {
 /// The sync that can be made to fail.
 pub const FAILABLE_SYNC: &str = skep_raft::log::FAIL_SYNC;
 
-/// Every sync that can be left out.
+/// Returns the names of the syncs that can be skipped.
 pub const fn skippable_syncs() -> [&'static str; 2] {
     [skep_raft::log::SKIP_SYNC, crate::device_store::SKIP_SYNC]
 }
 
-/// Whether this build has them.
+/// Returns true if this build includes failpoints.
 pub const fn are_compiled_in() -> bool {
     cfg!(feature = "failpoints")
 }
 
-/// Arms what the environment names.
+/// Arms the failpoints listed in `SKEP_FAILPOINTS`.
 ///
 /// # Errors
-/// A sentence if the variable is malformed or names no failpoint of this build.
+/// The variable is malformed or contains an unknown failpoint.
 #[cfg(feature = "failpoints")]
 pub fn arm() -> Result<(), String> {
     let Ok(armed) = std::env::var("SKEP_FAILPOINTS") else { return Ok(()) };
@@ -42,13 +43,14 @@ pub fn arm() -> Result<(), String> {
         if skippable_syncs().contains(&name) {
             tracing::warn!(
                 name,
-                "a sync is left out: this node loses what it acknowledged when the power goes"
+                "a sync is disabled: this node will lose acknowledged writes in a power cut"
             );
             fail::cfg(name, "return").map_err(|error| format!("SKEP_FAILPOINTS: {error}"))?;
             continue;
         }
-        let hits: u64 =
-            hits.parse().map_err(|_no_number| format!("SKEP_FAILPOINTS: {hits} is no number"))?;
+        let hits: u64 = hits
+            .parse()
+            .map_err(|_no_number| format!("SKEP_FAILPOINTS: {hits} is not a number"))?;
         if name == FAILABLE_SYNC {
             let good = hits.saturating_sub(1);
             fail::cfg(name, &format!("{good}*off->return"))
@@ -66,7 +68,7 @@ pub fn arm() -> Result<(), String> {
     Ok(())
 }
 
-/// Ends the process when it comes to a point for that time.
+/// Kills the process once it has reached the failpoint `hits` times.
 #[cfg(feature = "failpoints")]
 fn end_at(name: &str, hits: u64) -> Result<(), String> {
     use std::sync::atomic::{AtomicU64, Ordering};
@@ -83,16 +85,18 @@ fn end_at(name: &str, hits: u64) -> Result<(), String> {
     fail::cfg_callback(name, end).map_err(|error| format!("SKEP_FAILPOINTS: {error}"))
 }
 
-/// Refuses to run with armed failpoints that this build does not have.
+/// Checks that no failpoints are requested, since this build has none.
 ///
 /// # Errors
-/// A sentence if the environment names failpoints.
+/// `SKEP_FAILPOINTS` is set.
 #[cfg(not(feature = "failpoints"))]
 pub fn arm() -> Result<(), String> {
     match std::env::var_os("SKEP_FAILPOINTS") {
         None => Ok(()),
         Some(_armed) => {
-            Err("SKEP_FAILPOINTS is set, and this build has no failpoints: unset it, or build with --features failpoints".into())
+            Err("SKEP_FAILPOINTS is set, and this build has no failpoints: unset it, or build \
+                 with --features failpoints"
+                .into())
         }
     }
 }

@@ -1,7 +1,9 @@
-//! How a cluster begins: `skep init` makes its authority, its keys and the first command of its system group on one node, and ends.
+//! Creates a cluster: `skep init` generates the certificate authority and the keys, and commits the
+//! first command of the system group on a single node.
 //!
-//! Invariant: the data folder says "forming" until everything is durable; whoever runs it again after an interruption starts over, which loses
-//! nothing, because no process has served anything.
+//! Invariant: the data folder is marked "forming" until everything is durable. After an
+//! interruption the next run starts over. That loses nothing, because no request has been served
+//! yet.
 
 use std::sync::Arc;
 
@@ -9,10 +11,10 @@ use bytes::Bytes;
 use rcgen::KeyPair;
 use skep_api::auth::password::hash_password;
 use skep_api::auth::secret::Secret;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, DeviceId, Generation, NodeId, RaftId};
 use skep_placement::profile::Profile;
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use time::OffsetDateTime;
 use zeroize::Zeroizing;
 
@@ -34,11 +36,11 @@ use crate::workers::placement::profile_record;
 const FIRST_NODE: NodeId = NodeId(1);
 const FIRST_RAFT_ID: RaftId = RaftId(1);
 
-/// What the person who begins a cluster says.
+/// The options for a new cluster.
 pub struct FormOptions {
-    /// Of the user admin.
+    /// The password of the user admin.
     pub admin_password: Zeroizing<String>,
-    /// How chunks are spread; `None`: it follows the number of nodes.
+    /// The default profile, or `None` to adapt it to the number of nodes.
     pub profile: Option<Profile>,
 }
 
@@ -48,13 +50,13 @@ impl std::fmt::Debug for FormOptions {
     }
 }
 
-/// What the person must keep.
+/// The details of a new cluster that the operator must keep.
 pub struct Formed {
-    /// The cluster.
+    /// The id of the cluster.
     pub cluster: ClusterId,
     /// The lines of the recovery sheet.
     pub recovery_sheet: Zeroizing<String>,
-    /// Of the authority's certificate, in hexadecimal.
+    /// The SHA-256 of the CA certificate, in hexadecimal.
     pub authority_sha256: String,
 }
 
@@ -64,10 +66,10 @@ impl std::fmt::Debug for Formed {
     }
 }
 
-/// Begins a cluster with the configured node.
+/// Creates a cluster with the configured node as its first member.
 ///
 /// # Errors
-/// [`StartError`], a sentence; it may be called again afterwards.
+/// [`StartError`]. The call can safely be retried.
 pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, StartError> {
     let folder = DataFolder::lock(&config.node.data_dir)?;
     folder.check_vacant()?;
@@ -115,7 +117,7 @@ pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, Start
     {
         folders.set_device(&device.path, id)?;
     }
-    folder.note_run(identity)?;
+    folder.record_run(identity)?;
     Ok(Formed {
         cluster,
         recovery_sheet: master.sheet(),
@@ -123,7 +125,7 @@ pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, Start
     })
 }
 
-/// The key of an interrupted attempt, or a new one.
+/// Loads the master key of an interrupted attempt, or generates and stores a new one.
 fn master_key(config: &Config, cluster: ClusterId) -> Result<MasterKey, StartError> {
     let path = &config.node.master_key_file;
     match MasterKey::load(path) {
@@ -193,7 +195,7 @@ fn first_command(
     })
 }
 
-/// What the cluster is told of a new device.
+/// Builds the record that registers a new device.
 pub(crate) fn device_record(
     node: NodeId,
     weight: u64,
@@ -207,7 +209,8 @@ pub(crate) fn device_record(
     }
 }
 
-/// Starts the metadata of this node alone, has the first command done, and ends them. Gives the devices' ids.
+/// Starts a single-node system group, commits the first command and shuts the group down. Returns
+/// the ids of the devices.
 async fn begin(
     config: &Config,
     folder: &DataFolder,
@@ -226,7 +229,8 @@ async fn begin(
     let metadata = Metadata::start(options, Arc::new(peers)).await?;
     let begun = metadata.init_cluster(command).await;
     metadata.close().await;
-    let begun = begun
-        .map_err(|error| StartError::Refused(format!("the cluster could not be begun: {error}")))?;
+    let begun = begun.map_err(|error| {
+        StartError::Refused(format!("the cluster could not be created: {error}"))
+    })?;
     Ok(begun.done.numbers.into_iter().map(DeviceId).collect())
 }

@@ -1,7 +1,9 @@
-//! Whose data folder this is: `skep-node.json` with cluster, node and boot number, and the lock that keeps a second process out.
+//! The identity of a data folder (cluster, node and boot number in `skep-node.json`), and the lock
+//! that keeps a second process out.
 //!
-//! Invariants: a boot number is durable before the process that bears it does anything else, and is never borne twice; a folder of another
-//! cluster, of another format or of a running process is refused with a sentence.
+//! Invariants:
+//! - A boot number is durable before its process does anything else, and is never reused.
+//! - A folder that belongs to another cluster, has another format or is in use is rejected.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -21,30 +23,30 @@ pub const IDENTITY_FILE: &str = "skep-node.json";
 const LOCK_FILE: &str = "skep-node.lock";
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 
-/// How far a node has come on its way into a cluster.
+/// A node's progress towards cluster membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Membership {
-    /// `skep init` has begun and not ended; nothing was acknowledged yet.
+    /// `skep init` has started but not finished. Nothing has been acknowledged yet.
     Forming,
-    /// Taken in by a cluster; no process has run on it yet, so that it has no log.
+    /// The cluster has accepted the node, but it has never run and so has no log.
     Joined,
-    /// A node of the cluster that has run.
+    /// The node is a member and has run at least once.
     Member,
 }
 
-/// What the identity file says.
+/// The contents of the identity file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeIdentity {
-    /// The cluster.
+    /// The id of the cluster.
     pub cluster: ClusterId,
-    /// The node.
+    /// The id of the node.
     pub node: NodeId,
-    /// Its first placement in the system group, by which it enters that group.
+    /// The Raft id under which the node first joins the system group.
     pub system_raft_id: RaftId,
-    /// The system group's generation when it entered.
+    /// The generation of the system group when the node joined.
     pub system_generation: Generation,
-    /// Whether it is a node of the cluster yet.
+    /// The node's progress towards membership.
     pub membership: Membership,
     /// The boot number of the last process; 0 if none ran.
     pub boot: BootNumber,
@@ -59,73 +61,91 @@ impl fmt::Display for NodeIdentity {
 /// A data folder that cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// Never initialised.
+    /// The folder was never initialised.
     #[error(
-        "the data folder {} belongs to no cluster yet: begin one with `skep init --config FILE`, or enter one with `skep join --config FILE --token TOKEN`",
+        "the data folder {} does not belong to a cluster yet: create one with `skep init \
+         --config FILE`, or join one with `skep join --config FILE --token TOKEN`",
         folder.display()
     )]
     Vacant {
         /// The folder.
         folder: PathBuf,
     },
-    /// Init has not ended.
+    /// `skep init` was interrupted.
     #[error(
-        "`skep init` was interrupted on the data folder {}: run it again, it starts over (nothing was stored yet)",
+        "`skep init` was interrupted on the data folder {}: run it again to start over (nothing \
+         was stored yet)",
         folder.display()
     )]
     Forming {
         /// The folder.
         folder: PathBuf,
     },
-    /// In use by a cluster.
-    #[error("the data folder {} belongs to {found} already: a new cluster or a new node needs an empty folder", folder.display())]
+    /// The folder already belongs to a node.
+    #[error(
+        "the data folder {} already belongs to {found}: a new cluster or a new node needs an \
+         empty folder",
+        folder.display()
+    )]
     Occupied {
         /// The folder.
         folder: PathBuf,
-        /// Whose it is.
+        /// The identity stored in the folder.
         found: NodeIdentity,
     },
-    /// Of another cluster than the master key.
+    /// The folder and the master key belong to different clusters.
     #[error(
-        "the data folder {} belongs to {found}, but the master key is of cluster {expected}: name the folder and the key file of one cluster",
+        "the data folder {} belongs to {found}, but the master key belongs to cluster \
+         {expected}: use a data folder and a key file from the same cluster",
         folder.display()
     )]
     Foreign {
         /// The folder.
         folder: PathBuf,
-        /// Whose it is.
+        /// The identity stored in the folder.
         found: NodeIdentity,
-        /// Whose it should be.
+        /// The cluster of the master key.
         expected: ClusterId,
     },
-    /// Another process holds it.
-    #[error("the data folder {} is in use by another skep process{}: stop that one first", folder.display(), pid_text(*pid))]
+    /// Another process holds the folder's lock.
+    #[error(
+        "the data folder {} is in use by another skep process{}: stop that one first",
+        folder.display(),
+        pid_text(*pid)
+    )]
     Running {
         /// The folder.
         folder: PathBuf,
-        /// The process, if it is known.
+        /// The id of that process, if known.
         pid: Option<u32>,
     },
-    /// A format this version does not know.
+    /// The folder has an unsupported format.
     #[error("{}", refusal("data", folder, *found))]
     Format {
         /// The folder.
         folder: PathBuf,
-        /// Its format.
+        /// The folder's format version.
         found: u32,
     },
-    /// Damage.
-    #[error("{} is damaged: take it from a backup, or let the node enter the cluster anew with an empty data folder", path.display())]
+    /// The identity file is corrupt.
+    #[error(
+        "{} is damaged: restore it from a backup, or join the cluster again with an empty data \
+         folder",
+        path.display()
+    )]
     Damaged {
-        /// The file.
+        /// The path of the identity file.
         path: PathBuf,
     },
-    /// Something else is in the way.
-    #[error("the data folder {} holds no skep node, but other files ({example}): name an empty folder", folder.display())]
+    /// The folder contains unrelated files.
+    #[error(
+        "the data folder {} contains unrelated files ({example}): use an empty folder",
+        folder.display()
+    )]
     NotEmpty {
         /// The folder.
         folder: PathBuf,
-        /// One of them.
+        /// The name of one such file.
         example: String,
     },
     /// The folder cannot be read or written.
@@ -140,7 +160,7 @@ fn pid_text(pid: Option<u32>) -> String {
 /// The identity file of format 2.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Stored {
+struct IdentityFile {
     format: u32,
     cluster: String,
     node: u64,
@@ -151,13 +171,13 @@ struct Stored {
     crc32c: String,
 }
 
-/// Read before all else, so that a newer format is named as such.
+/// Only the format field. It is parsed first, so that a newer format is not reported as corruption.
 #[derive(Deserialize)]
-struct StoredFormat {
+struct IdentityFileFormat {
     format: u32,
 }
 
-impl Stored {
+impl IdentityFile {
     fn checksum(&self) -> String {
         let Self {
             format, cluster, node, system_raft_id, system_generation, membership, boot, ..
@@ -169,7 +189,7 @@ impl Stored {
     }
 }
 
-/// A data folder that this process alone uses; the lock ends with the value.
+/// An exclusively locked data folder. Dropping the value releases the lock.
 #[derive(Debug)]
 pub struct DataFolder {
     path: PathBuf,
@@ -177,10 +197,10 @@ pub struct DataFolder {
 }
 
 impl DataFolder {
-    /// Locks the folder for this process; makes it if it is missing.
+    /// Locks the folder for this process, creating it if necessary.
     ///
     /// # Errors
-    /// [`IdentityError::Running`] while another process has it, or it cannot be made.
+    /// [`IdentityError::Running`] if another process holds the lock, or a file error.
     pub fn lock(path: &Path) -> Result<Self, IdentityError> {
         durable_file::create_folder(path)?;
         let lock_path = path.join(LOCK_FILE);
@@ -203,26 +223,27 @@ impl DataFolder {
             writeln!(file, "{}", std::process::id())
         };
         if let Err(error) = note_pid() {
-            // Only the message to a second process names it.
-            tracing::warn!(file = %lock_path.display(), %error, "the number of this process can't be noted");
+            // The pid is only used in the error message for a second process.
+            tracing::warn!(file = %lock_path.display(), %error, "cannot record the process id");
         }
         Ok(Self { path: path.to_owned(), _lock: file })
     }
 
-    /// The folder.
+    /// Returns the path of the folder.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Whose folder it is; `None` if it holds nothing.
+    /// Returns the stored identity, or `None` if there is none.
     ///
     /// # Errors
-    /// [`IdentityError`] if it holds something that is no node of this format.
+    /// [`IdentityError`] if the identity file is corrupt or has another format.
     pub fn identity(&self) -> Result<Option<NodeIdentity>, IdentityError> {
         read_identity(&self.path)
     }
 
-    /// Checks that the folder can become a new node: it holds nothing, or what an interrupted `skep init` left.
+    /// Checks that the folder can become a new node: it holds nothing, or what an interrupted `skep
+    /// init` left.
     ///
     /// # Errors
     /// [`IdentityError::Occupied`] or [`IdentityError::NotEmpty`].
@@ -236,7 +257,8 @@ impl DataFolder {
         }
         for entry in fs::read_dir(&self.path).map_err(FileError::at("list", &self.path))? {
             let name = entry.map_err(FileError::at("list", &self.path))?.file_name();
-            // A new file system has lost+found; what is ours was left by an interrupted join and is used again.
+            // A new file system has lost+found. The other names are left by an interrupted join and
+            // are reused.
             let own = [
                 "lost+found",
                 LOCK_FILE,
@@ -256,15 +278,15 @@ impl DataFolder {
         Ok(())
     }
 
-    /// Writes whose folder this is, durably.
+    /// Writes the identity file durably.
     ///
     /// # Errors
     /// The file cannot be written.
     ///
     /// # Panics
-    /// Never: the fields are plain numbers and texts.
+    /// Never: plain numbers and strings always serialize.
     pub fn write(&self, identity: NodeIdentity) -> Result<(), IdentityError> {
-        let mut stored = Stored {
+        let mut stored = IdentityFile {
             format: FORMAT,
             cluster: identity.cluster.to_string(),
             node: identity.node.0,
@@ -275,8 +297,8 @@ impl DataFolder {
             crc32c: String::new(),
         };
         stored.crc32c = stored.checksum();
-        let mut text = serde_json::to_vec_pretty(&stored).expect("plain fields are JSON");
-        // Always as long, so that the next boot number can take the place of the last one when the disk is full.
+        let mut text = serde_json::to_vec_pretty(&stored).expect("plain fields always serialize");
+        // Pad to a fixed length, so that the file can be overwritten in place on a full disk.
         text.resize(IN_PLACE_BYTES_MAX.max(text.len()), b'\n');
         let path = self.path.join(IDENTITY_FILE);
         match durable_file::write(&path, &text, MODE_PLAIN) {
@@ -290,11 +312,12 @@ impl DataFolder {
         }
     }
 
-    /// Notes that the node has run, so that a missing log is a loss from now on and never a beginning.
+    /// Records that the node has run. From then on, a missing log means data loss rather than a
+    /// first start.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn note_run(&self, identity: NodeIdentity) -> Result<NodeIdentity, IdentityError> {
+    pub fn record_run(&self, identity: NodeIdentity) -> Result<NodeIdentity, IdentityError> {
         let member = NodeIdentity { membership: Membership::Member, ..identity };
         if member != identity {
             self.write(member)?;
@@ -302,10 +325,10 @@ impl DataFolder {
         Ok(member)
     }
 
-    /// Takes the next boot number, durably, for the node of this cluster.
+    /// Durably increments the boot number and returns the updated identity.
     ///
     /// # Errors
-    /// [`IdentityError`] if the folder is no member's, or another cluster's.
+    /// [`IdentityError`] if the folder does not belong to a member of `cluster`.
     pub fn begin_boot(&self, cluster: ClusterId) -> Result<NodeIdentity, IdentityError> {
         let found = require_member(&self.path)?;
         if found.cluster != cluster {
@@ -320,11 +343,12 @@ impl DataFolder {
         Ok(booted)
     }
 
-    /// Notes that the cluster knows a later process of this node, so that the next one takes a higher boot number.
+    /// Records a boot number that the cluster has already seen, so that the next start uses a
+    /// higher one.
     ///
     /// # Errors
-    /// [`IdentityError`] if the folder is no member's, or the file cannot be written.
-    pub fn note_boot(&self, known: BootNumber) -> Result<(), IdentityError> {
+    /// [`IdentityError`] if the folder does not belong to a member, or the file cannot be written.
+    pub fn record_boot(&self, known: BootNumber) -> Result<(), IdentityError> {
         let found = require_member(&self.path)?;
         if found.boot < known {
             self.write(NodeIdentity { boot: known, ..found })?;
@@ -333,7 +357,7 @@ impl DataFolder {
     }
 }
 
-/// Reads whose folder this is without locking it; `None` if there is no identity file.
+/// Reads a folder's identity without locking it. Returns `None` if there is no identity file.
 ///
 /// # Errors
 /// [`IdentityError::Format`], [`IdentityError::Damaged`] or an unreadable file.
@@ -343,11 +367,12 @@ pub fn read_identity(folder: &Path) -> Result<Option<NodeIdentity>, IdentityErro
         return Ok(None);
     };
     let damaged = || IdentityError::Damaged { path: path.clone() };
-    let StoredFormat { format } = serde_json::from_slice(&text).map_err(|_not_json| damaged())?;
+    let IdentityFileFormat { format } =
+        serde_json::from_slice(&text).map_err(|_not_json| damaged())?;
     if format != FORMAT {
         return Err(IdentityError::Format { folder: folder.to_owned(), found: format });
     }
-    let stored: Stored = serde_json::from_slice(&text).map_err(|_not_format_2| damaged())?;
+    let stored: IdentityFile = serde_json::from_slice(&text).map_err(|_not_format_2| damaged())?;
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }
@@ -361,10 +386,10 @@ pub fn read_identity(folder: &Path) -> Result<Option<NodeIdentity>, IdentityErro
     }))
 }
 
-/// Reads whose folder this is; only a member's is good.
+/// Reads the identity of a folder that must belong to a cluster member.
 ///
 /// # Errors
-/// [`IdentityError::Vacant`] or [`IdentityError::Forming`] with what to do, and those of [`read_identity`].
+/// [`IdentityError::Vacant`], [`IdentityError::Forming`], or any error of [`read_identity`].
 pub fn require_member(folder: &Path) -> Result<NodeIdentity, IdentityError> {
     match read_identity(folder)? {
         Some(NodeIdentity { membership: Membership::Forming, .. }) => {
@@ -392,8 +417,8 @@ mod tests {
         }
     }
 
-    fn sentence(result: Result<impl Sized, IdentityError>) -> String {
-        result.err().expect("it is refused").to_string()
+    fn message(result: Result<impl Sized, IdentityError>) -> String {
+        result.err().expect("the folder is rejected").to_string()
     }
 
     #[test]
@@ -412,12 +437,12 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_from_a_backup_takes_a_number_above_those_that_the_cluster_knows() {
+    fn a_restored_folder_skips_used_boot_numbers() {
         let folder = tempfile::tempdir().unwrap();
         let data = DataFolder::lock(folder.path()).unwrap();
         data.write(member()).unwrap();
-        data.note_boot(BootNumber(7)).unwrap();
-        data.note_boot(BootNumber(5)).unwrap();
+        data.record_boot(BootNumber(7)).unwrap();
+        data.record_boot(BootNumber(5)).unwrap();
         assert_eq!(data.begin_boot(CLUSTER).unwrap().boot, BootNumber(8));
     }
 
@@ -425,7 +450,7 @@ mod tests {
     fn a_running_process_keeps_others_out() {
         let folder = tempfile::tempdir().unwrap();
         let data = DataFolder::lock(folder.path()).unwrap();
-        let refused = sentence(DataFolder::lock(folder.path()));
+        let refused = message(DataFolder::lock(folder.path()));
         assert!(refused.contains(&format!("process {}", std::process::id())), "{refused}");
         drop(data);
         DataFolder::lock(folder.path()).unwrap();
@@ -435,33 +460,34 @@ mod tests {
     fn another_cluster_another_format_and_damage_are_refused() {
         let folder = tempfile::tempdir().unwrap();
         let data = DataFolder::lock(folder.path()).unwrap();
-        assert!(sentence(data.begin_boot(CLUSTER)).contains("skep init"));
+        assert!(message(data.begin_boot(CLUSTER)).contains("skep init"));
         data.write(NodeIdentity { membership: Membership::Forming, ..member() }).unwrap();
-        assert!(sentence(data.begin_boot(CLUSTER)).contains("interrupted"));
+        assert!(message(data.begin_boot(CLUSTER)).contains("interrupted"));
         data.check_vacant().unwrap();
         data.write(member()).unwrap();
         assert!(
-            sentence(data.begin_boot(ClusterId([2; 16])))
+            message(data.begin_boot(ClusterId([2; 16])))
                 .contains("belongs to node 3 of cluster 01010101")
         );
-        assert!(sentence(data.check_vacant()).contains("already"));
+        assert!(message(data.check_vacant()).contains("already"));
         let path = folder.path().join(IDENTITY_FILE);
         let text = fs::read_to_string(&path).unwrap();
         fs::write(&path, text.replace("\"format\": 2", "\"format\": 3, \"new\": true")).unwrap();
         assert!(
-            sentence(data.identity()).contains("has format 3; this version of skep knows format 2")
+            message(data.identity()).contains("has format 3; this version of skep knows format 2")
         );
         fs::write(&path, text.replace("\"format\": 2", "\"format\": 1")).unwrap();
         let old = format!(
-            "the data folder {} has format 1, from a development version of skep. This version needs format 2 and cannot convert it. Copy the files out with the \
-             version that wrote them, then start with an empty folder.",
+            "the data folder {} has format 1, from a development version of skep. This version \
+             needs format 2 and cannot convert it. Copy the files out with the version that \
+             wrote them, then start with an empty folder.",
             folder.path().display()
         );
-        assert_eq!(sentence(data.begin_boot(CLUSTER)), old);
+        assert_eq!(message(data.begin_boot(CLUSTER)), old);
         fs::write(&path, text.replace("\"node\": 3", "\"node\": 4")).unwrap();
-        assert!(sentence(data.identity()).contains("damaged"));
+        assert!(message(data.identity()).contains("damaged"));
         fs::write(&path, "").unwrap();
-        assert!(sentence(data.identity()).contains("damaged"));
+        assert!(message(data.identity()).contains("damaged"));
     }
 
     #[test]
@@ -470,6 +496,6 @@ mod tests {
         let data = DataFolder::lock(folder.path()).unwrap();
         data.check_vacant().unwrap();
         fs::write(folder.path().join("photos.zip"), "").unwrap();
-        assert!(sentence(data.check_vacant()).contains("photos.zip"));
+        assert!(message(data.check_vacant()).contains("photos.zip"));
     }
 }

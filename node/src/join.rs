@@ -1,7 +1,10 @@
-//! How a node enters a cluster: a one-time token that pins the cluster's authority, the joiner's side, the cluster's side.
+//! The protocol for joining a cluster: a single-use token that pins the cluster's certificate
+//! authority (CA), the client on the joining node, and the service on existing nodes.
 //!
-//! Invariants: the joiner speaks to nobody but a node whose certificate the pinned authority signed; the cluster gives its secrets to nobody but
-//! who shows an unused token's secret; a join that was interrupted is repeated with the same token and the same key and gives the same node.
+//! Invariants:
+//! - The joining node talks only to nodes whose certificates the pinned CA signed.
+//! - The cluster reveals its secrets only to the holder of an unused token.
+//! - Retrying an interrupted join with the same token and key yields the same node id.
 
 pub mod client;
 pub mod service;
@@ -17,7 +20,7 @@ pub mod wire {
         clippy::allow_attributes,
         clippy::allow_attributes_without_reason,
         clippy::missing_errors_doc,
-        reason = "generated; the comments stand in the proto file"
+        reason = "generated; documented in the proto file"
     )]
     tonic::include_proto!("skep.join.v1");
 }

@@ -1,4 +1,5 @@
-//! The nodes a joiner was told of: enough to reach the cluster before this node has a replica of the cluster map.
+//! The node addresses received when joining. They let a new node reach the cluster before it has a
+//! replica of the cluster map.
 
 use std::path::Path;
 
@@ -12,7 +13,7 @@ const FORMAT: u32 = 1;
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct KnownNodesFile {
     format: u32,
     nodes: Vec<StoredNode>,
 }
@@ -23,37 +24,41 @@ struct StoredNode {
     rpc_address: String,
 }
 
-/// Writes where nodes are reached.
+/// Stores the nodes' RPC addresses.
 ///
 /// # Errors
 /// The file cannot be written.
 ///
 /// # Panics
-/// Never: the fields are plain.
+/// Never: plain numbers and strings always serialize.
 pub fn store(data_folder: &Path, nodes: &[(NodeId, String)]) -> Result<(), FileError> {
     let nodes = nodes
         .iter()
         .map(|(node, rpc_address)| StoredNode { node: node.0, rpc_address: rpc_address.clone() })
         .collect();
-    let text = serde_json::to_vec_pretty(&Stored { format: FORMAT, nodes })
-        .expect("plain fields are JSON");
+    let text = serde_json::to_vec_pretty(&KnownNodesFile { format: FORMAT, nodes })
+        .expect("plain fields always serialize");
     durable_file::write(&data_folder.join(FILE), &text, MODE_PLAIN)
 }
 
-/// Reads where nodes are reached. A hint: a missing or unreadable file is no node known, and the log says so.
+/// Loads the nodes' RPC addresses. They are only hints, so a missing file yields an empty list, and
+/// so does a malformed one, with a warning.
 ///
 /// # Errors
-/// The file is there and cannot be read.
+/// The file exists but cannot be read.
 pub fn load(data_folder: &Path) -> Result<Vec<(NodeId, String)>, FileError> {
     let Some(text) = durable_file::read(&data_folder.join(FILE), FILE_BYTES_MAX)? else {
         return Ok(Vec::new());
     };
-    match serde_json::from_slice::<Stored>(&text) {
-        Ok(Stored { format: FORMAT, nodes }) => {
+    match serde_json::from_slice::<KnownNodesFile>(&text) {
+        Ok(KnownNodesFile { format: FORMAT, nodes }) => {
             Ok(nodes.into_iter().map(|known| (NodeId(known.node), known.rpc_address)).collect())
         }
         Ok(_) | Err(_) => {
-            tracing::warn!(folder = %data_folder.display(), "{FILE} cannot be read; nodes are found by the cluster map and rpc.peers only");
+            tracing::warn!(
+                folder = %data_folder.display(),
+                "cannot parse {FILE}; using only the cluster map and rpc.peers to find nodes"
+            );
             Ok(Vec::new())
         }
     }

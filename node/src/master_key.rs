@@ -1,7 +1,9 @@
-//! The cluster's master key: it seals what must not lie open in the metadata (the CA's key, the datasources' keys).
+//! The cluster's master key, which seals (encrypts) secrets in the metadata: the CA's key and the
+//! datasources' keys.
 //!
-//! The key is a file of mode 0600 outside the data folders, the same on every node. What it seals is AES-256-GCM with a random nonce, bound
-//! to the cluster and to what the secret is for, so that one sealed secret cannot be put in the place of another.
+//! Every node has the same key, in a file with mode 0600 outside the data folders. Sealing uses
+//! AES-256-GCM with a random nonce. The cluster id and the secret's purpose are authenticated too,
+//! so that one sealed secret cannot be substituted for another.
 
 use std::fmt;
 use std::fs;
@@ -21,7 +23,7 @@ const SEAL_VERSION: u8 = 1;
 const HEADING: &str = "skep-master-key 1";
 const FILE_BYTES_MAX: u64 = 4096;
 
-/// What a sealed secret is for.
+/// The purpose of a sealed secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SealPurpose {
     /// The private key of the cluster's certificate authority.
@@ -31,7 +33,7 @@ pub enum SealPurpose {
 }
 
 impl SealPurpose {
-    /// Frozen: part of what was sealed.
+    /// Returns the label that is authenticated with the secret. Labels must never change.
     fn label(self) -> &'static str {
         match self {
             SealPurpose::AuthorityKey => "authority-key",
@@ -53,80 +55,90 @@ impl fmt::Debug for MasterKey {
     }
 }
 
-/// Why there is no master key.
+/// An error while loading, storing or generating the master key.
 #[derive(Debug, thiserror::Error)]
 pub enum MasterKeyError {
-    /// No file.
+    /// The key file does not exist.
     #[error(
-        "the master key file {} is missing: put back the file, or write it from the recovery sheet with `skep key import --config FILE`",
+        "the master key file {} is missing: restore the file, or recreate it from the recovery \
+         sheet with `skep key import --config FILE`",
         path.display()
     )]
     Missing {
-        /// Where it should be.
+        /// The expected path of the key file.
         path: PathBuf,
     },
-    /// Others may read it.
-    #[error("the master key file {} can be read by others (mode {mode:03o}): `chmod 600` it, and think about who has read it", path.display())]
+    /// The key file is accessible to other users.
+    #[error(
+        "the master key file {} can be read by others (mode {mode:03o}): run `chmod 600` on it, \
+         and check whether the key may have leaked",
+        path.display()
+    )]
     Open {
-        /// Where it is.
+        /// The path of the key file.
         path: PathBuf,
         /// Its permissions.
         mode: u32,
     },
-    /// Not a key file.
+    /// The input is not a valid key.
     #[error("{what} is not a master key: {why}")]
     Malformed {
-        /// The file, or the text.
+        /// The name of the input, such as a path.
         what: String,
-        /// What is wrong with it.
+        /// The reason why it is invalid.
         why: &'static str,
     },
-    /// A key is there already.
-    #[error("{} holds a master key already: it is never overwritten; move it away if it is of a cluster that is gone", path.display())]
+    /// A different key file already exists.
+    #[error(
+        "{} already holds a master key and will not be overwritten; move it away if its cluster \
+         no longer exists",
+        path.display()
+    )]
     Exists {
-        /// Where it is.
+        /// The path of the key file.
         path: PathBuf,
     },
     /// The file cannot be read or written.
     #[error(transparent)]
     File(#[from] FileError),
-    /// The system gave no random bytes.
-    #[error("the system gives no random bytes: {0}")]
+    /// The system's random number generator failed.
+    #[error("the system's random number generator failed: {0}")]
     Random(#[from] getrandom::Error),
 }
 
-/// A sealed secret that does not open.
+/// An error while decrypting a sealed secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenSealError {
-    /// Sealed by a newer version.
+    /// The secret was sealed in a newer format.
     #[error("a sealed secret has format {0}; this version of skep knows format {SEAL_VERSION}")]
     Version(u8),
-    /// Another key, another purpose, or damage.
+    /// The key or the purpose is wrong, or the secret is corrupt.
     #[error(
-        "a sealed secret does not open with this node's master key: the key is of another cluster, or the secret is damaged"
+        "cannot decrypt a secret with this node's master key: the key belongs to a different \
+         cluster, or the secret is damaged"
     )]
     Refused,
 }
 
 impl MasterKey {
-    /// Draws the key of a new cluster.
+    /// Generates the key of a new cluster.
     ///
     /// # Errors
-    /// The system has no randomness.
+    /// The system's random number generator failed.
     pub fn generate(cluster: ClusterId) -> Result<Self, MasterKeyError> {
         let mut bytes = Zeroizing::new([0; KEY_BYTES]);
         getrandom::fill(bytes.as_mut_slice())?;
         Ok(Self { cluster, bytes })
     }
 
-    /// Takes a key that came over the pinned connection.
+    /// Wraps a key that was received while joining.
     ///
     /// # Errors
-    /// [`MasterKeyError::Malformed`] if it has another length.
+    /// [`MasterKeyError::Malformed`] if it has the wrong length.
     pub fn from_bytes(cluster: ClusterId, bytes: &[u8]) -> Result<Self, MasterKeyError> {
         let malformed = |_length| MasterKeyError::Malformed {
-            what: "what the cluster sent".to_owned(),
-            why: "it has not 32 bytes",
+            what: "the key received from the cluster".to_owned(),
+            why: "it is not 32 bytes long",
         };
         let bytes: [u8; KEY_BYTES] = bytes.try_into().map_err(malformed)?;
         Ok(Self { cluster, bytes: Zeroizing::new(bytes) })
@@ -137,7 +149,7 @@ impl MasterKey {
         self.cluster
     }
 
-    /// The key itself, to hand to a joining node.
+    /// Returns the raw key, for sending to a joining node.
     pub fn expose(&self) -> &[u8] {
         self.bytes.as_slice()
     }
@@ -157,10 +169,10 @@ impl MasterKey {
         Self::parse(&text, &path.display().to_string())
     }
 
-    /// Writes the key file, mode 0600. The same key again is no fault.
+    /// Writes the key file with mode 0600. Succeeds if the file already holds the same key.
     ///
     /// # Errors
-    /// [`MasterKeyError::Exists`] if another key is there.
+    /// [`MasterKeyError::Exists`] if it holds anything else.
     pub fn store(&self, path: &Path) -> Result<(), MasterKeyError> {
         match Self::load(path) {
             Ok(there) if there.cluster == self.cluster && there.bytes == self.bytes => {
@@ -209,16 +221,18 @@ impl MasterKey {
             line.map(|(_key, value)| value.trim()).ok_or_else(|| malformed(why))
         };
         let cluster = value("cluster", "the line `cluster` is missing")?;
-        let cluster = cluster.parse().map_err(|_no_id| malformed("the cluster is no id"))?;
+        let cluster = cluster.parse().map_err(|_no_id| malformed("the cluster id is invalid"))?;
         let key = value("key", "the line `key` is missing")?;
         let bytes = Zeroizing::new(
             URL_SAFE_NO_PAD.decode(key).map_err(|_no_base64| malformed("the key is not base64"))?,
         );
-        let bytes: [u8; KEY_BYTES] =
-            bytes.as_slice().try_into().map_err(|_length| malformed("the key has not 32 bytes"))?;
+        let bytes: [u8; KEY_BYTES] = bytes
+            .as_slice()
+            .try_into()
+            .map_err(|_length| malformed("the key is not 32 bytes long"))?;
         let parsed = Self { cluster, bytes: Zeroizing::new(bytes) };
         if value("check", "the line `check` is missing")? != format!("{:08x}", parsed.check()) {
-            return Err(malformed("its check sum is wrong: a line was mistyped"));
+            return Err(malformed("its checksum is wrong: a line was mistyped"));
         }
         Ok(parsed)
     }
@@ -242,15 +256,15 @@ impl MasterKey {
             self.bound_to(purpose),
             &mut text,
         );
-        tagged.expect("AES-GCM seals up to 64 GiB, a secret has some bytes");
+        tagged.expect("AES-GCM seals up to 64 GiB, far more than any secret");
         sealed.extend_from_slice(&text);
         Ok(sealed)
     }
 
-    /// Opens what [`MasterKey::seal`] made for the same purpose.
+    /// Decrypts a secret that [`MasterKey::seal`] sealed for the same purpose.
     ///
     /// # Errors
-    /// [`OpenSealError`] if it was sealed by another key, for another purpose, or is damaged.
+    /// [`OpenSealError`] if the key or the purpose is wrong, or the secret is corrupt.
     pub fn open(
         &self,
         purpose: SealPurpose,
@@ -285,7 +299,8 @@ impl MasterKey {
         )
     }
 
-    /// Finds mistyped lines; no secret can be had from it but that it is this key.
+    /// Returns the checksum that detects typos in a recovery sheet. The key cannot be derived from
+    /// it.
     fn check(&self) -> u32 {
         crc32c::crc32c_append(crc32c::crc32c(&self.cluster.0), self.bytes.as_slice())
     }
@@ -298,7 +313,7 @@ mod tests {
     const CLUSTER: ClusterId = ClusterId([7; 16]);
 
     #[test]
-    fn what_is_sealed_opens_for_its_purpose_only() {
+    fn a_sealed_secret_is_bound_to_its_purpose() {
         let key = MasterKey::generate(CLUSTER).unwrap();
         let sealed = key.seal(SealPurpose::AuthorityKey, b"secret").unwrap();
         assert_eq!(key.open(SealPurpose::AuthorityKey, &sealed).unwrap().as_slice(), b"secret");

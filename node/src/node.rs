@@ -1,10 +1,18 @@
-//! One running node: what it is put together from, in which order it starts and in which it stops.
+//! A running node: its components, and the order in which they start and stop.
 //!
-//! Start: configuration and identity are checked and a boot number is taken; both ports are bound; metadata start and the port between nodes
-//! serves them; devices are opened (a new one is made known to the cluster first); chunk I/O, use cases and workers; last the port for clients.
-//! Stop: not ready; leaderships handed over; requests finish; workers end; devices close; the port between nodes and the metadata close.
-//! Invariants: nothing is served before the boot number is durable, no chunk is written before the cluster has given it to this process, and nothing runs on
-//! after [`Node::stop`].
+//! Start-up:
+//! 1. Check the configuration and the identity, and take a boot number.
+//! 2. Bind both ports.
+//! 3. Start the metadata groups and serve them on the RPC port.
+//! 4. Open the devices, registering new ones with the cluster first.
+//! 5. Start chunk I/O, the use cases and the workers.
+//! 6. Serve the client port.
+//!
+//! At shutdown the node reports not ready, transfers its leaderships, finishes requests, stops the
+//! workers, and closes the devices, the RPC port and the metadata, in that order.
+//!
+//! Invariants: nothing is served before the boot number is durable; no chunk is written before the
+//! cluster has granted that number to this process; nothing keeps running after [`Node::stop`].
 
 mod certificate;
 mod devices;
@@ -47,14 +55,14 @@ use certificate::Renewal;
 pub use errors::{RunError, StartError};
 use metadata::metadata_options;
 use port::{Port, Readiness};
-use shards::LateShards;
+use shards::DeferredShardHandler;
 use upkeep::Registration;
 
-/// How long tasks may take to end once they are told to.
-const TASKS_PATIENCE: Duration = Duration::from_secs(10);
-/// How long calls of other nodes may take to finish.
-const RPC_PATIENCE: Duration = Duration::from_secs(2);
-/// Clients are told so long that this node is not ready, before it takes no more connections.
+/// How long background tasks may take to stop.
+const TASKS_STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long calls from other nodes may take to finish at shutdown.
+const RPC_STOP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the node reports not ready before it stops accepting connections.
 const DRAIN_NOTICE: Duration = Duration::from_millis(500);
 
 /// A running node.
@@ -66,41 +74,41 @@ pub struct Node {
     storage: Storage,
     readiness: Readiness,
     addresses: Addresses,
-    /// The ports; each ends by its own token.
-    serving: Serving,
-    /// Everything else that runs.
+    /// The servers of both ports, each with its own cancellation token.
+    serving: Servers,
+    /// All other background tasks.
     tasks: Arc<Tasks>,
     /// Cancelled if another process has the boot number of this one.
     superseded: CancellationToken,
-    /// Held to the end: the lock on the data folder.
+    /// The data folder, which stays locked until shutdown is complete.
     folder: Arc<DataFolder>,
 }
 
-/// Where the node listens.
+/// The addresses that the node listens on.
 #[derive(Clone, Copy, Debug)]
 pub struct Addresses {
-    /// For clients.
+    /// The address for clients.
     pub api: SocketAddr,
-    /// For nodes.
+    /// The address for other nodes.
     pub rpc: SocketAddr,
 }
 
 #[derive(Debug)]
-struct Serving {
+struct Servers {
     api: tokio::task::JoinHandle<Drained>,
     api_stop: CancellationToken,
-    rpc: Rpc,
+    rpc: RpcTask,
 }
 
 #[derive(Debug)]
-struct Rpc {
+struct RpcTask {
     task: tokio::task::JoinHandle<()>,
     stop: CancellationToken,
     cut: CancellationToken,
 }
 
-/// What a node is before it serves anything.
-struct Base {
+/// The identity, keys and other state that a node loads before it serves anything.
+struct NodeBase {
     config: Config,
     identity: NodeIdentity,
     folder: Arc<DataFolder>,
@@ -112,10 +120,10 @@ struct Base {
     metrics: Metrics,
 }
 
-impl Base {
-    /// Checks who this node is; nothing is served if anything does not fit.
+impl NodeBase {
+    /// Loads the identity, master key and certificate, and checks that they belong together.
     fn of(config: Config) -> Result<Self, StartError> {
-        // Who never began or joined is told that, not that a key is missing.
+        // Check this first, so that an uninitialised node is not reported as missing its key.
         require_member(&config.node.data_dir)?;
         let master = MasterKey::load(&config.node.master_key_file)?;
         make_room(&config);
@@ -125,11 +133,11 @@ impl Base {
         let expected = PeerName { cluster: identity.cluster, node: identity.node };
         let name = credentials.name()?;
         if name != expected {
-            let sentence = format!(
-                "the certificate in {} is of {name}, but the folder is of {expected}",
+            let message = format!(
+                "the certificate in {} belongs to {name}, but the folder belongs to {expected}",
                 folder.path().display()
             );
-            return Err(StartError::Refused(sentence));
+            return Err(StartError::Refused(message));
         }
         let tls = Arc::new(NodeTls::new(&credentials)?);
         let known = known_nodes::load(folder.path())?.into_iter().chain(config.rpc.peers.clone());
@@ -145,15 +153,16 @@ impl Base {
         let first_start = self.identity.membership == Membership::Joined;
         let options = metadata_options(&self.config, self.identity, first_start)?;
         let metadata = Metadata::start(options, Arc::new(self.peers.clone())).await?;
-        self.identity = self.folder.note_run(self.identity)?;
+        self.identity = self.folder.record_run(self.identity)?;
         Ok(metadata)
     }
 }
 
-/// On a full disk the space that is set aside for the metadata lets the node start, so that people can read and delete.
+/// Releases the metadata's reserved space if the disk is full, so that the node can start and users
+/// can still read and delete.
 fn make_room(config: &Config) {
     if let Err(error) = skep_raft::log::make_room(&metadata::log_folder(config)) {
-        tracing::warn!(%error, "the space that is set aside for a full disk can't be looked at");
+        tracing::warn!(%error, "cannot check the space reserved for a full disk");
     }
 }
 
@@ -162,12 +171,13 @@ async fn listen(key: &'static str, address: SocketAddr) -> Result<TcpListener, S
 }
 
 impl Node {
-    /// Starts the configured node; returns when it serves. A node that just joined waits here for the cluster to give its devices ids.
+    /// Starts the configured node and returns once it is serving. A newly joined node waits here
+    /// until the cluster has assigned ids to its devices.
     ///
     /// # Errors
-    /// [`StartError`]; nothing runs on then.
+    /// [`StartError`]. Nothing is left running.
     pub async fn start(config: Config) -> Result<Self, StartError> {
-        let mut base = Base::of(config)?;
+        let mut base = NodeBase::of(config)?;
         let api_tls = base
             .config
             .api
@@ -185,40 +195,40 @@ impl Node {
             rpc: bound(&rpc_listener, "rpc.listen", base.config.rpc.listen)?,
         };
         let metadata = base.start_metadata().await?;
-        let starting = Starting::begin(&base, &metadata, addresses, rpc_listener);
+        let starting = StartingNode::begin(&base, &metadata, addresses, rpc_listener);
         match starting.finish(&base).await {
-            Ok(whole) => Ok(starting.serve(base, whole, addresses, (api_listener, api_tls))),
+            Ok(services) => Ok(starting.serve(base, services, addresses, api_listener, api_tls)),
             Err(error) => {
-                starting.give_up().await;
+                starting.abort().await;
                 Err(error)
             }
         }
     }
 
-    /// Who this node is.
+    /// Returns the node's identity.
     pub fn identity(&self) -> NodeIdentity {
         self.identity
     }
 
-    /// Where it listens.
+    /// Returns the addresses that the node listens on.
     pub fn addresses(&self) -> Addresses {
         self.addresses
     }
 
-    /// Its storage, for tests and tools.
+    /// Returns the storage layer, for tests and tools.
     pub fn storage(&self) -> &Storage {
         &self.storage
     }
 
-    /// The groups, for tests and tools.
+    /// Returns the metadata handle, for tests and tools.
     pub fn metadata(&self) -> &Metadata {
         &self.metadata
     }
 
-    /// Runs until the process is told to end by SIGTERM or SIGINT, then stops in order. A second signal ends the process at once.
+    /// Runs until SIGTERM or SIGINT, then shuts down gracefully. A second signal exits immediately.
     ///
     /// # Errors
-    /// [`RunError`] if the node ended by a fault of its own; it was stopped in order then, too.
+    /// [`RunError`] if an internal failure stopped the node. That shutdown is graceful too.
     pub async fn run_until_signal(self) -> Result<(), RunError> {
         let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Signals)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Signals)?;
@@ -233,7 +243,7 @@ impl Node {
                 _signal = terminate.recv() => {}
                 _signal = interrupt.recv() => {}
             }
-            tracing::warn!("a second signal: the node ends at once");
+            tracing::warn!("received a second signal: exiting immediately");
             std::process::exit(1);
         });
         self.stop().await;
@@ -241,24 +251,26 @@ impl Node {
         ended
     }
 
-    /// Stops in order; every request that was begun is finished, as long as it does not take longer than `limits.drain_seconds`.
+    /// Shuts down gracefully. Requests in flight have `limits.drain_seconds` to finish.
     pub async fn stop(self) {
         let started = std::time::Instant::now();
-        tracing::info!("the node stops: it is not ready any more");
+        tracing::info!("the node is shutting down and no longer ready");
         self.readiness.stopping();
         self.serving.api_stop.cancel();
-        // While clients are told that it is not ready, leaderships move, so that no request waits for an election.
+        // Transfer leaderships while clients drain, so that no request waits for an election.
         self.metadata.drain().await;
         match self.serving.api.await {
             Ok(Drained::All) => {}
-            Ok(Drained::CutSome) => {
-                tracing::warn!("some requests took longer than limits.drain_seconds and were cut")
+            Ok(Drained::TimedOut) => {
+                tracing::warn!(
+                    "some requests took longer than limits.drain_seconds and were aborted"
+                );
             }
             Err(error) => tracing::error!(%error, "the API server failed"),
         }
-        let aborted = self.tasks.join(TASKS_PATIENCE).await;
+        let aborted = self.tasks.join(TASKS_STOP_TIMEOUT).await;
         if !aborted.is_empty() {
-            tracing::warn!(tasks = aborted.join(", "), "tasks did not end in time");
+            tracing::warn!(tasks = aborted.join(", "), "tasks did not stop in time");
         }
         self.storage.close().await;
         self.metadata.end_lines();
@@ -269,11 +281,11 @@ impl Node {
     }
 }
 
-impl Rpc {
+impl RpcTask {
     async fn end(self) {
         self.stop.cancel();
         let Self { mut task, cut, .. } = self;
-        if tokio::time::timeout(RPC_PATIENCE, &mut task).await.is_err() {
+        if tokio::time::timeout(RPC_STOP_TIMEOUT, &mut task).await.is_err() {
             cut.cancel();
             if let Err(error) = task.await {
                 tracing::error!(%error, "the RPC server failed");
@@ -282,35 +294,35 @@ impl Rpc {
     }
 }
 
-/// A node whose metadata run and whose port between nodes serves them.
-struct Starting {
+/// A partly started node: its metadata groups are running and served on the RPC port.
+struct StartingNode {
     metadata: Metadata,
     tasks: Arc<Tasks>,
     readiness: Readiness,
-    rpc: Rpc,
-    shards: Arc<LateShards>,
+    rpc: RpcTask,
+    shards: Arc<DeferredShardHandler>,
     admin: AdminService,
     /// The boot number, once the cluster has given it to this process.
     registered: watch::Sender<Option<BootNumber>>,
     superseded: CancellationToken,
 }
 
-/// What was put together once the devices were open.
-struct Whole {
+/// The components that need open devices.
+struct NodeServices {
     storage: Storage,
     app: App,
 }
 
-impl Starting {
+impl StartingNode {
     fn begin(
-        base: &Base,
+        base: &NodeBase,
         metadata: &Metadata,
         addresses: Addresses,
         listener: TcpListener,
     ) -> Self {
         let tasks = Arc::new(Tasks::new());
         let readiness = Readiness::default();
-        let shards = Arc::new(LateShards::default());
+        let shards = Arc::new(DeferredShardHandler::default());
         let admin = AdminService::new(metadata.clone());
         let router = RpcRouter::new()
             .with(metadata.raft_service())
@@ -329,14 +341,14 @@ impl Starting {
         let serving = server.serve(listener, stop.clone(), cut.clone());
         let task = tokio::spawn(async move {
             if let Err(error) = serving.await {
-                tracing::error!(%error, "the port between nodes has failed");
+                tracing::error!(%error, "the RPC server failed");
             }
         });
         let starting = Self {
             metadata: metadata.clone(),
             tasks,
             readiness,
-            rpc: Rpc { task, stop, cut },
+            rpc: RpcTask { task, stop, cut },
             shards,
             admin,
             registered: watch::Sender::new(None),
@@ -346,7 +358,7 @@ impl Starting {
         starting
     }
 
-    fn spawn_upkeep(&self, base: &Base, addresses: Addresses) {
+    fn spawn_upkeep(&self, base: &NodeBase, addresses: Addresses) {
         let (tasks, metadata) = (&self.tasks, &self.metadata);
         let stop = tasks.stopping();
         tasks.spawn(
@@ -366,11 +378,12 @@ impl Starting {
             "freshness",
             upkeep::watch_freshness(metadata.clone(), self.readiness.clone(), stop.clone()),
         );
-        let proof = (base.credentials.clone(), base.tls.clone());
+
         let renewal = Renewal::new(
             metadata.clone(),
             base.master.clone(),
-            proof,
+            base.credentials.clone(),
+            base.tls.clone(),
             base.folder.path().to_owned(),
         );
         tasks.spawn("certificate renewal", renewal.run(stop.clone()));
@@ -378,8 +391,8 @@ impl Starting {
             .spawn("metrics upkeep", upkeep::measure(base.metrics.clone(), base.tls.clone(), stop));
     }
 
-    /// Opens the devices and puts together what works with them.
-    async fn finish(&self, base: &Base) -> Result<Whole, StartError> {
+    /// Opens the devices and starts the components that depend on them.
+    async fn finish(&self, base: &NodeBase) -> Result<NodeServices, StartError> {
         let opened = devices::open(base, &self.metadata).await?;
         let folders = opened.folders.clone();
         let storage = self.start_storage(base, opened).await?;
@@ -427,13 +440,13 @@ impl Starting {
             devices: folders,
             log_folder: metadata::log_folder(&base.config),
         });
-        Ok(Whole { storage, app })
+        Ok(NodeServices { storage, app })
     }
 
     async fn start_storage(
         &self,
-        base: &Base,
-        opened: devices::Opened,
+        base: &NodeBase,
+        opened: devices::OpenedDevices,
     ) -> Result<Storage, StartError> {
         let options = StorageOptions {
             node: base.identity.node,
@@ -452,13 +465,14 @@ impl Starting {
         })
     }
 
-    /// Opens the port for clients: from here on the node serves.
+    /// Starts serving the client port, which completes start-up.
     fn serve(
         self,
-        base: Base,
-        whole: Whole,
+        base: NodeBase,
+        services: NodeServices,
         addresses: Addresses,
-        (listener, tls): (TcpListener, Option<Arc<rustls::ServerConfig>>),
+        listener: TcpListener,
+        tls: Option<Arc<rustls::ServerConfig>>,
     ) -> Node {
         let api_stop = CancellationToken::new();
         let options = ServerOptions {
@@ -471,28 +485,33 @@ impl Starting {
             options,
             listener,
             tls,
-            whole.app,
+            services.app,
             api_stop.clone(),
         ));
         self.readiness.opened();
-        tracing::info!(identity = %base.identity, api = %addresses.api, rpc = %addresses.rpc, "the node serves");
+        tracing::info!(
+            identity = %base.identity,
+            api = %addresses.api,
+            rpc = %addresses.rpc,
+            "the node is serving"
+        );
         Node {
             config: base.config,
             identity: base.identity,
             metadata: self.metadata,
-            storage: whole.storage,
+            storage: services.storage,
             readiness: self.readiness,
             addresses,
-            serving: Serving { api, api_stop, rpc: self.rpc },
+            serving: Servers { api, api_stop, rpc: self.rpc },
             tasks: self.tasks,
             superseded: self.superseded,
             folder: base.folder,
         }
     }
 
-    /// Ends what runs already.
-    async fn give_up(self) {
-        self.tasks.join(TASKS_PATIENCE).await;
+    /// Stops everything that has been started so far.
+    async fn abort(self) {
+        self.tasks.join(TASKS_STOP_TIMEOUT).await;
         self.metadata.end_lines();
         self.rpc.end().await;
         self.metadata.close().await;
@@ -500,7 +519,7 @@ impl Starting {
 }
 
 impl Node {
-    /// The configuration it runs by.
+    /// Returns the node's configuration.
     pub fn config(&self) -> &Config {
         &self.config
     }

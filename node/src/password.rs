@@ -1,19 +1,20 @@
-//! Passwords that are drawn for people to copy.
+//! Generates random passwords that are easy to transcribe.
 
 use zeroize::Zeroizing;
 
 use crate::clock::System;
 
-/// Without letters and digits that look alike.
+/// Letters and digits, excluding those that look alike.
 const ALPHABET: &[u8; 31] = b"abcdefghjkmnpqrstuvwxyz23456789";
-/// 99 bits.
+/// The number of random characters, for 99 bits of entropy.
 const LETTERS: usize = 20;
 const GROUP: usize = 5;
-/// The greatest multiple of the alphabet's size in a byte: above it some letters would come more often.
+/// The largest multiple of the alphabet's size that fits in a byte. Higher bytes are discarded to
+/// avoid modulo bias.
 const FAIR_BELOW: u8 = 248;
 
-/// Draws a password.
-pub fn draw() -> Zeroizing<String> {
+/// Generates a random password.
+pub fn generate() -> Zeroizing<String> {
     let mut text = Zeroizing::new(String::with_capacity(LETTERS + LETTERS / GROUP));
     let mut byte = [0];
     let mut drawn = 0;
@@ -32,11 +33,11 @@ pub fn draw() -> Zeroizing<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::draw;
+    use super::generate;
 
     #[test]
-    fn each_password_is_another() {
-        let (one, two) = (draw(), draw());
+    fn generated_passwords_differ() {
+        let (one, two) = (generate(), generate());
         assert_ne!(one, two);
         assert_eq!(one.len(), 23);
         assert!(one.bytes().all(|letter| letter == b'-'

@@ -1,6 +1,7 @@
-//! Connections to other nodes: where they are, and that the one reached is the one meant.
+//! Addresses of other nodes, and authenticated connections to them.
 //!
-//! Invariant: a channel reaches exactly the node it was asked for, whatever its address leads to now: the certificate decides.
+//! Invariant: a channel reaches only the node that it was created for. The peer is identified by
+//! its certificate, not by its address.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,52 +29,53 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
-/// Where the nodes' RPC ports are: what the cluster map says, and before it is there what the node was told when it joined.
+/// The RPC addresses of all nodes. They come from the cluster map or, until that is available, from
+/// the join reply.
 #[derive(Debug, Default)]
 pub struct AddressBook {
     addresses: RwLock<BTreeMap<NodeId, String>>,
 }
 
 impl AddressBook {
-    /// Starts with what is known from before.
+    /// Creates an address book with the given initial addresses.
     pub fn new(known: impl IntoIterator<Item = (NodeId, String)>) -> Self {
         Self { addresses: RwLock::new(known.into_iter().collect()) }
     }
 
-    /// Takes what the cluster map says now; nodes it does not name keep what was known.
+    /// Updates the given addresses. Other nodes keep their previous ones.
     pub fn learn(&self, addresses: impl IntoIterator<Item = (NodeId, String)>) {
         let mut known = self.addresses.write().unwrap_or_else(PoisonError::into_inner);
         known.extend(addresses.into_iter().filter(|(_node, address)| !address.is_empty()));
     }
 
-    /// Where a node's RPC port is, host:port.
+    /// Returns the RPC address of a node as host:port.
     pub fn get(&self, node: NodeId) -> Option<String> {
         self.addresses.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned()
     }
 }
 
-/// Why a node cannot be reached.
+/// An error while connecting to a node.
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
-    /// It is in no map.
+    /// The node's address is unknown.
     #[error("the address of node {0} is not known yet")]
     UnknownAddress(NodeId),
-    /// It did not answer in time.
-    #[error("{target} at {address} does not answer within {CONNECT_TIMEOUT:?}")]
+    /// The connection attempt timed out.
+    #[error("{target} at {address} did not answer within {CONNECT_TIMEOUT:?}")]
     TimedOut {
-        /// Who was meant.
+        /// A description of the intended peer.
         target: String,
-        /// Where.
+        /// The address that was dialled.
         address: String,
     },
     /// The connection or its handshake failed.
     #[error("cannot reach {target} at {address}: {source}")]
     Failed {
-        /// Who was meant.
+        /// A description of the intended peer.
         target: String,
-        /// Where.
+        /// The address that was dialled.
         address: String,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
     /// TLS cannot be set up.
@@ -84,10 +86,10 @@ pub enum DialError {
 /// The node's connections to the others.
 #[derive(Clone)]
 pub struct NodePeers {
-    shared: Arc<Shared>,
+    shared: Arc<PeerPool>,
 }
 
-struct Shared {
+struct PeerPool {
     tls: Arc<NodeTls>,
     book: Arc<AddressBook>,
     channels: Mutex<BTreeMap<NodeId, Channel>>,
@@ -103,15 +105,16 @@ impl fmt::Debug for NodePeers {
 }
 
 impl NodePeers {
-    /// Connects by these credentials to these addresses.
+    /// Creates a connection pool that uses the given credentials and addresses.
     pub fn new(tls: Arc<NodeTls>, book: Arc<AddressBook>) -> Self {
-        Self { shared: Arc::new(Shared { tls, book, channels: Mutex::default() }) }
+        Self { shared: Arc::new(PeerPool { tls, book, channels: Mutex::default() }) }
     }
 
-    /// The channel for control calls to a node; it connects when it is used, and again after a failure.
+    /// Returns the control channel to a node. It connects on first use and reconnects after a
+    /// failure.
     ///
     /// # Errors
-    /// [`DialError::UnknownAddress`] until the cluster map or the configuration names the node.
+    /// [`DialError::UnknownAddress`] until the node is in the cluster map or the configuration.
     pub fn channel(&self, node: NodeId) -> Result<Channel, DialError> {
         let mut channels = self.shared.channels.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(channel) = channels.get(&node) {
@@ -130,10 +133,10 @@ impl NodePeers {
         Ok(channel)
     }
 
-    /// Opens a connection for bytes of shards to a node.
+    /// Opens a connection for shard data to a node.
     ///
     /// # Errors
-    /// [`DialError`] saying who cannot be reached where and why.
+    /// [`DialError`] if the node cannot be reached.
     ///
     /// # Cancel safety
     /// Dropping the future closes the connection.
@@ -142,7 +145,7 @@ impl NodePeers {
     }
 }
 
-impl Shared {
+impl PeerPool {
     async fn dial(&self, node: NodeId, alpn: Alpn) -> Result<TlsStream<TcpStream>, DialError> {
         let address = self.book.get(node).ok_or(DialError::UnknownAddress(node))?;
         dial_address(&self.tls, &address, Expected::Node(node), alpn).await
@@ -164,10 +167,10 @@ impl ShardDialer for NodePeers {
     }
 }
 
-/// Connects to an address and checks that the expected node answers there.
+/// Connects to an address and verifies that the peer is the expected node.
 ///
 /// # Errors
-/// [`DialError`] saying who cannot be reached where and why.
+/// [`DialError`] if the connection or the verification fails.
 pub async fn dial_address(
     tls: &NodeTls,
     address: &str,
@@ -182,7 +185,7 @@ pub async fn dial_address(
     connect(config, address, target).await
 }
 
-/// A channel to whichever expected node answers at an address.
+/// Returns a control channel to a fixed address that accepts only the `expected` peer.
 pub fn channel_to(tls: Arc<NodeTls>, address: String, expected: Expected) -> Channel {
     let connector = tower::service_fn(move |_uri: http::Uri| {
         let (tls, address) = (tls.clone(), address.clone());
@@ -191,7 +194,7 @@ pub fn channel_to(tls: Arc<NodeTls>, address: String, expected: Expected) -> Cha
     endpoint().connect_with_connector_lazy(connector)
 }
 
-/// Connects with the given settings; `target` names who is meant, for errors.
+/// Opens a TLS connection. `target` describes the peer in error messages.
 pub(crate) async fn connect(
     config: Arc<rustls::ClientConfig>,
     address: &str,
@@ -209,7 +212,8 @@ pub(crate) async fn connect(
     }
 }
 
-/// The settings of every control channel; the host in its URI is a placeholder, the connector knows where to go.
+/// Returns the settings of every control channel. The URI is a placeholder, because the connector
+/// chooses the address.
 pub(crate) fn endpoint() -> Endpoint {
     Endpoint::from_static("http://node.skep.internal")
         .connect_timeout(CONNECT_TIMEOUT)

@@ -1,11 +1,13 @@
-//! The port between nodes: one mutual-TLS listener for control (gRPC) and for bytes of shards.
+//! The RPC port: one mutual-TLS listener for control calls (gRPC) and shard data between nodes.
 //!
-//! Invariant: fail closed. A connection without a certificate of the cluster reaches the services that were added as open to joiners and
-//! nothing else; each call carries the [`PeerIdentity`] of the certificate, and is checked against the cluster map when it comes, so that a
-//! removed node is shut out though its certificate is still good.
+//! Invariant: the port fails closed. A connection without a cluster certificate reaches only the
+//! services that are open to joining nodes. Every other call carries the [`PeerIdentity`] of its
+//! certificate and is checked against the cluster map, so a removed node is rejected even while its
+//! certificate is valid.
 //!
-//! Nor can those without a certificate take what nodes need: their handshakes and connections are few, short, and not all of one address, and a
-//! gRPC server of their own holds little for them.
+//! Unauthenticated peers cannot starve the nodes either. Their handshakes and connections are
+//! limited in number, in duration and per address, and a separate gRPC server with small buffers
+//! serves them.
 
 mod connection;
 mod router;
@@ -35,20 +37,20 @@ pub use skep_raft::options::PeerIdentity;
 
 use crate::tls::{Alpn, NodeTls, PeerName, TlsError};
 
-/// Connections of nodes open at a time.
+/// The maximum number of open connections from nodes.
 const CONNECTIONS_MAX: usize = 4096;
-/// Handshakes under way at a time.
+/// The maximum number of concurrent handshakes.
 const HANDSHAKES_MAX: usize = 512;
-/// Of these, how many every address may have.
+/// The number of concurrent handshakes that any one address is allowed even under load.
 const HANDSHAKES_MODEST: usize = 8;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a new connection may be silent.
+/// How long a new connection may take to send its first byte.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Connections without a certificate open at a time, of joiners.
+/// The maximum number of open connections without a certificate, as joining nodes use.
 const JOINERS_MAX: usize = 32;
-/// Of these, how many every address may have.
+/// The number of such connections that any one address is allowed even under load.
 const JOINERS_MODEST: usize = 2;
-/// A joiner's connection ends after this; the cluster answers sooner.
+/// The maximum lifetime of a connection without a certificate. A join takes less time.
 const JOINER_TIME_MAX: Duration = Duration::from_secs(60);
 const JOINER_STREAMS_MAX: u32 = 4;
 const JOINER_WINDOW_BYTES: u32 = 64 << 10;
@@ -56,12 +58,12 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
-/// The listener waits so long after an accept failed, as it does when no file can be opened.
+/// The pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Takes over connections that speak `skep-shard/1`.
+/// A handler for connections that use the `skep-shard/1` protocol.
 pub trait ShardConnectionHandler: Send + Sync {
-    /// Serves one connection of a node to its end; ends it soon after `stop` is cancelled.
+    /// Serves one connection until it closes, or until shortly after `stop` is cancelled.
     fn serve(
         &self,
         peer: NodeId,
@@ -70,18 +72,19 @@ pub trait ShardConnectionHandler: Send + Sync {
     ) -> BoxFuture<'static, ()>;
 }
 
-/// Decides by the cluster map whether a node with a good certificate may still speak; the error says why not.
+/// Checks in the cluster map that a node with a valid certificate is still allowed to connect. The
+/// error is the reason for rejecting it.
 pub type Admission = Arc<dyn Fn(NodeId) -> Result<(), String> + Send + Sync>;
 
-/// What the port serves.
+/// The server of the RPC port.
 pub struct RpcServer {
-    /// Shows and checks certificates.
+    /// Presents this node's certificate and verifies those of peers.
     pub tls: Arc<NodeTls>,
     /// The gRPC services.
     pub router: RpcRouter,
-    /// Takes connections for bytes of shards.
+    /// Handles connections for shard data.
     pub shards: Arc<dyn ShardConnectionHandler>,
-    /// Whether a node is still one of the cluster.
+    /// Checks that a peer is still a member of the cluster.
     pub admission: Admission,
 }
 
@@ -94,7 +97,7 @@ impl std::fmt::Debug for RpcServer {
     }
 }
 
-/// Why the port stopped.
+/// An error that stopped the RPC server.
 #[derive(Debug, thiserror::Error)]
 pub enum RpcServerError {
     /// TLS cannot be set up.
@@ -106,7 +109,8 @@ pub enum RpcServerError {
 }
 
 impl RpcServer {
-    /// Serves until `stop` is cancelled; then lets calls finish until `cut` is cancelled, and ends what is left.
+    /// Serves until `stop` is cancelled. Calls in flight may then finish until `cut` is cancelled,
+    /// which aborts the rest.
     ///
     /// # Errors
     /// [`RpcServerError`] if TLS cannot be set up or the gRPC server fails.
@@ -119,7 +123,7 @@ impl RpcServer {
         let acceptor = TlsAcceptor::from(self.tls.server_config()?);
         let (control, nodes) = mpsc::channel(HANDSHAKES_MAX);
         let (to_join, joiners) = mpsc::channel(JOINERS_MAX);
-        let gate = Gate {
+        let gate = ConnectionGate {
             acceptor,
             control,
             to_join,
@@ -159,8 +163,8 @@ impl RpcServer {
     }
 }
 
-/// What a new connection passes through.
-struct Gate {
+/// Authenticates new connections and routes them to their server.
+struct ConnectionGate {
     acceptor: TlsAcceptor,
     control: mpsc::Sender<io::Result<RpcConnection>>,
     to_join: mpsc::Sender<io::Result<RpcConnection>>,
@@ -172,7 +176,7 @@ struct Gate {
     joiners: Budget<IpAddr>,
 }
 
-async fn accept(listener: TcpListener, gate: Arc<Gate>, stop: CancellationToken) {
+async fn accept(listener: TcpListener, gate: Arc<ConnectionGate>, stop: CancellationToken) {
     let handshakes = Budget::new(HANDSHAKES_MAX, HANDSHAKES_MODEST);
     let mut tasks = JoinSet::new();
     loop {
@@ -181,7 +185,7 @@ async fn accept(listener: TcpListener, gate: Arc<Gate>, stop: CancellationToken)
             None => break,
             Some(Ok((stream, address))) => {
                 let Some(shaking) = handshakes.try_take(&network_of(address.ip()), 1) else {
-                    tracing::debug!(%address, "a connection on the RPC port was closed at once: too many handshakes are under way");
+                    tracing::debug!(%address, "dropped an RPC connection: too many handshakes");
                     continue;
                 };
                 let (gate, stop) = (gate.clone(), stop.clone());
@@ -200,7 +204,7 @@ async fn accept(listener: TcpListener, gate: Arc<Gate>, stop: CancellationToken)
         }
     }
     drop(listener);
-    // Ends the tonic server's stream of connections; shard connections end with `stop`.
+    // Dropping the gate closes tonic's connection streams. Shard connections close on `stop`.
     let cut = gate.cut.clone();
     drop(gate);
     if cut.run_until_cancelled(async { while tasks.join_next().await.is_some() {} }).await.is_none()
@@ -210,21 +214,27 @@ async fn accept(listener: TcpListener, gate: Arc<Gate>, stop: CancellationToken)
 }
 
 /// A connection after its handshake.
-struct Admitted {
+struct AcceptedConnection {
     stream: TlsStream<TcpStream>,
     peer: Option<NodeId>,
     alpn: Alpn,
 }
 
-impl Gate {
-    async fn handshake(&self, stream: TcpStream, address: SocketAddr) -> Option<Admitted> {
-        let refused = |why: &dyn std::fmt::Display| tracing::info!(%address, "a connection on the RPC port was refused: {why}");
+impl ConnectionGate {
+    async fn handshake(
+        &self,
+        stream: TcpStream,
+        address: SocketAddr,
+    ) -> Option<AcceptedConnection> {
+        let refused = |why: &dyn std::fmt::Display| {
+            tracing::info!(%address, "refused an RPC connection: {why}");
+        };
         if let Err(error) = stream.set_nodelay(true) {
             refused(&error);
             return None;
         }
         if !matches!(timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await, Ok(Ok(1))) {
-            tracing::debug!(%address, "a connection on the RPC port said nothing");
+            tracing::debug!(%address, "an RPC connection sent no data");
             return None;
         }
         let stream = match timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(stream)).await {
@@ -240,7 +250,7 @@ impl Gate {
         };
         let (_tcp, session) = stream.get_ref();
         let Some(alpn) = Alpn::agreed(session.alpn_protocol()) else {
-            refused(&"it agreed on no protocol of ours");
+            refused(&"no supported protocol was negotiated");
             return None;
         };
         let peer = match session
@@ -251,7 +261,7 @@ impl Gate {
             None => None,
             Some(Ok(name)) if name.cluster == self.cluster.cluster => Some(name.node),
             Some(Ok(name)) => {
-                refused(&format_args!("its certificate is of {name}"));
+                refused(&format_args!("its certificate belongs to {name}"));
                 return None;
             }
             Some(Err(error)) => {
@@ -259,33 +269,40 @@ impl Gate {
                 return None;
             }
         };
-        Some(Admitted { stream, peer, alpn })
+        Some(AcceptedConnection { stream, peer, alpn })
     }
 
-    async fn route(&self, admitted: Admitted, address: SocketAddr, stop: CancellationToken) {
-        let Admitted { stream, peer, alpn } = admitted;
+    async fn route(
+        &self,
+        admitted: AcceptedConnection,
+        address: SocketAddr,
+        stop: CancellationToken,
+    ) {
+        let AcceptedConnection { stream, peer, alpn } = admitted;
         let budget = if peer.is_some() { &self.connections } else { &self.joiners };
         let Some(slot) = budget.try_take(&network_of(address.ip()), 1) else {
-            tracing::info!(%address, "a connection on the RPC port was refused: too many are open");
+            tracing::info!(%address, "refused an RPC connection: too many are open");
             return;
         };
         match (peer, alpn) {
-            // A server is gone only when everything ends.
+            // Sending fails only during shutdown.
             (Some(node), Alpn::Control) => drop(
                 self.control.send(Ok(RpcConnection::of_node(node, stream, slot, &self.cut))).await,
             ),
             (None, Alpn::Control) => {
-                drop(self.to_join.send(Ok(RpcConnection::of_joiner(stream, slot, &self.cut))).await)
+                drop(
+                    self.to_join.send(Ok(RpcConnection::of_joiner(stream, slot, &self.cut))).await,
+                );
             }
             (Some(node), Alpn::Shard) => match (self.admission)(node) {
                 Ok(()) => {
                     self.shards.serve(node, stream, stop).await;
                     drop(slot);
                 }
-                Err(why) => tracing::info!(%node, "a connection for shards was refused: {why}"),
+                Err(why) => tracing::info!(%node, "a shard connection was refused: {why}"),
             },
             (None, Alpn::Shard) => {
-                tracing::info!(%address, "a connection for shards was refused: it shows no certificate")
+                tracing::info!(%address, "a shard connection was refused: no certificate");
             }
         }
     }

@@ -1,4 +1,5 @@
-//! The node's storage, put together: devices, the way to other nodes' devices, contents, and the workers that keep them whole.
+//! Assembles the node's storage layer: local devices, shard transport, chunk I/O and background
+//! workers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,29 +26,29 @@ use crate::workers::placement::PlacementWorker;
 use crate::workers::repair::RepairWorker;
 use crate::workers::sweep::SweepWorker;
 
-/// Reports of damage that wait.
+/// The capacity of the queue of damage reports.
 const DAMAGES_MAX: usize = 1_024;
 
-/// What a node's storage is opened with.
+/// The options for starting a node's storage layer.
 #[derive(Debug)]
 pub struct StorageOptions {
-    /// This node.
+    /// The id of this node.
     pub node: NodeId,
-    /// Its process.
+    /// The boot number of this process.
     pub boot: BootNumber,
-    /// The boot number that the cluster has registered for it.
+    /// The boot number, once the cluster has registered it.
     pub registered: watch::Receiver<Option<BootNumber>>,
-    /// The devices, open.
+    /// The open devices.
     pub stores: BTreeMap<DeviceId, Arc<DeviceStore>>,
     /// The devices that could not be opened, with the reason.
     pub failed: BTreeMap<DeviceId, String>,
-    /// Where devices' events arrive.
+    /// The events from the devices.
     pub events: mpsc::Receiver<DeviceEvent>,
-    /// Reaches other nodes.
+    /// Opens connections to other nodes.
     pub dialer: Arc<dyn ShardDialer>,
-    /// Bytes that all requests together may hold.
+    /// The memory that all requests together may use.
     pub budget_bytes: usize,
-    /// How long stored bytes are kept that nobody needs.
+    /// The timing of garbage collection.
     pub collection: CollectionConfig,
 }
 
@@ -56,23 +57,23 @@ pub struct StorageOptions {
 pub struct Storage {
     /// This node's devices.
     pub local: LocalDevices,
-    /// Reaches all devices.
+    /// The transport to local and remote devices.
     pub transport: Arc<dyn ShardTransport>,
     /// The cluster map.
     pub maps: ClusterMaps,
-    /// Beliefs on devices.
+    /// The local view of device health.
     pub health: DeviceHealth,
-    /// Contents.
+    /// Reads and writes contents.
     pub chunks: Chunks,
     /// The repair worker, for its report.
     pub repair: RepairWorker,
 }
 
 impl Storage {
-    /// Puts the parts together and starts the workers; they end with `tasks`.
+    /// Assembles the storage layer and spawns its workers on `tasks`.
     ///
     /// # Errors
-    /// [`MapError`] if the replica of the system group gives no cluster map.
+    /// [`MapError`] if the cluster map cannot be built from the local replica.
     pub async fn start(
         options: StorageOptions,
         metadata: &Metadata,
@@ -115,7 +116,7 @@ impl Storage {
             metadata: Arc::new(metadata.clone()),
             budget_bytes,
             damages,
-            times: Times { grace: collection.grace, ..Times::default() },
+            times: Times::for_collection(&collection),
         });
         let repair = RepairWorker::new(metadata.clone(), maps.clone(), chunks.clone());
         tasks.spawn("repair", repair.clone().run(tasks.stopping()));
@@ -137,7 +138,7 @@ impl Storage {
         Ok(Self { local, transport, maps, health, chunks, repair })
     }
 
-    /// Ends what is under way and closes the devices; the workers have been joined before.
+    /// Shuts down chunk I/O and closes the devices. The workers must already have been joined.
     pub fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.chunks.close().await;
@@ -145,14 +146,19 @@ impl Storage {
                 self.local.iter().map(|(id, store)| async move { (id, store.close().await) });
             for (id, closed) in join_all(closing).await {
                 if let Err(error) = closed {
-                    tracing::warn!(device = %id, %error, "the device was not closed in order; its index catches up at the next start");
+                    tracing::warn!(
+                        device = %id,
+                        %error,
+                        "the device did not close cleanly; its index will catch up at the next \
+                         start"
+                    );
                 }
             }
         })
     }
 }
 
-/// Passes what devices find damaged on to the repair queue.
+/// Forwards corruption that devices detect to the repair queue.
 async fn forward(
     local: LocalDevices,
     mut events: mpsc::Receiver<DeviceEvent>,
@@ -170,9 +176,7 @@ async fn forward(
         if let Some(damage) = damage_of(&local, &event).await
             && damages.try_send(damage).is_err()
         {
-            tracing::debug!(
-                "too much damage is waiting to be reported; the next reader reports it"
-            );
+            tracing::debug!("the damage queue is full; the next read will report this shard again");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The node's background tasks: named, told to stop by one token, joined at the end, never detached.
+//! The node's background tasks. They have names, share one cancellation token, and are joined at
+//! shutdown rather than detached.
 
 use std::future::Future;
 use std::sync::{Mutex, PoisonError};
@@ -23,13 +24,13 @@ struct Task {
     handle: JoinHandle<()>,
 }
 
-/// Tells the node when its task ends by a panic, from the unwinding itself.
-struct Alarm {
+/// A drop guard that notifies the node when its task panics.
+struct PanicGuard {
     name: &'static str,
     failed: watch::Sender<Option<&'static str>>,
 }
 
-impl Drop for Alarm {
+impl Drop for PanicGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.failed.send_replace(Some(self.name));
@@ -48,14 +49,14 @@ impl Default for Tasks {
 }
 
 impl Tasks {
-    /// No tasks yet.
+    /// Creates an empty set of tasks.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Starts a task; it is expected to end soon after [`Tasks::stopping`] is cancelled.
+    /// Spawns a task, which must finish soon after [`Tasks::stopping`] is cancelled.
     pub fn spawn(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
-        let alarm = Alarm { name, failed: self.failed.clone() };
+        let alarm = PanicGuard { name, failed: self.failed.clone() };
         let watched = async move {
             let _alarm = alarm;
             work.await;
@@ -66,7 +67,7 @@ impl Tasks {
         running.push(Task { name, handle });
     }
 
-    /// Runs a step again and again until the tasks are told to stop, with a pause between.
+    /// Spawns a task that runs `step` after each `pause` until shutdown.
     pub fn repeat<Step, Work>(&self, name: &'static str, pause: Duration, mut step: Step)
     where
         Step: FnMut() -> Work + Send + 'static,
@@ -80,15 +81,16 @@ impl Tasks {
         });
     }
 
-    /// Cancelled when the tasks are to end.
+    /// Returns the token that is cancelled at shutdown.
     pub fn stopping(&self) -> CancellationToken {
         self.stop.clone()
     }
 
-    /// Waits until a task has panicked and gives its name: a node with a dead task must not go on as if it were whole.
+    /// Waits until a task panics and returns its name. A node must not keep running without one of
+    /// its tasks.
     ///
     /// # Cancel safety
-    /// Nothing is lost; a later call gives the same name.
+    /// Cancel safe: a later call returns the same name.
     pub async fn failed(&self) -> &'static str {
         let mut failed = self.failed.subscribe();
         let found = failed.wait_for(Option::is_some).await.map(|name| *name);
@@ -98,7 +100,8 @@ impl Tasks {
         }
     }
 
-    /// Tells all tasks to end and waits for them; gives the names of those that had to be aborted after `patience`.
+    /// Cancels all tasks and waits for them. Returns the names of those that had to be aborted
+    /// after `patience`.
     pub async fn join(&self, patience: Duration) -> Vec<&'static str> {
         self.stop.cancel();
         let tasks =
@@ -108,7 +111,7 @@ impl Tasks {
         for Task { name, mut handle } in tasks {
             if tokio::time::timeout_at(deadline, &mut handle).await.is_err() {
                 handle.abort();
-                // Waits for the abort itself; its cancellation error is what was asked for.
+                // Wait for the abort to complete. The cancellation error is expected.
                 let _cancelled = handle.await;
                 aborted.push(name);
             }
@@ -122,7 +125,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn tasks_are_joined_and_the_stubborn_named() {
+    async fn join_reports_aborted_tasks() {
         let tasks = Tasks::new();
         let stop = tasks.stopping();
         tasks.spawn("good", async move { stop.cancelled().await });

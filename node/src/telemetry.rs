@@ -1,6 +1,7 @@
-//! What a node tells of itself: log lines by `tracing`, text or JSON, on standard error; metrics for Prometheus with help texts.
+//! Logging (text or JSON on standard error, through `tracing`) and Prometheus metrics.
 //!
-//! Request ids are fields of the spans that the API opens, so that every line of a request bears its id. Secrets are never fields.
+//! The API puts the request id in its spans, so every log line of a request includes it. Secrets
+//! are never logged.
 
 use std::fmt;
 use std::fs;
@@ -19,7 +20,7 @@ mod log_lines;
 
 use log_lines::LogLines;
 
-/// One; its labels say which binary runs.
+/// Always 1. Its labels identify the running binary.
 pub const BUILD_INFO: &str = "skep_build_info";
 /// Boot number of the process.
 pub const BOOT: &str = "skep_node_boot";
@@ -29,7 +30,7 @@ pub const UPTIME_SECONDS: &str = "skep_node_uptime_seconds";
 pub const RESIDENT_BYTES: &str = "skep_process_resident_bytes";
 /// Open file descriptors.
 pub const OPEN_FILES: &str = "skep_process_open_files";
-/// Seconds until the node's certificate ends.
+/// Seconds until the node's certificate expires.
 pub const CERTIFICATE_SECONDS: &str = "skep_node_certificate_remaining_seconds";
 
 /// Upper bounds of the buckets of every histogram whose name ends in `_seconds`.
@@ -38,20 +39,20 @@ const SECONDS_BUCKETS: [f64; 14] =
 /// Upper bounds of the buckets of every histogram whose name ends in `_bytes`.
 const BYTES_BUCKETS: [f64; 7] =
     [4096.0, 65_536.0, 131_072.0, 1_048_576.0, 4_194_304.0, 67_108_864.0, 1_073_741_824.0];
-/// Histograms are drained so often, so that they do not grow while nobody scrapes.
+/// The interval for draining histograms, which would otherwise grow between scrapes.
 pub const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How log lines look.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
-    /// One JSON object a line, for machines.
+    /// One JSON object per line.
     Json,
 }
 
-/// What is logged and how.
+/// The logging options.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogOptions {
     /// Text or JSON.
@@ -60,15 +61,16 @@ pub struct LogOptions {
     pub filter: String,
 }
 
-/// A filter that cannot be read.
+/// A log filter that cannot be parsed.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "`{filter}` is no log filter ({why}); say a level (error, warn, info, debug, trace) or directives like info,skep_raft=debug"
+    "`{filter}` is not a valid log filter ({why}); use a level (error, warn, info, debug, trace) \
+     or directives like info,skep_raft=debug"
 )]
 pub struct InvalidFilter {
-    /// What was said.
+    /// The rejected filter.
     pub filter: String,
-    /// Why it is none.
+    /// The parse error.
     pub why: String,
 }
 
@@ -82,11 +84,11 @@ pub fn check_filter(filter: &str) -> Result<(), InvalidFilter> {
         .map_err(|error| InvalidFilter { filter: filter.to_owned(), why: error.to_string() })
 }
 
-/// Begins to log to standard error. A second call in one process changes nothing.
+/// Starts logging to standard error. Later calls have no effect.
 ///
 /// # Errors
-/// [`InvalidFilter`] if the filter cannot be read.
-pub fn begin_logging(options: &LogOptions) -> Result<(), InvalidFilter> {
+/// [`InvalidFilter`] if the filter cannot be parsed.
+pub fn init_logging(options: &LogOptions) -> Result<(), InvalidFilter> {
     let parsed = EnvFilter::try_new(quieted(&options.filter));
     let filter = parsed.map_err(|error| InvalidFilter {
         filter: options.filter.clone(),
@@ -106,12 +108,12 @@ pub fn begin_logging(options: &LogOptions) -> Result<(), InvalidFilter> {
         }
     };
     if begun.is_err() {
-        tracing::debug!("logging had begun before");
+        tracing::debug!("logging was already initialised");
     }
     Ok(())
 }
 
-/// At a plain `info` the consensus library tells of every step; its warnings are enough then.
+/// Limits the consensus library to warnings under a plain `info` filter, where it is too verbose.
 fn quieted(filter: &str) -> String {
     if filter == "info" { "info,openraft=warn".to_owned() } else { filter.to_owned() }
 }
@@ -129,10 +131,11 @@ impl fmt::Debug for Metrics {
 }
 
 impl Metrics {
-    /// Begins to collect; one recorder a process, however often this is called. Each crate describes its own metrics after it.
+    /// Installs the process-wide recorder on the first call, and returns a handle to it. Each crate
+    /// describes its own metrics afterwards.
     ///
     /// # Panics
-    /// Never: the lists of buckets are constants.
+    /// Never: the bucket lists are non-empty constants.
     pub fn begin() -> Self {
         static HANDLE: OnceLock<PrometheusHandle> = OnceLock::new();
         let handle = HANDLE.get_or_init(|| {
@@ -179,11 +182,11 @@ fn describe() {
     describe_gauge!(
         CERTIFICATE_SECONDS,
         Unit::Seconds,
-        "Seconds until the node's certificate ends; it is renewed 30 days before."
+        "Seconds until the node's certificate expires; it is renewed 30 days earlier."
     );
 }
 
-/// Gives the metrics of every crate their help texts; called once, after [`Metrics::begin`].
+/// Registers the help texts of all crates' metrics. Call it once, after [`Metrics::begin`].
 pub fn describe_all() {
     skep_raft::metrics::describe();
     skep_api::metrics::describe();
@@ -191,13 +194,13 @@ pub fn describe_all() {
     crate::device_store::metrics::describe();
 }
 
-/// Sets what stays the same while the process runs.
+/// Sets the gauges that are constant for the life of the process.
 pub fn record_start(boot: BootNumber) {
     gauge!(BUILD_INFO, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
     gauge!(BOOT).set(number(boot.0));
 }
 
-/// Sets what the operating system knows of the process.
+/// Updates the gauges for uptime, certificate expiry, memory and open files.
 pub fn record_process(uptime: Duration, certificate_left: time::Duration) {
     gauge!(UPTIME_SECONDS).set(uptime.as_secs_f64());
     gauge!(CERTIFICATE_SECONDS).set(certificate_left.as_seconds_f64());
@@ -215,7 +218,7 @@ fn resident_bytes() -> Option<u64> {
     line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
-/// A number as a gauge holds it; exact up to 2^53.
+/// Converts a number for a gauge. The result is exact up to 2^53.
 #[expect(clippy::cast_precision_loss, reason = "gauges are floating-point numbers")]
 fn number(value: u64) -> f64 {
     value as f64
@@ -242,7 +245,7 @@ mod tests {
         metrics.upkeep();
     }
 
-    /// The sources that name metrics; a new one is put here and its function into [`describe_all`].
+    /// A new file that defines metrics must be added both here and to [`describe_all`].
     #[test]
     fn every_name_in_the_sources_has_a_help_text() {
         let sources = [
@@ -259,10 +262,11 @@ mod tests {
             .flat_map(|source| source.lines())
             .filter_map(|line| line.split_once(": &str = \"skep_")?.1.strip_suffix("\";"))
             .collect();
-        assert!(names.len() > 25, "the test looks at something: {names:?}");
+        assert!(names.len() > 25, "the scan found too few names: {names:?}");
         for name in names {
             let name = format!("skep_{name}");
-            // Only what was used is rendered; as whatever it is first used, its family has the text that was given to the name.
+            // Only metrics that were used are rendered. The help text belongs to the name, whatever
+            // the metric's type.
             metrics::counter!(name.clone()).absolute(0);
             metrics::gauge!(name.clone()).set(0.0);
             metrics::histogram!(name.clone()).record(0.0);

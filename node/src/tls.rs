@@ -1,8 +1,12 @@
-//! Who is who between nodes: the cluster's own certificate authority, a certificate a node, mutual TLS on every connection.
+//! Authentication between nodes: the cluster has its own certificate authority (CA), each node has
+//! a certificate, and every connection uses mutual TLS.
 //!
-//! Invariants: only TLS 1.3 by `ring`; no session is resumed, so that every connection checks both certificates as they are now; a peer is
-//! the node that its certificate names (`skep://<cluster>/node/<id>`), whatever address it was reached by. Not for the API port, whose
-//! certificates are the operator's ([`api`]).
+//! Invariants:
+//! - Only TLS 1.3 is used, with `ring` as the provider.
+//! - Sessions are never resumed, so every connection verifies both current certificates.
+//! - A peer is identified by its certificate (`skep://<cluster>/node/<id>`), not by its address.
+//!
+//! The API port is separate and uses the operator's certificate (see [`api`]).
 
 pub mod api;
 pub mod authority;
@@ -33,24 +37,28 @@ pub enum TlsError {
     #[error(transparent)]
     File(#[from] crate::durable_file::FileError),
     /// A file of the node's credentials is missing.
-    #[error("the node's certificate is not complete: {} is missing; let the node enter the cluster anew, or restore the data folder", path.display())]
+    #[error(
+        "the node's credentials are incomplete: {} is missing; restore the data folder, or join \
+         the cluster again",
+        path.display()
+    )]
     Missing {
-        /// Which one.
+        /// The path of the missing file.
         path: std::path::PathBuf,
     },
     /// A certificate that cannot be read.
     #[error("a certificate cannot be read: {0}")]
     Malformed(String),
-    /// A certificate without a node's name, or of another cluster.
-    #[error("a certificate names no node of this cluster: {0}")]
+    /// A certificate has no node name, or belongs to another cluster.
+    #[error("a certificate does not identify a node of this cluster: {0}")]
     WrongName(String),
-    /// A certificate request that is not signed by its own key, or asks for the impossible.
+    /// A certificate request is malformed or not signed by its own key.
     #[error("a certificate request cannot be used: {0}")]
     Request(String),
-    /// A key or certificate could not be made.
-    #[error("a key or certificate cannot be made: {0}")]
+    /// A key or certificate could not be created.
+    #[error("a key or certificate cannot be created: {0}")]
     Make(#[from] rcgen::Error),
-    /// The TLS library refused.
+    /// The TLS library rejected the configuration.
     #[error("TLS cannot be set up: {0}")]
     Setup(#[from] rustls::Error),
     /// The verifier of client certificates could not be built.
@@ -58,7 +66,7 @@ pub enum TlsError {
     Verifier(#[from] rustls::server::VerifierBuilderError),
 }
 
-/// The one provider of cryptography.
+/// Returns the cryptography provider for all TLS connections.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

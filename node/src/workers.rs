@@ -1,4 +1,4 @@
-//! Background work of a node: each worker reports its name, state, queue and last error, runs until it is told to stop, and is joined.
+//! A node's background workers. Each runs until it is cancelled and is joined at shutdown.
 
 pub mod collect;
 pub mod damage;

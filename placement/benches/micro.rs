@@ -28,7 +28,7 @@ fn main() -> ExitCode {
     ])
 }
 
-/// The parity shards of a chunk; its data shards are sent from where they lie.
+/// Measures computing a chunk's parity shards. Data shards are sent without copying.
 fn encode_case(name: &'static str, data: u8, parity: u8) -> Case {
     Case::repeated(name, Amount::Bytes(CHUNK_BYTES), move || {
         let (code, chunk) = (code(data, parity), bytes(CHUNK_LENGTH_BYTES_MAX));
@@ -36,7 +36,7 @@ fn encode_case(name: &'static str, data: u8, parity: u8) -> Case {
     })
 }
 
-/// A chunk that is read while data shards are lost.
+/// Measures decoding a chunk with missing data shards.
 fn decode_case(name: &'static str, data: u8, parity: u8, lost: &'static [u8]) -> Case {
     Case::once(name, Amount::Bytes(CHUNK_BYTES), move || {
         let (code, shards) = (code(data, parity), shards_without(code(data, parity), lost));
@@ -44,7 +44,7 @@ fn decode_case(name: &'static str, data: u8, parity: u8, lost: &'static [u8]) ->
     })
 }
 
-/// The shards that a repair makes anew.
+/// Measures rebuilding lost shards.
 fn repair_case(name: &'static str, data: u8, parity: u8, lost: &'static [u8]) -> Case {
     Case::once(name, Amount::Bytes(CHUNK_BYTES), move || {
         let (code, shards) = (code(data, parity), shards_without(code(data, parity), lost));
@@ -65,7 +65,7 @@ fn verify_case() -> Case {
         let checksums = block_checksums(ADDRESS, &shard);
         move || {
             verify_blocks(ADDRESS, 0, black_box(&shard), black_box(&checksums))
-                .expect("nobody changed the shard")
+                .expect("the shard is intact");
         }
     })
 }
@@ -85,16 +85,16 @@ const ADDRESS: ShardAddress = ShardAddress {
 };
 
 fn code(data: u8, parity: u8) -> Code {
-    Code::new(data, parity).expect("it is a code")
+    Code::new(data, parity).expect("the code is valid")
 }
 
-/// All shards of a chunk but these.
+/// Returns all shards of a chunk except those in `lost`.
 fn shards_without(code: Code, lost: &[u8]) -> Vec<Option<Vec<u8>>> {
     let shards = skep_placement::erasure::encode(code, &bytes(CHUNK_LENGTH_BYTES_MAX));
     (0..).zip(shards).map(|(index, shard)| (!lost.contains(&index)).then_some(shard)).collect()
 }
 
-/// The same bytes each time, without a pattern that a codec could profit by.
+/// Returns deterministic pseudo-random bytes, without a pattern that a codec could exploit.
 fn bytes(length: usize) -> Vec<u8> {
     let mut state = 0x9E37_79B9_7F4A_7C15_u64;
     let word = || {

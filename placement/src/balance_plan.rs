@@ -1,6 +1,7 @@
-//! Which placement groups should move, after devices came, went, or changed their weight.
+//! Plans which placement groups to move after devices are added, removed or reweighted.
 //!
-//! Invariant: a plan begins no move in a group that is moving, and no more moves than it was asked for; the rest comes with the next plan.
+//! Invariant: a plan never moves a group that is already moving, and never exceeds the requested
+//! number of moves. The rest are left for the next plan.
 
 use crate::cluster_view::ClusterView;
 use crate::ids::{DeviceId, PgId, PoolId};
@@ -11,14 +12,14 @@ use crate::profile::Profile;
 /// A group with the set it should move to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedMove {
-    /// The group.
+    /// The placement group to move.
     pub group: PgId,
     /// Its target set.
     pub target: Vec<DeviceId>,
 }
 
-/// The moves to begin now: groups with devices that are lost or being drained first, then by index. At most `moves_max`, and never more than
-/// [`MOVES_PER_PLAN_MAX`].
+/// Returns the moves to start now, limited by `moves_max` and [`MOVES_PER_PLAN_MAX`]. Groups with
+/// lost or draining devices come first; ties are ordered by index.
 pub fn plan_moves(
     view: &ClusterView,
     pool: PoolId,
@@ -41,7 +42,7 @@ pub fn plan_moves(
     moves.into_iter().map(|(_, planned)| planned).take(moves_max.min(MOVES_PER_PLAN_MAX)).collect()
 }
 
-/// How many groups do not live on the set they should; for `status`.
+/// Counts the groups that are moving or need to move, for `status`.
 pub fn misplaced_count(
     view: &ClusterView,
     pool: PoolId,

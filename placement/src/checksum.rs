@@ -1,25 +1,30 @@
-//! CRC32C of each 64 KiB block of a shard, seeded with the block's address.
+//! The CRC32C of each 64 KiB block of a shard, seeded with the block's address.
 //!
-//! The seed is the CRC32C of (instance id, shard index, block number), so that the right bytes at a wrong place fail too: a block of another
-//! instance, of another shard, or of another place in the shard. Invariant: the value for an address and bytes never changes; it is on disk.
-//! It finds what rots and what is misplaced; it is no proof against a forger (the BLAKE3 of the chunk is).
+//! The seed is the CRC32C of (instance id, shard index, block number), so an intact block from
+//! another instance, shard or offset also fails verification. This detects bit rot and misdirected
+//! I/O. It does not detect forgery; the chunk's BLAKE3 does.
+//!
+//! Invariant: the checksum for a given address and bytes never changes, because it is stored on
+//! disk.
 
 use crate::ids::InstanceId;
 use crate::limits::CHECKSUM_BLOCK_LENGTH_BYTES;
 
-/// Where a shard's blocks belong: one shard of one instance. An instance belongs to one chunk, so the chunk need not be named.
+/// Identifies one shard of one instance. The chunk is implied, since an instance belongs to one
+/// chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ShardAddress {
-    /// The instance.
+    /// The instance that the shard belongs to.
     pub instance: InstanceId,
-    /// Which of its shards.
+    /// The index of the shard.
     pub index: u8,
 }
 
 impl ShardAddress {
     /// The checksum of one block.
     ///
-    /// `block` is its number in the shard, from 0; `bytes` are at most [`CHECKSUM_BLOCK_LENGTH_BYTES`].
+    /// `block` is its number in the shard, from 0; `bytes` are at most
+    /// [`CHECKSUM_BLOCK_LENGTH_BYTES`].
     pub fn block_checksum(self, block: u32, bytes: &[u8]) -> u32 {
         crc32c::crc32c_append(self.seed(block), bytes)
     }
@@ -33,7 +38,7 @@ impl ShardAddress {
     }
 }
 
-/// How many blocks a shard of `shard_length` bytes has.
+/// Returns the number of blocks in a shard of `shard_length` bytes.
 pub const fn block_count(shard_length: usize) -> usize {
     shard_length.div_ceil(CHECKSUM_BLOCK_LENGTH_BYTES)
 }
@@ -46,10 +51,11 @@ pub fn block_checksums(address: ShardAddress, shard: &[u8]) -> Vec<u32> {
         .collect()
 }
 
-/// Checks one block.
+/// Verifies one block.
 ///
 /// # Errors
-/// [`ChecksumMismatch`] if the bytes are not those that were written at this address: read another shard and have this one repaired.
+/// [`ChecksumMismatch`] if the bytes differ from those written at this address. The caller should
+/// read another shard and report this one for repair.
 pub fn verify_block(
     address: ShardAddress,
     block: u32,
@@ -64,10 +70,12 @@ pub fn verify_block(
     }
 }
 
-/// Checks consecutive blocks of a shard from block `first` on; `bytes` begin where that block begins.
+/// Checks consecutive blocks of a shard from block `first` on; `bytes` begin where that block
+/// begins.
 ///
 /// # Errors
-/// [`ChecksumMismatch`] for the first block that fails, or that has bytes and no checksum, or a checksum and no bytes.
+/// [`ChecksumMismatch`] for the first block that fails, or that has bytes and no checksum, or a
+/// checksum and no bytes.
 pub fn verify_blocks(
     address: ShardAddress,
     first: u32,
@@ -97,17 +105,21 @@ pub fn verify_blocks(
     }
 }
 
-/// Bytes that are not those written at an address.
+/// A block that does not match its checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("block {block} of shard {} of instance {}: checksum {found:08x}, expected {expected:08x}", address.index, address.instance)]
+#[error(
+    "block {block} of shard {} of instance {}: checksum {found:08x}, expected {expected:08x}",
+    address.index,
+    address.instance
+)]
 pub struct ChecksumMismatch {
-    /// The shard.
+    /// The shard that contains the block.
     pub address: ShardAddress,
-    /// The block's number in it.
+    /// The number of the block within the shard.
     pub block: u32,
-    /// What was recorded.
+    /// The stored checksum.
     pub expected: u32,
-    /// What the bytes give.
+    /// The checksum computed from the bytes.
     pub found: u32,
 }
 

@@ -1,14 +1,22 @@
-//! The write rule: which shard of a chunk goes where, when the chunk is acknowledged, and what happens when a device fails meanwhile.
+//! The write rule: where each shard of a chunk goes, when the chunk is acknowledged, and what
+//! happens if a device fails during the write.
 //!
-//! [`WritePlan`] is a state machine without I/O. It is told what was made durable and what failed, and answers what to do. Invariants:
-//! - A chunk is acknowledged only with w shards of *one* instance durable on w different failure domains.
-//! - An instance has one code and one instance id. Whatever changes the code, or would send a device another shard than it was sent, takes a new
-//!   instance id; what was made durable under the old one never counts again.
-//! - A device that failed is not used again by the plan, and what it answers later does not count: its domain may be in use elsewhere.
-//! - After `StaleEpoch` a shard counts only in its place of the new set, or when it was accepted again under the new epoch.
+//! [`WritePlan`] is a state machine without I/O. It receives events (a shard is durable, a device
+//! failed) and returns decisions. A code has k data shards, m parity shards and a write quorum w.
 //!
-//! Not decided here: how long is waited (the caller says `Slow` by the clock), and what is deleted when the answer to a commit is unknown
-//! (nothing). After the acknowledgement the plan only says which late shards arrived; what stays missing is the repair queue's.
+//! Invariants:
+//! - A chunk is acknowledged only when w shards of *one* instance are durable in w different
+//!   failure domains.
+//! - An instance has one code and one id. Changing the code, or sending a device a different shard
+//!   than before, requires a new instance id. Shards stored under the old id never count again.
+//! - The plan never reuses a failed device and ignores its late replies, because another shard may
+//!   have been placed in its domain.
+//! - After `StaleEpoch`, a shard counts only if it is at its position in the new set, or was
+//!   accepted again under the new epoch.
+//!
+//! The caller handles timeouts by reporting `Slow`, and must delete nothing if the outcome of a
+//! commit is unknown. After the acknowledgement, the plan only reports late shards. Shards that
+//! stay missing are left to the repair queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,135 +26,142 @@ use crate::layout::{Candidates, Layout};
 use crate::placement_map::PlacementGroup;
 use crate::profile::{Code, FailureDomain, Profile};
 
-/// Why a device is passed over.
+/// The reason for skipping a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Failure {
-    /// Refused the connection, broke it, or is believed dead.
+    /// The device refused or dropped the connection, or is presumed dead.
     Down,
-    /// Said that it has no room.
+    /// The device is out of space.
     Full,
-    /// Slower than max(1 s, 4 × the placement group's p99). Still used where otherwise nothing could be written.
+    /// The device took longer than max(1 s, 4 × p99). It is still used if the write would fail
+    /// otherwise.
     Slow,
 }
 
-/// All that a plan is made from.
+/// The inputs for placing one chunk.
 #[derive(Clone, Copy, Debug)]
-pub struct WriteRequest<'a> {
+pub struct PlacementRequest<'a> {
     /// The pool's profile.
     pub profile: Profile,
     /// Length of the chunk, in bytes.
     pub length: u64,
-    /// Whether fewer than 1+m live domains are answered by spreading over devices instead of by a refusal.
+    /// If true, a write with fewer than 1+m live domains spreads over devices instead of failing.
     pub degraded_to_devices: bool,
     /// The sets of the chunk's placement group.
     pub group: &'a PlacementGroup,
-    /// The preference list of the chunk's placement group (see [`crate::placement_map::preference_list`]).
+    /// The preference list of the chunk's placement group (see
+    /// [`crate::placement_map::preference_list`]).
     pub preference: &'a [DeviceId],
-    /// The devices.
+    /// All devices of the cluster.
     pub view: &'a ClusterView,
-    /// What this node believes of devices at this moment, beyond the view.
+    /// Device failures that this node has observed, in addition to the states in `view`.
     pub failures: &'a BTreeMap<DeviceId, Failure>,
 }
 
-/// What happened.
+/// An input to a [`WritePlan`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A device has made a shard durable.
     Durable {
         /// The instance it belongs to.
         instance: InstanceId,
-        /// The shard.
+        /// The index of the shard.
         index: u8,
-        /// Where it is.
+        /// The device that stores the shard.
         device: DeviceId,
         /// The epoch it was sent with.
         epoch: Epoch,
     },
-    /// A device failed; all shards that were sent there are concerned.
+    /// A device failed. This affects every shard that was sent to it.
     Failed {
-        /// Which.
+        /// The device that failed.
         device: DeviceId,
-        /// How.
+        /// The kind of failure.
         failure: Failure,
     },
 }
 
-/// What to do.
+/// An action that the caller of a [`WritePlan`] must perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
     /// Send a shard.
     Send {
-        /// The instance.
+        /// The instance that the shard belongs to.
         instance: InstanceId,
-        /// The shard.
+        /// The index of the shard.
         index: u8,
-        /// Where to.
+        /// The destination device.
         device: DeviceId,
         /// The epoch of the placement group to send it with.
         epoch: Epoch,
     },
-    /// w shards are durable: the commit may be proposed. Comes once. Who lingers a little takes [`WritePlan::placed`] anew.
+    /// The write quorum is durable, so the commit may be proposed. This is returned once. A caller
+    /// that waits for more shards should call [`WritePlan::placed`] again before it commits.
     Acknowledge(Placed),
-    /// A shard became durable after the acknowledgement: if the commit named it missing, propose "shard repaired" for this instance.
+    /// A shard became durable after the acknowledgement. If the commit listed it as missing,
+    /// propose "shard repaired" for this instance.
     Late {
-        /// The instance.
+        /// The instance that the shard belongs to.
         instance: InstanceId,
-        /// The shard.
+        /// The index of the shard.
         index: u8,
     },
-    /// Delete the abandoned instance on the devices it was sent to, encode with the code, and go on under the new instance id with the
-    /// `Send`s that follow.
+    /// Delete the abandoned instance, re-encode the chunk with `code`, and continue with the
+    /// following `Send` decisions under the new instance id.
     Restart {
-        /// The instance that is given up.
+        /// The instance to delete.
         abandoned: InstanceId,
-        /// Where it was sent to.
+        /// The devices that it was sent to.
         delete_from: Vec<DeviceId>,
         /// The new instance.
         instance: InstanceId,
-        /// Its code.
+        /// The code of the new instance.
         code: Code,
     },
-    /// A replaced device has a shard after all; delete this instance there, nobody will name it.
+    /// A device stored its shard after it had been replaced. Delete the shard, since no record will
+    /// refer to it.
     Discard {
-        /// The instance.
+        /// The instance that the shard belongs to.
         instance: InstanceId,
-        /// Where it is.
+        /// The device that stores the shard.
         device: DeviceId,
     },
-    /// Nothing can be written: refuse with 503 and this reason. Nothing was acknowledged. Ends the plan.
+    /// The chunk cannot be written: fail with 503 and this reason. Nothing was acknowledged, and
+    /// the plan is finished.
     Unavailable(Unavailable),
 }
 
-/// Where the shards of an instance are, as a commit names them.
+/// The location of an instance's shards, as recorded by a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placed {
-    /// The instance.
+    /// The instance that was written.
     pub instance: InstanceId,
-    /// Its code.
+    /// The code of the instance.
     pub code: Code,
     /// The epoch of the placement group it was written at.
     pub epoch: Epoch,
     /// The device of each shard, in the order of the indexes.
     pub devices: Vec<DeviceId>,
-    /// Whether these are the first devices of the set at that epoch and the code is the profile's; else the record keeps the list.
+    /// True if the chunk is at home: it has the profile's code and is on the first devices of its
+    /// group's set at `epoch`. Otherwise the record must list the devices.
     pub at_home: bool,
-    /// Shards that are not durable yet: the repair queue.
+    /// The shards that are not durable yet and go to the repair queue.
     pub missing: Vec<u8>,
 }
 
-/// Why nothing can be written.
+/// The error for a write with too few writable failure domains.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{live} failure domains ({domain}) can be written, {needed} are needed")]
 pub struct Unavailable {
-    /// Domains that can be written.
+    /// The number of writable domains.
     pub live: usize,
-    /// Domains needed at least (1+m).
+    /// The minimum number of domains (1+m).
     pub needed: usize,
-    /// What counts as a domain.
+    /// The kind of failure domain.
     pub domain: FailureDomain,
     /// Devices of the set that cannot be written.
     pub out: Vec<DeviceId>,
-    /// An instance that was begun, and the devices it was sent to: delete it there.
+    /// A partly written instance, and the devices from which the caller must delete it.
     pub abandoned: Option<(InstanceId, Vec<DeviceId>)>,
 }
 
@@ -154,7 +169,7 @@ pub struct Unavailable {
 struct Shard {
     device: DeviceId,
     durable: bool,
-    /// Its device failed after the acknowledgement: it is the repair queue's.
+    /// True if the device failed after the acknowledgement, which leaves the shard to repair.
     given_up: bool,
 }
 
@@ -171,7 +186,7 @@ enum Phase {
     Refused,
 }
 
-/// The writing of one chunk, from its first shard to its last.
+/// The state machine for writing one chunk.
 #[derive(Clone, Debug)]
 pub struct WritePlan {
     wanted: Code,
@@ -182,14 +197,14 @@ pub struct WritePlan {
     code: Code,
     domain: FailureDomain,
     shards: Vec<Shard>,
-    /// Every device that was sent something under the present instance id, and which shard.
+    /// The shard index sent to each device under the current instance id.
     sent: BTreeMap<DeviceId, u8>,
     phase: Phase,
 }
 
 impl WritePlan {
-    /// Plans to store a chunk as `instance`; returns what to do first.
-    pub fn begin(request: &WriteRequest<'_>, instance: InstanceId) -> (Self, Vec<Decision>) {
+    /// Creates a plan to store a chunk as `instance`, and returns its first decisions.
+    pub fn begin(request: &PlacementRequest<'_>, instance: InstanceId) -> (Self, Vec<Decision>) {
         let wanted = Code::for_chunk(request.profile, request.length);
         let mut plan = Self {
             wanted,
@@ -210,7 +225,8 @@ impl WritePlan {
         (plan, decisions)
     }
 
-    /// Takes an event; `fresh` gives an instance id that was never used, and is asked only for a [`Decision::Restart`].
+    /// Handles an event. `fresh` must return an unused instance id, and is called only for a
+    /// [`Decision::Restart`].
     pub fn handle(&mut self, event: Event, fresh: &mut dyn FnMut() -> InstanceId) -> Vec<Decision> {
         match event {
             Event::Durable { instance, index, device, epoch } if instance == self.instance => {
@@ -221,14 +237,18 @@ impl WritePlan {
         }
     }
 
-    /// Takes newer sets after a shard was refused with `StaleEpoch`; the request is for the same chunk.
+    /// Switches to newer device sets after a shard was rejected with `StaleEpoch`. `request` must
+    /// describe the same chunk.
     ///
-    /// Shards in their place of the new set stay; the others are sent again, under the same instance id unless a device would be sent another
-    /// shard than before. With sets that are not newer nothing happens: then the device knows more than this node, who has to read the sets
-    /// again. After the acknowledgement nothing changes: w devices accepted the instance before any fence.
+    /// Durable shards that are at their position in the new set stay. The others are resent, under
+    /// the same instance id unless a device would receive a different shard than before.
+    ///
+    /// Does nothing if the sets are not newer: this node is behind the device and must read them
+    /// again. Also does nothing after the acknowledgement, because w devices accepted the instance
+    /// before any fence.
     pub fn refresh(
         &mut self,
-        request: &WriteRequest<'_>,
+        request: &PlacementRequest<'_>,
         fresh: &mut dyn FnMut() -> InstanceId,
     ) -> Vec<Decision> {
         if self.phase != Phase::Writing || request.group.epoch <= self.epoch {
@@ -269,22 +289,23 @@ impl WritePlan {
         decisions
     }
 
-    /// The instance id in force.
+    /// Returns the current instance id.
     pub fn instance(&self) -> InstanceId {
         self.instance
     }
 
-    /// The code in force.
+    /// Returns the current code.
     pub fn code(&self) -> Code {
         self.code
     }
 
-    /// The failure domain in force; `Device` where the datasource allows degraded writes and the profile's domains are too few.
+    /// Returns the current kind of failure domain. It is `Device` for a degraded write, where too
+    /// few of the profile's domains are up.
     pub fn domain(&self) -> FailureDomain {
         self.domain
     }
 
-    /// Where the shards are now.
+    /// Returns the current location of the shards.
     pub fn placed(&self) -> Placed {
         let devices: Vec<DeviceId> = self.shards.iter().map(|shard| shard.device).collect();
         let at_home = self.code == self.wanted
@@ -304,12 +325,13 @@ impl WritePlan {
         }
     }
 
-    /// Whether the chunk may be committed.
+    /// Returns true if the chunk may be committed.
     pub fn is_acknowledged(&self) -> bool {
         self.phase == Phase::Acknowledged
     }
 
-    /// Whether nothing more can happen: every shard is durable or its device failed, or the plan was refused.
+    /// Returns true if the plan is finished: the write was refused, or every shard is durable or on
+    /// a failed device.
     pub fn is_over(&self) -> bool {
         match self.phase {
             Phase::Writing => false,
@@ -357,7 +379,8 @@ impl WritePlan {
             shard.device == device && !(shard.durable && failure == Failure::Slow)
         });
         let Some((index, _)) = concerned else { return Vec::new() };
-        // A durable shard on a device that died before the acknowledgement counts no more: w−k *further* losses are promised.
+        // A durable shard no longer counts if its device dies before the acknowledgement, which
+        // promises that the chunk survives w−k *further* losses.
         if let Some(substitute) = self.substitute(device, false) {
             return vec![self.send(index, substitute)];
         }
@@ -370,7 +393,7 @@ impl WritePlan {
                     None => self.restart(layout, fresh),
                 }
             }
-            // Nothing better than to wait for a slow device.
+            // There is no better layout, so wait for the slow device.
             (Some(layout), Failure::Slow) if layout.uses_slow => Vec::new(),
             (None, Failure::Slow) => Vec::new(),
             (Some(layout), _) => self.restart(layout, fresh),
@@ -378,7 +401,8 @@ impl WritePlan {
         }
     }
 
-    /// The next device of the preference list in a domain that no other shard is in, and that this instance was not sent to.
+    /// Returns the most preferred device that is in an unused domain and has not been sent a shard
+    /// of this instance.
     fn substitute(&self, failed: DeviceId, slow_too: bool) -> Option<DeviceId> {
         let others =
             self.shards.iter().map(|shard| shard.device).filter(|device| *device != failed);
@@ -411,7 +435,7 @@ impl WritePlan {
         let instance = fresh();
         assert_ne!(
             instance, abandoned,
-            "an instance id was drawn twice: shards of different codes would be mixed"
+            "an instance id was allocated twice: shards of different codes would be mixed"
         );
         self.instance = instance;
         let sends = self.adopt(layout);

@@ -1,50 +1,54 @@
-//! Checksums of chunks and files, and the placement group of a chunk. The only file that names BLAKE3.
+//! Checksums of chunks and files, and the mapping of chunks to placement groups. This is the only
+//! file that uses BLAKE3 directly.
 //!
-//! Invariant: the placement group of a chunk id never changes, on no node and in no release; shards lie where it says.
+//! Invariant: the mapping is the same on every node and in every release, because it determines
+//! where shards are stored.
 
 use std::fmt;
 
 use crate::ids::{ChunkId, PgId, PoolId};
 use crate::limits::{PLACEMENT_GROUPS_PER_POOL, PLACEMENT_GROUPS_PER_POOL_MAX};
 
-/// Returns the checksum of bytes that lie in memory as a whole. It says whether a chunk was read intact, and never where it is.
+/// Returns the BLAKE3 hash of `bytes`. It verifies a chunk's integrity and plays no part in
+/// placement.
 pub fn hash(bytes: &[u8]) -> [u8; 32] {
     *blake3::hash(bytes).as_bytes()
 }
 
-/// The hash of a message under a key: a tag that who has not the key can neither make nor check.
+/// Returns a message authentication code, which only holders of `key` can create or verify.
 pub fn keyed_hash(key: &[u8; 32], message: &[u8]) -> [u8; 32] {
     *blake3::keyed_hash(key, message).as_bytes()
 }
 
-/// A key made of other key material, for one purpose.
+/// Derives a key for one purpose from secret key material.
 ///
-/// `purpose` is a constant text that no other purpose uses; `material` is secret.
+/// `purpose` must be a constant that no other use shares.
 pub fn derive_key(purpose: &'static str, material: &[u8]) -> [u8; 32] {
     blake3::derive_key(purpose, material)
 }
 
-/// The plain BLAKE3 of a stream: whole files, and whatever else needs a checksum that nobody can forge.
+/// An incremental BLAKE3 hasher, for whole files and other data that needs a cryptographic
+/// checksum.
 #[derive(Clone, Default)]
 pub struct FileHasher(blake3::Hasher);
 
 impl FileHasher {
-    /// Begins an empty stream.
+    /// Creates a hasher with no input.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes the next bytes.
+    /// Appends bytes to the input.
     pub fn update(&mut self, bytes: &[u8]) {
         self.0.update(bytes);
     }
 
-    /// The hash of all bytes taken so far; more may follow.
+    /// Returns the hash of the input so far. More input may follow.
     pub fn hash(&self) -> [u8; 32] {
         *self.0.finalize().as_bytes()
     }
 
-    /// How many bytes were taken.
+    /// Returns the length of the input so far.
     pub fn length_bytes(&self) -> u64 {
         self.0.count()
     }
@@ -56,7 +60,8 @@ impl fmt::Debug for FileHasher {
     }
 }
 
-/// How many placement groups a pool has: a power of two, so that doubling splits each group and mixes none.
+/// The number of placement groups in a pool. It is a power of two, so that doubling splits each
+/// group without mixing groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PgCount(u32);
 
@@ -64,10 +69,10 @@ impl PgCount {
     /// The count of a new pool.
     pub const NEW_POOL: PgCount = PgCount(PLACEMENT_GROUPS_PER_POOL);
 
-    /// Makes a count.
+    /// Validates a count.
     ///
     /// # Errors
-    /// [`InvalidPgCount`] if it is no power of two or above [`PLACEMENT_GROUPS_PER_POOL_MAX`].
+    /// [`InvalidPgCount`] if it is not a power of two or exceeds [`PLACEMENT_GROUPS_PER_POOL_MAX`].
     pub const fn new(count: u32) -> Result<Self, InvalidPgCount> {
         if count.is_power_of_two() && count <= PLACEMENT_GROUPS_PER_POOL_MAX {
             Ok(Self(count))
@@ -76,30 +81,30 @@ impl PgCount {
         }
     }
 
-    /// The number itself.
+    /// Returns the count as an integer.
     pub const fn get(self) -> u32 {
         self.0
     }
 
-    /// Twice as many; group i becomes the groups 2i and 2i+1. `None` at the limit.
+    /// Doubles the count, so that group i becomes groups 2i and 2i+1. Returns `None` at the limit.
     pub fn doubled(self) -> Option<Self> {
         self.0.checked_mul(2).and_then(|count| Self::new(count).ok())
     }
 
-    /// Returns the placement group of a chunk: as many first bits of the BLAKE3 of its id as number the groups.
+    /// Returns the placement group of a chunk: the first log₂(count) bits of the BLAKE3 of its id.
     pub fn group_of(self, pool: PoolId, chunk: &ChunkId) -> PgId {
         let [first, second, third, fourth, ..] = hash(&chunk.0.to_bytes());
         let first_bits = u32::from_be_bytes([first, second, third, fourth]);
-        // One group alone has no bits: the shift by all 32 gives nothing, that is 0.
+        // With a single group the shift by 32 overflows, and the index is 0.
         PgId { pool, index: first_bits.checked_shr(32 - self.0.trailing_zeros()).unwrap_or(0) }
     }
 }
 
-/// A number that cannot count the placement groups of a pool.
+/// An invalid number of placement groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{count} placement groups: must be a power of two up to {PLACEMENT_GROUPS_PER_POOL_MAX}")]
 pub struct InvalidPgCount {
-    /// The number asked for.
+    /// The rejected count.
     pub count: u32,
 }
 
@@ -129,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_hashes_as_the_whole() {
+    fn incremental_and_one_shot_hashes_match() {
         let bytes: Vec<u8> = (0..100_000_u32).flat_map(u32::to_le_bytes).collect();
         let mut hasher = FileHasher::new();
         bytes.chunks(777).for_each(|piece| hasher.update(piece));

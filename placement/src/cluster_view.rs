@@ -1,6 +1,7 @@
-//! The devices of a cluster as the system group records them: where they are, what they weigh, how they are.
+//! The devices of a cluster as the system group records them: location, weight and state.
 //!
-//! Invariant: devices are always walked in the order of their ids, so that every node decides alike from the same view.
+//! Invariant: devices are always iterated in id order, so that all nodes make the same decisions
+//! from the same view.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,37 +12,40 @@ use crate::profile::{FailureDomain, Profile};
 /// One data directory of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Device {
-    /// Its id, never used again.
+    /// The device's id, which is never reused.
     pub id: DeviceId,
     /// The node it belongs to.
     pub node: NodeId,
     /// The zone of that node.
     pub zone: String,
-    /// Its share of the bytes relative to other devices, usually its size in GiB. With 0 it gets nothing.
+    /// Its share of the bytes relative to other devices, usually its size in GiB. With 0 it gets
+    /// nothing.
     pub weight: u32,
-    /// How it is.
+    /// The device's current state.
     pub state: DeviceState,
 }
 
-/// How a device is, as far as the cluster has agreed on it.
+/// The state of a device, as agreed by the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DeviceState {
-    /// Reads and writes.
+    /// Serves reads and writes.
     #[default]
     Up,
-    /// Silent, within its grace time: keeps its places, is neither read nor written.
+    /// Unresponsive, but within its grace period. It stays in its sets and is neither read nor
+    /// written.
     Down,
-    /// Reads and deletes; keeps its places, takes no new shard.
+    /// Serves reads and deletes. It stays in its sets but accepts no new shards.
     Full,
-    /// Being emptied, or silent for longer than the grace: has no place in new sets; while it answers it is read, and written only
-    /// where a set still names it or nothing else is left.
+    /// Being emptied, or unresponsive beyond the grace period. It is excluded from new sets. While
+    /// it responds it serves reads, and is written only if a set still includes it or no other
+    /// device is available.
     Draining,
-    /// Declared lost: its id is closed for ever and nobody waits for it.
+    /// Declared permanently lost. Its id is retired, and nothing waits for it.
     Lost,
 }
 
 impl DeviceState {
-    /// Whether a set computed now may name it.
+    /// Returns true if a newly computed set may include the device.
     pub const fn keeps_places(self) -> bool {
         match self {
             DeviceState::Up | DeviceState::Down | DeviceState::Full => true,
@@ -49,7 +53,7 @@ impl DeviceState {
         }
     }
 
-    /// Whether it answers reads.
+    /// Returns true if the device serves reads.
     pub const fn is_readable(self) -> bool {
         match self {
             DeviceState::Up | DeviceState::Full | DeviceState::Draining => true,
@@ -57,7 +61,7 @@ impl DeviceState {
         }
     }
 
-    /// Whether it takes new shards.
+    /// Returns true if the device accepts new shards.
     pub const fn is_writable(self) -> bool {
         match self {
             DeviceState::Up | DeviceState::Draining => true,
@@ -78,7 +82,7 @@ impl fmt::Display for DeviceState {
     }
 }
 
-/// The failure domain a device lies in.
+/// The failure domain that contains a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Domain<'a> {
     /// A device by itself.
@@ -100,7 +104,7 @@ impl fmt::Display for Domain<'_> {
 }
 
 impl Device {
-    /// The domain it lies in.
+    /// Returns the device's failure domain of the given kind.
     pub fn domain(&self, domain: FailureDomain) -> Domain<'_> {
         match domain {
             FailureDomain::Device => Domain::Device(self.id),
@@ -117,7 +121,7 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    /// A view of these devices; of two with one id the later counts.
+    /// Creates a view of these devices. If two have the same id, the later one wins.
     pub fn new(devices: impl IntoIterator<Item = Device>) -> Self {
         Self { devices: devices.into_iter().map(|device| (device.id, device)).collect() }
     }
@@ -148,7 +152,7 @@ impl ClusterView {
         }
     }
 
-    /// How a device is; one that the view does not know is lost.
+    /// Returns the state of a device. An unknown device counts as lost.
     pub fn state(&self, id: DeviceId) -> DeviceState {
         self.device(id).map_or(DeviceState::Lost, |device| device.state)
     }
@@ -158,7 +162,8 @@ impl ClusterView {
         self.device(id).map(|device| device.domain(domain))
     }
 
-    /// The profile that `auto` stands for here: counted are nodes and devices that may be named by a set.
+    /// Returns the `auto` profile for this cluster, counting only nodes and devices that are
+    /// eligible for sets.
     pub fn auto_profile(&self) -> Profile {
         let placed =
             || self.devices().filter(|device| device.state.keeps_places() && device.weight > 0);

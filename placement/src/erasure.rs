@@ -1,9 +1,13 @@
-//! Cuts a payload into k data and m parity shards and puts it together again. The only file that names the Reed–Solomon crate.
+//! Encodes a payload into k data and m parity shards, and decodes it. This is the only file that
+//! uses the Reed–Solomon crate directly.
 //!
-//! Layout, for a payload of n bytes: every shard has the same length, ⌈n/k⌉ bytes. Data shard i is the payload from i·⌈n/k⌉ on, as it is, the
-//! end filled with zeros; so a range of the payload lies in consecutive data shards and is read without decoding. Parity is computed byte
-//! by byte over the same place of all data shards; so any range of a lost shard comes back from the same range of any k others. The codes
-//! 1+m are copies, k+0 has no parity. Which bytes a code makes of a payload is on disk and never changes.
+//! For a payload of n bytes, every shard has ⌈n/k⌉ bytes. Data shard i is the unmodified payload
+//! from offset i·⌈n/k⌉, padded with zeros, so a range of the payload can be read from consecutive
+//! data shards without decoding. Each parity byte is computed from the same offset in all data
+//! shards, so any range of a lost shard can be rebuilt from the same range of any k others. The
+//! codes 1+m store plain copies, and k+0 has no parity.
+//!
+//! Invariant: the encoding never changes, because it is stored on disk.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,10 +24,10 @@ pub fn shard_length(code: Code, payload_length: usize) -> usize {
     payload_length.div_ceil(usize::from(code.data()))
 }
 
-/// Cuts a payload into its k+m shards, in the order of their indexes.
+/// Encodes a payload into its k+m shards, in index order.
 ///
 /// # Panics
-/// If the payload is longer than [`PAYLOAD_LENGTH_BYTES_MAX`]; who cuts files into chunks keeps to it.
+/// If the payload is longer than [`PAYLOAD_LENGTH_BYTES_MAX`], which a chunk never is.
 pub fn encode(code: Code, payload: &[u8]) -> Vec<Vec<u8>> {
     let parity = encode_parity(code, payload);
     (0..code.data())
@@ -32,7 +36,7 @@ pub fn encode(code: Code, payload: &[u8]) -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// Data shard `index` of a payload: a part of it, or a copy where zeros had to be added.
+/// Returns data shard `index` of a payload. It is borrowed unless it needs padding.
 pub fn data_shard(code: Code, payload: &[u8], index: u8) -> Cow<'_, [u8]> {
     let length = shard_length(code, payload.len());
     let begin = length.saturating_mul(usize::from(index)).min(payload.len());
@@ -47,7 +51,8 @@ pub fn data_shard(code: Code, payload: &[u8], index: u8) -> Cow<'_, [u8]> {
     Cow::Owned(padded)
 }
 
-/// The m parity shards of a payload, for who can send the data shards from where they lie (see [`data_shard`]).
+/// Returns only the m parity shards, for callers that send the data shards without copying (see
+/// [`data_shard`]).
 ///
 /// # Panics
 /// If the payload is longer than [`PAYLOAD_LENGTH_BYTES_MAX`].
@@ -66,14 +71,15 @@ pub fn encode_parity(code: Code, payload: &[u8]) -> Vec<Vec<u8>> {
     let mut parity = vec![vec![0; shard_length(code, payload.len())]; usize::from(code.parity())];
     codec
         .encode_sep(&data, &mut parity)
-        .expect("k data and m parity shards of one length that is not 0");
+        .expect("k data and m parity shards of equal, non-zero length");
     parity
 }
 
-/// Puts a payload together from any k of its shards; `shards` has a place for each index.
+/// Decodes a payload from any k of its shards. `shards` has one slot per index.
 ///
 /// # Errors
-/// [`ErasureError`] if fewer than k shards are there or one has a wrong length. What a shard holds is not checked here.
+/// [`ErasureError`] if fewer than k shards are present or one has the wrong length. The contents of
+/// the shards are not verified.
 pub fn decode(
     code: Code,
     payload_length: usize,
@@ -100,13 +106,15 @@ pub fn decode(
     Ok(payload)
 }
 
-/// Makes the shards `wanted` from any k others, in the order asked for.
+/// Rebuilds the `wanted` shards from any k others, and returns them in the requested order.
 ///
-/// `shards` has a place for each index and holds whole shards, or the same range of each: then the same range of those wanted comes back.
-/// So a range read of a lost shard reads no more than that range of k others, and a repair goes block by block.
+/// `shards` has one slot per index. It holds either whole shards or the same range of each, in
+/// which case the result is that range too. This lets a degraded range read fetch only what it
+/// needs, and a repair proceed block by block.
 ///
 /// # Errors
-/// [`ErasureError`] if fewer than k shards are there, their lengths differ, or an index is none of the code's.
+/// [`ErasureError`] if fewer than k shards are present, their lengths differ, or an index is out of
+/// range.
 pub fn reconstruct_shards(
     code: Code,
     wanted: &[u8],
@@ -135,15 +143,15 @@ pub fn reconstruct_shards(
 /// A range of one shard.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ShardRange {
-    /// The shard.
+    /// The index of the shard.
     pub index: u8,
-    /// Bytes of it.
+    /// The byte range within the shard.
     pub range: Range<usize>,
 }
 
-/// Where a range of the payload lies: ranges of data shards that, put one after the other, are that range.
+/// Maps a range of the payload to the ranges of data shards that contain it, in order.
 ///
-/// What of `range` is past the end of the payload is left out.
+/// Any part of `range` beyond the end of the payload is ignored.
 pub fn shard_ranges(code: Code, payload_length: usize, range: Range<usize>) -> Vec<ShardRange> {
     let length = shard_length(code, payload_length);
     let end = range.end.min(payload_length);
@@ -159,7 +167,7 @@ pub fn shard_ranges(code: Code, payload_length: usize, range: Range<usize>) -> V
     ranges
 }
 
-/// The smallest range of whole checksum blocks around a range of a shard, cut at the shard's end.
+/// Expands a range of a shard to whole checksum blocks, clamped to the shard's length.
 pub fn whole_blocks(range: &Range<usize>, shard_length: usize) -> Range<usize> {
     let begin = range.start / CHECKSUM_BLOCK_LENGTH_BYTES * CHECKSUM_BLOCK_LENGTH_BYTES;
     let end = range
@@ -170,39 +178,39 @@ pub fn whole_blocks(range: &Range<usize>, shard_length: usize) -> Range<usize> {
     begin.min(end)..end
 }
 
-/// Shards that give nothing back.
+/// An error while decoding or rebuilding shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ErasureError {
-    /// Fewer than k: find others.
-    #[error("{found} shards are there, {needed} are needed")]
+    /// Fewer than k shards are present. The caller should fetch others.
+    #[error("{found} shards are available, {needed} are needed")]
     TooFewShards {
-        /// How many are there.
+        /// The number of shards present.
         found: u8,
-        /// How many are needed (k).
+        /// The number of shards needed (k).
         needed: u8,
     },
-    /// A shard of another length than its fellows.
-    #[error("a shard of {found} bytes where each has {expected}")]
+    /// A shard has the wrong length.
+    #[error("a shard has {found} bytes instead of {expected}")]
     WrongLength {
-        /// Length of every shard, in bytes.
+        /// The expected length, in bytes.
         expected: usize,
-        /// Length of this one, in bytes.
+        /// The actual length, in bytes.
         found: usize,
     },
-    /// Not k+m places.
-    #[error("{found} places for shards, code {code} has {}", code.total())]
+    /// The number of slots is not k+m.
+    #[error("got {found} shard slots, but code {code} has {}", code.total())]
     WrongCount {
-        /// The code.
+        /// The code in use.
         code: Code,
-        /// How many places were given.
+        /// The number of slots passed.
         found: usize,
     },
-    /// An index that the code has not.
+    /// A shard index is out of range.
     #[error("code {code} has no shard {index}")]
     NoSuchShard {
-        /// The index.
+        /// The rejected index.
         index: u8,
-        /// The code.
+        /// The code in use.
         code: Code,
     },
 }
@@ -225,20 +233,21 @@ fn checked(
     Ok(shards)
 }
 
-/// Fills in the missing data shards, and the missing parity shards too if asked for. The shards were checked.
+/// Rebuilds the missing data shards, and optionally the parity shards. `shards` must have passed
+/// [`checked`].
 fn rebuild(code: Code, shards: &mut [Option<Vec<u8>>], parity_too: bool) {
     if shards.iter().flatten().any(Vec::is_empty) {
-        // Shards of nothing: the codec refuses them, and there is nothing to compute.
+        // The codec rejects empty shards, and there is nothing to compute.
         shards.iter_mut().for_each(|shard| *shard = Some(Vec::new()));
         return;
     }
     let codec =
         codec(code).expect("without parity k shards are all shards, and nothing is missing");
     let made = if parity_too { codec.reconstruct(shards) } else { codec.reconstruct_data(shards) };
-    made.expect("checked: k shards at least, of one length that is not 0");
+    made.expect("checked: k shards at least, of equal, non-zero length");
 }
 
-/// The codec of a code, made once a process; `None` for codes without parity.
+/// Returns the cached codec for a code, or `None` for a code without parity.
 fn codec(code: Code) -> Option<Arc<ReedSolomon>> {
     static CODECS: RwLock<BTreeMap<Code, Arc<ReedSolomon>>> = RwLock::new(BTreeMap::new());
     if code.parity() == 0 {

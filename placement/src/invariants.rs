@@ -1,4 +1,4 @@
-//! What must hold for data to be safe, written once: for debug assertions, property tests and chaos tests.
+//! The safety invariants of placement, shared by debug assertions, property tests and chaos tests.
 
 use std::collections::BTreeSet;
 
@@ -10,42 +10,42 @@ use crate::profile::FailureDomain;
 /// An invariant that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
-    /// Two devices of one domain.
+    /// Several devices share a failure domain.
     #[error("devices {devices:?} share a failure domain ({domain})")]
     SharedDomain {
-        /// The devices.
+        /// The devices in that domain.
         devices: Vec<DeviceId>,
-        /// What counts as a domain.
+        /// The kind of failure domain.
         domain: FailureDomain,
     },
-    /// A device that the view does not know.
+    /// A device is not in the view.
     #[error("device {0} is not in the view")]
     UnknownDevice(DeviceId),
-    /// Not one device for each shard.
+    /// The number of devices differs from the number of shards.
     #[error("{found} devices for {expected} shards")]
     WrongLength {
-        /// Devices named.
+        /// The number of devices.
         found: usize,
-        /// Shards of the code.
+        /// The number of shards in the code.
         expected: usize,
     },
-    /// A missing shard that the code has not, or that is named twice or out of order.
-    #[error("the missing shards {0:?} are no ascending list of the code's shards")]
+    /// The list of missing shards is unsorted, has duplicates or has an index out of range.
+    #[error("the missing shards {0:?} are not an ascending list of the code's shards")]
     BadMissing(Vec<u8>),
-    /// Acknowledged too early.
+    /// The chunk was acknowledged without a write quorum.
     #[error("{durable} shards are durable, {needed} are needed")]
     BelowQuorum {
-        /// Durable shards.
+        /// The number of durable shards.
         durable: usize,
-        /// Shards needed (w).
+        /// The write quorum (w).
         needed: usize,
     },
 }
 
-/// The devices lie in different failure domains.
+/// Checks that all devices are in different failure domains.
 ///
 /// # Errors
-/// [`Violation`] if two share one or the view does not know one.
+/// [`Violation`] if two devices share a domain or one is not in the view.
 pub fn check_domains(
     view: &ClusterView,
     domain: FailureDomain,
@@ -65,7 +65,8 @@ pub fn check_domains(
     Ok(())
 }
 
-/// What is named by a commit may be acknowledged: one device a shard, different domains, w shards durable, the others named.
+/// Checks that a placement may be acknowledged: each shard has a device in a distinct domain, w
+/// shards are durable, and the rest are listed as missing.
 ///
 /// # Errors
 /// [`Violation`] for the first rule that is broken.

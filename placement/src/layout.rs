@@ -1,10 +1,13 @@
-//! Finds devices for all shards of an instance at once: home where it can be written, else by preference, each in a domain of its own.
+//! Chooses a device in a distinct failure domain for every shard of an instance. A shard goes to
+//! its home (its position in the placement group's set) if that is writable, and otherwise to the
+//! most preferred device.
 //!
-//! Invariant: a [`Layout`] names k+m devices of k+m different domains, with the m that was asked for and a k that is never larger.
+//! Invariant: a [`Layout`] has k+m devices in k+m different domains. m is as requested, and k is
+//! never larger than requested.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::choose::{Failure, Unavailable, WriteRequest};
+use crate::choose::{Failure, PlacementRequest, Unavailable};
 use crate::cluster_view::DeviceState;
 use crate::ids::{DeviceId, InstanceId};
 use crate::profile::{Code, FailureDomain};
@@ -15,7 +18,7 @@ pub(crate) struct Layout {
     pub(crate) code: Code,
     pub(crate) domain: FailureDomain,
     pub(crate) devices: Vec<DeviceId>,
-    /// Whether it was found only with devices believed slow.
+    /// True if no layout was possible without slow devices.
     pub(crate) uses_slow: bool,
 }
 
@@ -24,12 +27,12 @@ struct Candidate {
     device: DeviceId,
     /// The number of its failure domain among those of the view.
     domain: u32,
-    /// Its number among the devices: the domain when devices count.
+    /// Its number among the devices, which serves as its domain in a degraded write.
     own: u32,
     draining: bool,
 }
 
-/// The devices that a chunk can be written to, in the order of preference, and its home.
+/// A chunk's home set, and all writable devices in order of preference.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidates {
     profile_domain: FailureDomain,
@@ -40,7 +43,7 @@ pub(crate) struct Candidates {
 }
 
 impl Candidates {
-    pub(crate) fn new(request: &WriteRequest<'_>) -> Self {
+    pub(crate) fn new(request: &PlacementRequest<'_>) -> Self {
         let home = request.group.write_set().to_vec();
         let mut numbers = BTreeMap::new();
         let mut by_device = BTreeMap::new();
@@ -63,7 +66,7 @@ impl Candidates {
             by_device.insert(*id, candidate);
             preferred.push(candidate);
         }
-        // A device being drained is a last resort away from home.
+        // A draining device is a substitute of last resort.
         preferred.sort_by_key(|candidate| candidate.draining);
         Self {
             profile_domain: request.profile.domain,
@@ -74,14 +77,14 @@ impl Candidates {
         }
     }
 
-    /// Keeps what an older plan of the same chunk learnt of devices.
+    /// Carries over the device failures seen earlier in the same write.
     pub(crate) fn remember(&mut self, older: &Candidates) {
         for (device, failure) in &older.out {
             self.exclude(*device, *failure);
         }
     }
 
-    /// Passes a device over from now on. What is worse stays: a slow device can still die, a dead one is not merely slow.
+    /// Excludes a device. The most severe failure wins, so `Slow` never replaces `Down`.
     pub(crate) fn exclude(&mut self, device: DeviceId, failure: Failure) {
         let worst = self.out.entry(device).or_insert(failure);
         *worst = (*worst).min(failure);
@@ -95,7 +98,8 @@ impl Candidates {
         self.by_device.get(&device).map(|candidate| self.number(candidate, domain))
     }
 
-    /// The best layout there is: without slow devices before with them, over the profile's domains before over devices.
+    /// Returns the best possible layout. It prefers the profile's domains to a degraded write, and
+    /// then avoids slow devices.
     pub(crate) fn lay_out(&self, wanted: Code, degraded_to_devices: bool) -> Option<Layout> {
         let domains =
             [Some(self.profile_domain), degraded_to_devices.then_some(FailureDomain::Device)];
@@ -108,7 +112,7 @@ impl Candidates {
         })
     }
 
-    /// The first usable device in a domain of its own that was sent nothing of this instance.
+    /// Returns the first usable device that is in an unused domain and is not in `sent`.
     pub(crate) fn substitute(
         &self,
         domain: FailureDomain,
@@ -124,7 +128,7 @@ impl Candidates {
         self.usable(slow_too).find(free).map(|candidate| candidate.device)
     }
 
-    /// What a refusal says.
+    /// Builds the error for a write that has no layout.
     pub(crate) fn shortage(
         &self,
         wanted: Code,
@@ -144,7 +148,8 @@ impl Candidates {
         }
     }
 
-    /// Home in its place first (only where the code is the profile's: positions are shard indexes), the rest by preference.
+    /// Assigns each shard to its home device, then fills the gaps by preference. Home positions
+    /// apply only to the profile's code, because they are its shard indexes.
     fn devices_for(
         &self,
         code: Code,
@@ -168,7 +173,7 @@ impl Candidates {
             }
         }
         let taken: BTreeSet<DeviceId> = places.iter().copied().flatten().collect();
-        // A shrunk code keeps to the set's devices where it can, so that less has to move when it is encoded anew.
+        // A shrunk code prefers the set's devices, so that less data moves when it is re-encoded.
         let in_set = home.filter(|candidate| !at_home && !candidate.draining);
         let rest: Vec<&Candidate> = in_set
             .chain(self.usable(slow_too))
@@ -193,7 +198,7 @@ impl Candidates {
     }
 
     fn usable(&self, slow_too: bool) -> impl Iterator<Item = &Candidate> {
-        // Devices believed slow come after all others, then in the order of preference.
+        // Slow devices come last. Both parts are in order of preference.
         let quick = self.preferred.iter().filter(|candidate| self.is_usable(candidate, false));
         let slow = self.preferred.iter().filter(move |candidate| {
             slow_too && self.out.get(&candidate.device) == Some(&Failure::Slow)

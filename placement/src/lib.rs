@@ -1,6 +1,18 @@
-//! Where bytes live: profiles, failure domains, placement groups, the erasure codec, ids and checksums.
+//! Decides where Skep stores data and how it is encoded.
 //!
-//! Nothing here does I/O, reads a clock or draws a random number; what decides takes time and chance as arguments.
+//! A file's content is split into chunks. Each chunk is encoded into k data and m parity shards
+//! ([`profile`], [`erasure`]), protected by block checksums ([`checksum`]). One such encoding is an
+//! *instance*. A chunk's id hashes to a placement group ([`chunk`]), which maps to a set of devices
+//! in different failure domains ([`placement_map`]). That set is the chunk's *home*.
+//!
+//! - [`choose`] places the shards of a write and reacts to failing devices.
+//! - [`read_order`] lists the devices that a reader should try.
+//! - [`repair_plan`] restores a chunk's redundancy and brings it home.
+//! - [`balance_plan`] moves placement groups when the devices change.
+//! - [`invariants`] checks the safety rules, and [`ids`] defines the id types for all crates.
+//!
+//! The crate is pure: it does no I/O, reads no clock and generates no random numbers. Callers pass
+//! in what they observe and carry out the returned decisions.
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 

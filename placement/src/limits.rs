@@ -1,4 +1,5 @@
-//! Every bound of what this crate decides. A number that is stored or sent stands here once.
+//! The limits of this crate. Every constant that affects stored or transmitted data is defined
+//! here.
 
 /// Longest plaintext of one chunk, in bytes.
 pub const CHUNK_LENGTH_BYTES_MAX: usize = 4 << 20;
@@ -6,7 +7,7 @@ pub const CHUNK_LENGTH_BYTES_MAX: usize = 4 << 20;
 /// Longest payload the codec takes, in bytes: a chunk and what encryption adds to it.
 pub const PAYLOAD_LENGTH_BYTES_MAX: usize = CHUNK_LENGTH_BYTES_MAX + (64 << 10);
 
-/// Longest content that lives in the metadata itself, in bytes, inclusive.
+/// Longest content that is stored inline in the metadata, in bytes, inclusive.
 pub const INLINE_LENGTH_BYTES_MAX: usize = 4 << 10;
 
 /// Longest chunk that is stored as whole copies (the code 1+m), in bytes, inclusive.
@@ -18,20 +19,20 @@ pub const CHECKSUM_BLOCK_LENGTH_BYTES: usize = 64 << 10;
 /// Placement groups of a new pool; a power of two.
 pub const PLACEMENT_GROUPS_PER_POOL: u32 = 1024;
 
-/// Most placement groups a pool is ever split into; a power of two.
+/// The maximum number of placement groups in a pool; a power of two.
 pub const PLACEMENT_GROUPS_PER_POOL_MAX: u32 = 1 << 16;
 
-/// Most shards of one instance (k+m).
+/// The maximum number of shards in an instance (k+m).
 pub const SHARDS_MAX: u8 = 32;
 
-/// Most devices of a cluster.
+/// The maximum number of devices in a cluster.
 pub const DEVICES_MAX: usize = 4096;
 
 /// Longest name of a zone, in bytes.
 pub const ZONE_LENGTH_BYTES_MAX: usize = 255;
 
-/// Most sets a placement group remembers since it was last clean.
+/// The maximum number of past sets that a placement group keeps until it is clean again.
 pub const PAST_SETS_MAX: usize = 16;
 
-/// Most moves of placement groups begun by one plan.
+/// The maximum number of placement group moves that one plan starts.
 pub const MOVES_PER_PLAN_MAX: usize = 64;

@@ -1,9 +1,12 @@
-//! Which devices a placement group lives on: preference lists, device sets, epochs, and the moves between sets.
+//! Maps placement groups to devices: preference lists, device sets, epochs and moves between sets.
 //!
-//! A preference list names every device that is not lost. Domains are ranked by weighted rendezvous (a domain weighs what its devices weigh),
-//! devices inside their domain likewise; the list takes the best device of each domain, then the second best of each, and so on; devices
-//! being drained come last. So its first k+m devices lie in different domains whenever there are so many.
-//! Invariants: a set has no two devices of one domain; a device that stays in a set keeps its position; epochs only grow.
+//! A preference list contains every device that is not lost. Weighted rendezvous hashing ranks the
+//! domains (by the total weight of their devices) and the devices within each domain. The list
+//! takes the best device of each domain, then the second best, and so on, with draining devices
+//! last. Its first k+m devices are therefore in different domains, if enough domains exist.
+//!
+//! Invariants: no two devices of a set share a domain; a device that stays in a set keeps its
+//! position; epochs only increase.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +17,7 @@ use crate::limits::PAST_SETS_MAX;
 use crate::profile::{FailureDomain, Profile};
 use crate::rendezvous::{Score, hash_numbers, number_of_name, score};
 
-/// All devices that are not lost and weigh something, best first for this placement group.
+/// Returns all devices that have a weight and are not lost, best first for this placement group.
 pub fn preference_list(view: &ClusterView, group: PgId, domain: FailureDomain) -> Vec<DeviceId> {
     let candidates = || view.devices().filter(|device| device.weight > 0);
     let placed = candidates().filter(|device| device.state.keeps_places());
@@ -67,7 +70,8 @@ fn domain_hash(group: PgId, domain: Domain<'_>) -> u64 {
     }
 }
 
-/// The set a placement group should live on: the first device of each of the first k+m domains; fewer if there are fewer domains.
+/// Returns the ideal set of a placement group: the best device of each of the first k+m domains.
+/// The set is shorter if there are fewer domains.
 pub fn ideal_set(view: &ClusterView, group: PgId, profile: Profile) -> Vec<DeviceId> {
     let mut used = BTreeSet::new();
     preference_list(view, group, profile.domain)
@@ -78,8 +82,10 @@ pub fn ideal_set(view: &ClusterView, group: PgId, profile: Profile) -> Vec<Devic
         .collect()
 }
 
-/// The ideal set with every device that stays from `current` at its old position; new ones fill the gaps, the one of a leaver's own domain
-/// before others. A leaver that nothing replaces keeps its position, so that no other device loses its own.
+/// Returns the ideal set, ordered so that devices from `current` keep their positions.
+///
+/// New devices replace departing ones, preferably in the same domain. A departing device without a
+/// replacement stays, so that no other device has to shift.
 pub fn next_set(
     view: &ClusterView,
     group: PgId,
@@ -109,21 +115,22 @@ pub fn next_set(
     set
 }
 
-/// The device sets of one placement group, as the system group records them. The position in a set is the shard index.
+/// The device sets of one placement group, as the system group records them. The position in a set
+/// is the shard index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlacementGroup {
-    /// Raised by every change of the sets.
+    /// The version of the sets, incremented by every change.
     pub epoch: Epoch,
     /// The last clean set.
     pub acting: Vec<DeviceId>,
-    /// Where the group moves to; new writes go there only.
+    /// The set that the group is moving to. New writes go only there.
     pub target: Option<Vec<DeviceId>>,
-    /// Targets of moves that were overtaken before they were clean, oldest first.
+    /// The targets of moves that were superseded before they finished, oldest first.
     pub past: Vec<Vec<DeviceId>>,
 }
 
 impl PlacementGroup {
-    /// A group that was never moved.
+    /// Creates a group at its first epoch.
     pub fn new(acting: Vec<DeviceId>) -> Self {
         Self { epoch: Epoch(1), acting, target: None, past: Vec::new() }
     }
@@ -133,21 +140,23 @@ impl PlacementGroup {
         self.target.as_deref().unwrap_or(&self.acting)
     }
 
-    /// Whether it lives on one set.
+    /// Returns true if the group has a single set and is not moving.
     pub fn is_clean(&self) -> bool {
         self.target.is_none() && self.past.is_empty()
     }
 
-    /// Every set since the last clean one, that one first: all that a move must close and list.
+    /// Returns the last clean set and all later ones. A move must fence and list each of them.
     pub fn sets(&self) -> impl Iterator<Item = &[DeviceId]> {
         let first = std::iter::once(self.acting.as_slice());
         first.chain(self.past.iter().map(Vec::as_slice)).chain(self.target.as_deref())
     }
 
-    /// Begins a move to `target`; a move under way is overtaken, its target becomes a past set.
+    /// Starts a move to `target`. A move in progress is superseded, and its target becomes a past
+    /// set.
     ///
     /// # Errors
-    /// [`MoveRefused`] if the target is the set in force, empty, or too many moves were overtaken already.
+    /// [`MoveRefused`] if `target` is empty or already the write set, or if too many moves have
+    /// been superseded.
     pub fn begin_move(&self, target: Vec<DeviceId>) -> Result<Self, MoveRefused> {
         if target.is_empty() {
             return Err(MoveRefused::Empty);
@@ -168,7 +177,8 @@ impl PlacementGroup {
         })
     }
 
-    /// Ends the move: the target becomes acting, past sets go. Only once every past set is done (see [`set_is_done`]) and copied.
+    /// Completes the move: the target becomes the acting set, and past sets are dropped. Call this
+    /// only when every past set is done (see [`set_is_done`]) and copied.
     #[must_use]
     pub fn finish_move(&self) -> Self {
         let acting = self.write_set().to_vec();
@@ -176,23 +186,24 @@ impl PlacementGroup {
     }
 }
 
-/// What one device of a set has done for a move.
+/// The progress of one device of a set during a move.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FenceState {
-    /// Has not answered.
+    /// The device has not responded.
     #[default]
     Silent,
-    /// Refuses older epochs, durably.
+    /// The device has durably recorded that it rejects older epochs.
     Fenced,
-    /// Was listed by the mover after its fence.
+    /// The mover has listed the device's shards after fencing it.
     Listed,
-    /// Is declared lost: never to be waited for.
+    /// The device was declared lost and is not waited for.
     Lost,
 }
 
-/// Whether no write of an older epoch can be acknowledged at home on this set any more.
+/// Returns true if no write from an older epoch can still be acknowledged at home on this set.
 ///
-/// `devices` are in the order of the set. For each code the pool writes with, n−w+1 of the n devices it uses must have fenced.
+/// `devices` is in set order. For each code that the pool uses, n−w+1 of that code's n devices must
+/// be fenced.
 pub fn set_is_closed(profile: Profile, devices: &[FenceState]) -> bool {
     enough(profile, devices, |state| match state {
         FenceState::Fenced | FenceState::Listed => true,
@@ -200,17 +211,17 @@ pub fn set_is_closed(profile: Profile, devices: &[FenceState]) -> bool {
     })
 }
 
-/// Whether the mover has seen every instance acknowledged at home on this set: as [`set_is_closed`], with devices that were listed *after* their
-/// fence.
+/// Returns true if the mover has seen every instance that was acknowledged at home on this set.
+/// This is like [`set_is_closed`], but counts only devices that were listed *after* their fence.
 ///
-/// Devices declared lost are not waited for if every other one has been listed.
+/// Lost devices are not waited for if all other devices have been listed.
 pub fn set_is_done(profile: Profile, devices: &[FenceState]) -> bool {
     enough(profile, devices, |state| state == FenceState::Listed)
 }
 
 fn enough(profile: Profile, devices: &[FenceState], counts: impl Fn(FenceState) -> bool) -> bool {
     let every_other = devices.iter().all(|state| *state == FenceState::Lost || counts(*state));
-    // Whole copies use the first 1+m devices of a set: fences on the others stop no write of theirs.
+    // Whole copies use only the first 1+m devices, so fencing the others does not stop them.
     every_other
         || [profile.code, profile.code.whole_copies()].into_iter().all(|code| {
             let counted = devices
@@ -229,23 +240,25 @@ pub fn initial_map(view: &ClusterView, pool: PoolId, profile: Profile) -> Vec<Pl
         .collect()
 }
 
-/// The groups of a pool that is doubled: group i becomes 2i and 2i+1, on the same devices and at the same epoch.
+/// The groups of a pool that is doubled: group i becomes 2i and 2i+1, on the same devices and at
+/// the same epoch.
 pub fn doubled(map: &[PlacementGroup]) -> Vec<PlacementGroup> {
     map.iter().flat_map(|group| [group.clone(), group.clone()]).collect()
 }
 
-/// A move that cannot begin.
+/// The reason why a move cannot start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MoveRefused {
-    /// It would go nowhere.
-    #[error("a placement group cannot move to no device")]
+    /// The target set is empty.
+    #[error("a placement group cannot move to an empty set")]
     Empty,
-    /// Nothing to do.
-    #[error("the placement group lives on this set already, or moves there")]
+    /// The target is already the write set.
+    #[error("the placement group is already on this set or moving to it")]
     AlreadyThere,
-    /// Wait until the move under way is clean.
+    /// Too many moves were superseded. Wait for the current one to finish.
     #[error(
-        "more than {PAST_SETS_MAX} moves of this placement group were overtaken; the one under way must end first"
+        "more than {PAST_SETS_MAX} moves of this placement group were superseded; the current \
+         move must finish first"
     )]
     TooManyPastSets,
 }
@@ -276,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn devices_are_named_by_their_weight_and_a_new_one_takes_only_its_share() {
+    fn placement_is_balanced_and_a_new_device_takes_only_its_share() {
         let mut view = ClusterBuilder::nodes(12).view();
         let wanted = profile("4+2/node");
         let before = initial_map(&view, PoolId(1), wanted);
@@ -298,7 +311,7 @@ mod tests {
                 assert_eq!(
                     *new,
                     DeviceId(13),
-                    "group {index}: {old} went to another than the newcomer"
+                    "group {index}: {old} was not replaced by the new device"
                 );
                 moved += 1;
             }
@@ -310,14 +323,14 @@ mod tests {
     fn fences_count_by_position_for_each_code() {
         use FenceState::{Fenced, Listed, Lost, Silent};
         let wanted = profile("4+2/node");
-        // Two of six close 4+2; whole copies lie on the first three only, two of which must have fenced.
+        // Any two fences close 4+2, but whole copies need two among the first three devices.
         assert!(!set_is_closed(wanted, &[Silent, Silent, Silent, Silent, Fenced, Fenced]));
         assert!(!set_is_closed(wanted, &[Fenced, Silent, Silent, Silent, Fenced, Fenced]));
         assert!(set_is_closed(wanted, &[Fenced, Silent, Fenced, Silent, Silent, Silent]));
-        // Fenced is not listed.
+        // A fenced device does not count until it is listed.
         assert!(!set_is_done(wanted, &[Fenced, Silent, Listed, Silent, Silent, Silent]));
         assert!(set_is_done(wanted, &[Listed, Silent, Listed, Silent, Silent, Silent]));
-        // One that died in between does not count, one declared lost is not waited for if every other one was listed.
+        // A silent device does not count. Lost devices are skipped once all others are listed.
         assert!(!set_is_done(wanted, &[Lost, Lost, Listed, Listed, Silent, Listed]));
         assert!(set_is_done(wanted, &[Lost, Lost, Listed, Listed, Listed, Listed]));
         // At m = 1 a single fence stops every write at home.
@@ -326,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn overtaken_moves_are_limited() {
+    fn superseded_moves_are_limited() {
         let mut group = PlacementGroup::new(vec![DeviceId(1)]);
         assert_eq!(group.begin_move(Vec::new()), Err(MoveRefused::Empty));
         for device in 2..20 {

@@ -1,13 +1,15 @@
-//! How bytes are spread: the code (k data + m parity shards), the failure domain, and which code a length gets.
+//! Redundancy profiles: the erasure code (k data and m parity shards), the failure domain, and the
+//! choice of code by size.
 //!
-//! Invariant: a [`Code`] has at least one data shard and at most [`SHARDS_MAX`] shards, whoever made it.
+//! Invariant: every [`Code`] has at least one data shard and at most [`SHARDS_MAX`] shards.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::limits::{INLINE_LENGTH_BYTES_MAX, SHARDS_MAX, WHOLE_COPY_LENGTH_BYTES_MAX};
 
-/// k data shards and m parity shards; any k of the k+m give the payload back. Whole copies are the code 1+m.
+/// An erasure code with k data and m parity shards, any k of which recover the payload. The code
+/// 1+m stores whole copies.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Code {
     data: u8,
@@ -15,10 +17,10 @@ pub struct Code {
 }
 
 impl Code {
-    /// Makes the code k+m.
+    /// Creates the code k+m.
     ///
     /// # Errors
-    /// [`InvalidCode`] if k is 0 or k+m is more than [`SHARDS_MAX`].
+    /// [`InvalidCode`] if k is 0 or k+m exceeds [`SHARDS_MAX`].
     pub const fn new(data: u8, parity: u8) -> Result<Self, InvalidCode> {
         match data.checked_add(parity) {
             Some(total) if data >= 1 && total <= SHARDS_MAX => Ok(Self { data, parity }),
@@ -26,24 +28,26 @@ impl Code {
         }
     }
 
-    /// Data shards (k), at least 1.
+    /// Returns the number of data shards (k), which is at least 1.
     pub const fn data(self) -> u8 {
         self.data
     }
 
-    /// Parity shards (m).
+    /// Returns the number of parity shards (m).
     pub const fn parity(self) -> u8 {
         self.parity
     }
 
-    /// All shards (k+m).
+    /// Returns the total number of shards (k+m).
     pub const fn total(self) -> u8 {
         self.data + self.parity
     }
 
-    /// Shards that must be durable on different failure domains before a chunk is acknowledged (w).
+    /// Returns the write quorum w: the number of shards that must be durable in different failure
+    /// domains before a chunk is acknowledged.
     ///
-    /// From the acknowledgement on w−k devices may be lost, and m once no shard is missing.
+    /// An acknowledged chunk survives the loss of w−k devices, and of m once all shards are
+    /// durable.
     pub const fn write_quorum(self) -> u8 {
         match self.parity {
             0 => self.data,
@@ -52,17 +56,18 @@ impl Code {
         }
     }
 
-    /// Devices of a set that must have fenced before no older write can be acknowledged on it (n−w+1).
+    /// Returns how many of a set's n devices must be fenced to block older writes (n−w+1).
     pub const fn fence_quorum(self) -> u8 {
         self.total() - self.write_quorum() + 1
     }
 
-    /// Least failure domains that can take a chunk of this m: one data shard and all parity.
+    /// Returns the minimum number of failure domains for a write: one data shard plus all parity.
     pub const fn domains_min(self) -> u8 {
         1 + self.parity
     }
 
-    /// The same m with k shrunk to the domains that live; `None` with fewer than 1+m. Never grows.
+    /// Reduces k, if necessary, to fit the live domains, and keeps m. Returns `None` if there are
+    /// fewer than 1+m.
     pub fn shrunk_to(self, domains_live: usize) -> Option<Self> {
         let domains = u8::try_from(domains_live).unwrap_or(u8::MAX);
         let data = domains.checked_sub(self.parity).filter(|data| *data >= 1)?;
@@ -74,7 +79,7 @@ impl Code {
         Self { data: 1, parity: self.parity }
     }
 
-    /// The code of a content of `length` bytes under a profile; `None` if it lives inline in the metadata.
+    /// Returns the code for a content of `length` bytes, or `None` if it is stored inline.
     pub fn for_length(profile: Profile, length: u64) -> Option<Self> {
         match SizeClass::of(length) {
             SizeClass::Inline => None,
@@ -83,7 +88,8 @@ impl Code {
         }
     }
 
-    /// The code of a chunk of `length` bytes that is stored on devices, however short (the tail of a longer file).
+    /// Returns the code for a chunk of `length` bytes. Even a tiny chunk, such as the tail of a
+    /// file, is stored on devices.
     pub fn for_chunk(profile: Profile, length: u64) -> Self {
         Self::for_length(profile, length).unwrap_or_else(|| profile.code.whole_copies())
     }
@@ -111,7 +117,8 @@ impl FromStr for Code {
     }
 }
 
-/// What is assumed to fail as one; shards of an instance lie in different ones.
+/// The kind of unit that is assumed to fail as a whole. Each shard of an instance is in a different
+/// one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FailureDomain {
     /// One data directory.
@@ -146,19 +153,20 @@ impl FromStr for FailureDomain {
     }
 }
 
-/// A code and the failure domain its shards spread over. Prints as `2+1/node`; the domain may be left out when read.
+/// A code and the failure domain that its shards spread over. It is written as `2+1/node`; the
+/// domain is optional when parsing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Profile {
-    /// The code of chunks that are not small.
+    /// The code for chunks that are too large for whole copies.
     pub code: Code,
-    /// What its shards spread over.
+    /// The kind of failure domain that shards spread over.
     pub domain: FailureDomain,
 }
 
 impl Profile {
-    /// The profile that `auto` stands for in a cluster of `nodes` nodes, the only one of which has `devices` devices.
+    /// Returns the `auto` profile for a cluster of `nodes` nodes.
     ///
-    /// `devices` matters with one node alone. No nodes count as one.
+    /// `devices` matters only for a single node. Zero nodes are treated as one.
     pub fn auto(nodes: usize, devices: usize) -> Self {
         let (data, parity, domain) = match (nodes, devices) {
             (0 | 1, 0..=2) => (1, 0, FailureDomain::Device),
@@ -189,14 +197,14 @@ impl FromStr for Profile {
     }
 }
 
-/// How bytes of a length are kept.
+/// The form in which a content is stored, depending on its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SizeClass {
-    /// In the metadata itself.
+    /// Stored in the metadata.
     Inline,
-    /// As 1+m whole copies.
+    /// Stored as 1+m whole copies.
     WholeCopy,
-    /// As k+m shards.
+    /// Stored as k+m shards.
     Erasure,
 }
 
@@ -215,24 +223,26 @@ impl SizeClass {
 
 /// A code without data shards or with too many shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no code {data}+{parity}: it takes 1 data shard at least and {SHARDS_MAX} shards at most")]
+#[error(
+    "invalid code {data}+{parity}: needs at least 1 data shard and at most {SHARDS_MAX} shards"
+)]
 pub struct InvalidCode {
-    /// Data shards asked for.
+    /// The requested number of data shards.
     pub data: u8,
-    /// Parity shards asked for.
+    /// The requested number of parity shards.
     pub parity: u8,
 }
 
-/// A text that names no profile.
+/// An error while parsing a profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidProfile {
-    /// Not of the form k+m.
-    #[error("a code is written k+m, like 2+1; each a number from 0 to 255")]
+    /// The code is not of the form k+m.
+    #[error("a code is written k+m, like 2+1, with numbers from 0 to 255")]
     Form,
-    /// Not the name of a failure domain.
+    /// The failure domain is unknown.
     #[error("a failure domain is one of device, node, zone")]
     Domain,
-    /// Numbers that make no code.
+    /// The shard counts are out of range.
     #[error(transparent)]
     Code(#[from] InvalidCode),
 }
@@ -283,7 +293,7 @@ mod tests {
         }
         assert_eq!("2+1".parse::<Profile>().unwrap().domain, FailureDomain::Node);
         for text in ["", "2", "2+", "+1", "0+1", "30+3", "255+255", "2+1/rack", "2-1", "-2+1"] {
-            assert!(text.parse::<Profile>().is_err(), "{text:?} was taken");
+            assert!(text.parse::<Profile>().is_err(), "{text:?} was accepted");
         }
     }
 }

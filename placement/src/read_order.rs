@@ -1,7 +1,7 @@
-//! Where a reader looks for shards, and what it does when an instance is not there.
+//! The order in which a reader looks for shards, and its reaction to a missing instance.
 //!
-//! Invariant: a reader never puts shards of two instances together; it asks by (instance id, index), and goes on with another instance
-//! only from a manifest it fetched anew.
+//! Invariant: a reader never combines shards of two instances. It requests shards by (instance id,
+//! index), and switches to another instance only after refetching the manifest.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,11 @@ use crate::ids::{DeviceId, InstanceId};
 use crate::placement_map::PlacementGroup;
 use crate::profile::Code;
 
-/// Which devices may hold each shard of an instance, best first.
+/// Returns the devices that may hold each shard of an instance, most likely first.
 ///
-/// `list` is the record's device list, if it has one: then only that counts. Else come acting, target and past sets (newest first), each
-/// by position, and at last the preference list.
+/// If the record has an explicit device `list`, only that is used. Otherwise the order is the
+/// shard's position in the acting, target and past sets (newest first), and then the preference
+/// list.
 pub fn read_order(
     code: Code,
     list: Option<&[DeviceId]>,
@@ -36,16 +37,17 @@ pub fn read_order(
         .collect()
 }
 
-/// What a reader does that found fewer than k shards of an instance and fetched the manifest anew.
+/// The next step for a reader that found fewer than k shards and refetched the manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AfterMiss {
-    /// The manifest names another instance: read that one. As often as this happens.
+    /// The manifest has a different instance: read that one. This may repeat any number of times.
     Read(InstanceId),
-    /// The manifest names what was missing, or the content is gone: cut the connection. Never wrong bytes, never a clean short end.
+    /// The instance is unchanged or the content is gone: abort the connection. The client must
+    /// never receive wrong bytes, or a truncated body that looks complete.
     Cut,
 }
 
-/// Decides it from the instance that was missed and the one the manifest names now.
+/// Chooses the next step from the missed instance and the one that is now in the manifest.
 pub fn after_miss(missed: InstanceId, named_now: Option<InstanceId>) -> AfterMiss {
     match named_now {
         Some(instance) if instance != missed => AfterMiss::Read(instance),
@@ -59,7 +61,7 @@ mod tests {
     use crate::ids::{BootNumber, NodeId};
 
     #[test]
-    fn a_reader_goes_on_as_long_as_the_manifest_names_another_instance() {
+    fn a_reader_retries_while_the_instance_changes() {
         let instance = |counter| InstanceId { node: NodeId(1), boot: BootNumber(1), counter };
         let mut missed = instance(0);
         for counter in 1..10 {

@@ -1,38 +1,44 @@
-//! Weighted rendezvous hashing in integers: every node ranks candidates alike, without talking.
+//! Weighted rendezvous hashing in integer arithmetic, so that all nodes rank candidates identically
+//! without coordination.
 //!
-//! A candidate with hash h (uniform in 1..2⁶⁴) and weight w gets the score −log₂(h/2⁶⁴)/w; the lowest is first. The scores are
-//! exponentially distributed with rate w, so a candidate is first with probability w/Σw, and a candidate that comes or goes changes
-//! nothing in the order of the others. The logarithm is computed bit by bit in fixed point: no float, hence no machine that rounds otherwise.
-//! Invariant: scores never change; the device sets of all placement groups follow from them.
-//! Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998; weights after Schindelhauer and Schomaker, 2005.
+//! A candidate with hash h (uniform in 1..2⁶⁴) and weight w has the score −log₂(h/2⁶⁴)/w, and the
+//! lowest score wins. Scores are exponentially distributed with rate w, so a candidate wins with
+//! probability w/Σw. Adding or removing a candidate does not reorder the others. The logarithm is
+//! computed in fixed point, because floating-point rounding could differ between machines.
+//!
+//! Invariant: scores never change, because they determine the device sets of all placement groups.
+//!
+//! Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998; weights
+//! after Schindelhauer and Schomaker, 2005.
 
-/// Bits after the point of the logarithm.
+/// The number of fractional bits in the logarithm.
 const FRACTION_BITS: u32 = 48;
 
-/// Bits that a score has more than the logarithm, so that division by the weight loses nothing that matters.
+/// Extra bits in a score, which preserve precision when dividing by the weight.
 const SCORE_BITS: u32 = 40;
 
-/// What a candidate is ranked by; the lowest is first. Equal only for candidates of one hash.
+/// A candidate's rank, lowest first. Two scores are equal only if their hashes are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Score {
     scaled: u128,
     hash: u64,
 }
 
-/// The score of a candidate. A weight of 0 counts as the smallest there is; who must get nothing is left out before.
+/// Returns a candidate's score. A weight of 0 is treated as 1, so callers must first filter out
+/// candidates that should get nothing.
 pub(crate) fn score(hash: u64, weight: u64) -> Score {
     let scaled = (u128::from(negative_log2(hash)) << SCORE_BITS) / u128::from(weight.max(1));
     Score { scaled, hash }
 }
 
-/// The hash of a list of numbers, each place and each number of weight.
+/// Hashes a list of numbers. Both their values and their order matter.
 pub(crate) fn hash_numbers(numbers: &[u64]) -> u64 {
     numbers.iter().fold(0x736b_6570, |state, number| {
         mix(state ^ mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15)))
     })
 }
 
-/// The number that stands for a name in [`hash_numbers`].
+/// Hashes a name into a number for [`hash_numbers`].
 pub(crate) fn number_of_name(name: &str) -> u64 {
     let length = u64::try_from(name.len()).expect("a length fits 64 bits");
     name.as_bytes().chunks(8).fold(mix(length), |state, bytes| {
@@ -41,7 +47,7 @@ pub(crate) fn number_of_name(name: &str) -> u64 {
     })
 }
 
-/// The finalizer of SplitMix64: a bijection in which every bit of the input moves every bit of the output.
+/// The finalizer of SplitMix64: a bijection in which every input bit affects every output bit.
 fn mix(number: u64) -> u64 {
     let mut number = number;
     number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -49,11 +55,12 @@ fn mix(number: u64) -> u64 {
     number ^ (number >> 31)
 }
 
-/// −log₂(hash/2⁶⁴) with [`FRACTION_BITS`] bits after the point, rounded up; 0 counts as 1.
+/// Returns −log₂(hash/2⁶⁴) with [`FRACTION_BITS`] fractional bits, rounded up. 0 is treated as 1.
 fn negative_log2(hash: u64) -> u64 {
     let hash = hash.max(1);
     let whole = hash.ilog2();
-    // The mantissa in [1, 2) with 63 bits after the point; squaring it brings out one bit of its logarithm after the other.
+    // The mantissa is in [1, 2) with 63 fractional bits. Each squaring yields one bit of its
+    // logarithm.
     let mut mantissa = u128::from(hash) << (63 - whole);
     let mut log = u64::from(whole);
     for _ in 0..FRACTION_BITS {
@@ -90,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_candidate_is_first_by_its_weight() {
+    fn candidates_win_in_proportion_to_their_weight() {
         let weights = [1_u64, 2, 3, 10];
         let mut firsts = [0_u32; 4];
         for trial in 0..16_000 {

@@ -1,25 +1,26 @@
-//! What has to be done for a chunk that is not as its profile wants it: fill in shards, encode anew, bring home, or wait.
+//! Plans the repair of a chunk that does not match its profile: rebuild shards, re-encode it, move
+//! it to its home set, or wait.
 //!
 //! Invariants:
-//! - A repair stays within one instance and names it; a record that has meanwhile another instance is not touched by it.
-//! - A device holds at most one shard of an instance, and shards lie in different failure domains.
-//! - A re-encoding is a new instance. It replaces the old one only when all k+m shards are durable, by a command that compares the instance it
-//!   replaces; the old shards are deleted only by that command's effect.
+//! - A repair applies to one instance. It does not touch a record whose instance has since changed.
+//! - A device holds at most one shard of an instance, and shards are in different failure domains.
+//! - Re-encoding creates a new instance. A compare-and-swap command replaces the old one only when
+//!   all k+m new shards are durable, and only that command causes the old shards to be deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::choose::{Failure, WriteRequest};
+use crate::choose::{Failure, PlacementRequest};
 use crate::cluster_view::{DeviceState, Domain};
 use crate::ids::{DeviceId, Epoch, InstanceId};
 use crate::layout::Candidates;
 use crate::profile::Code;
 
-/// What a chunk's record says about where it is.
+/// The placement fields of a chunk's record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkRecord {
-    /// The instance that counts.
+    /// The current instance.
     pub instance: InstanceId,
-    /// Its code.
+    /// The code of that instance.
     pub code: Code,
     /// The epoch of its placement group that it was written at.
     pub epoch: Epoch,
@@ -31,7 +32,7 @@ pub struct ChunkRecord {
     pub missing: Vec<u8>,
 }
 
-/// Shards that a repair made durable. It names the instance.
+/// The shards of one instance that a repair made durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardsRepaired {
     /// The instance they belong to.
@@ -41,8 +42,8 @@ pub struct ShardsRepaired {
 }
 
 impl ChunkRecord {
-    /// The record after a repair; `None` if the repair is of another instance or names a shard that the code has not. `home` is the set of the
-    /// record's epoch.
+    /// Returns the record after a repair, or `None` if the repair is for another instance or has a
+    /// shard index out of range. `home` is the set at the record's epoch.
     pub fn repaired(&self, done: &ShardsRepaired, home: &[DeviceId]) -> Option<Self> {
         if done.instance != self.instance {
             return None;
@@ -62,21 +63,22 @@ impl ChunkRecord {
 /// Shards that can be read, with the device of each.
 pub type Sources = Vec<(u8, DeviceId)>;
 
-/// What to do for a chunk.
+/// The next repair action for a chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RepairPlan {
-    /// It is as it should be.
+    /// The chunk needs no repair.
     Nothing,
-    /// Make these shards anew from k others, store them under the same instance, then propose [`ShardsRepaired`].
+    /// Rebuild these shards from k others, store them under the same instance, then propose
+    /// [`ShardsRepaired`].
     Fill {
-        /// The instance.
+        /// The instance to repair.
         instance: InstanceId,
-        /// Each shard with the device it shall be on.
+        /// The index and destination of each shard to rebuild.
         shards: Vec<(u8, DeviceId)>,
-        /// Where to read from.
+        /// The readable shards.
         sources: Sources,
     },
-    /// Encode the chunk anew (see [`ReEncoding`]).
+    /// Re-encode the chunk (see [`ReEncoding`]).
     ReEncode {
         /// The instance that is replaced.
         replaces: InstanceId,
@@ -84,14 +86,15 @@ pub enum RepairPlan {
         code: Code,
         /// The device of each new shard.
         devices: Vec<DeviceId>,
-        /// Where to read from.
+        /// The readable shards.
         sources: Sources,
     },
-    /// Copy these shards to the home set, then propose [`ShardsRepaired`]. None to copy: only the record's list has to go.
+    /// Copy these shards to the home set, then propose [`ShardsRepaired`]. If there are none, the
+    /// command only removes the record's device list.
     BringHome {
-        /// The instance.
+        /// The instance to move.
         instance: InstanceId,
-        /// What moves.
+        /// The shards to copy.
         shards: Vec<ShardMove>,
     },
     /// Nothing can be done now.
@@ -101,15 +104,15 @@ pub enum RepairPlan {
 /// A shard that moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardMove {
-    /// The shard.
+    /// The index of the shard.
     pub index: u8,
-    /// Where it is.
+    /// The source device.
     pub from: DeviceId,
-    /// Where it goes.
+    /// The destination device.
     pub to: DeviceId,
 }
 
-/// Why a repair waits.
+/// The reason why a repair must wait.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WaitReason {
     /// Fewer than k shards can be read: wait for devices to come back.
@@ -126,47 +129,50 @@ pub enum WaitReason {
         /// The profile's code.
         wanted: Code,
     },
-    /// No usable device lies in a domain that holds none of the other shards.
+    /// Every usable device is in a domain that already holds a shard.
     #[error("no free failure domain for shards {indexes:?}")]
     NoFreeDomain {
-        /// The shards without a place.
+        /// The shards that could not be placed.
         indexes: Vec<u8>,
     },
     /// Devices of the home set cannot be written.
     #[error("devices of the home set cannot be written: {devices:?}")]
     HomeNotWritable {
-        /// Which.
+        /// The unwritable devices.
         devices: Vec<DeviceId>,
     },
-    /// The placement group is moving: the mover takes care of what is at home in older sets.
+    /// The placement group is moving, and the mover handles chunks that are at home in older sets.
     #[error("the placement group is moving")]
     Moving,
 }
 
-/// Decides what to do for a chunk. The request is the one a new instance of the chunk would be made with.
-pub fn plan_repair(request: &WriteRequest<'_>, record: &ChunkRecord) -> RepairPlan {
+/// Plans the next repair action for a chunk. `request` is the same as for writing a new instance of
+/// it.
+pub fn plan_repair(request: &PlacementRequest<'_>, record: &ChunkRecord) -> RepairPlan {
     Repair::of(request, record).plan()
 }
 
-/// How many more shards may be lost before the chunk is: the fewer, the more urgent its repair. `None` if it cannot be read now.
-pub fn spare_shards(request: &WriteRequest<'_>, record: &ChunkRecord) -> Option<usize> {
+/// Returns how many more shards the chunk can lose, or `None` if it is currently unreadable. Fewer
+/// spare shards make a repair more urgent.
+pub fn spare_shards(request: &PlacementRequest<'_>, record: &ChunkRecord) -> Option<usize> {
     Repair::of(request, record).sources.len().checked_sub(usize::from(record.code.data()))
 }
 
 struct Repair<'a> {
-    request: &'a WriteRequest<'a>,
+    request: &'a PlacementRequest<'a>,
     record: &'a ChunkRecord,
     wanted: Code,
     devices: Vec<DeviceId>,
     sources: Sources,
-    /// Shards that need a place: missing, lost, or on a device that is being drained and that no move of the group empties.
+    /// The shards that need a new device: missing, lost, or on a draining device that no move of
+    /// the group will empty.
     displaced: Vec<u8>,
-    /// Whether it is at home in a set that the mover is emptying.
+    /// True if the chunk is at home in a set that the mover is emptying.
     moving: bool,
 }
 
 impl<'a> Repair<'a> {
-    fn of(request: &'a WriteRequest<'a>, record: &'a ChunkRecord) -> Self {
+    fn of(request: &'a PlacementRequest<'a>, record: &'a ChunkRecord) -> Self {
         let group = request.group;
         let home = if record.epoch >= group.epoch { group.write_set() } else { &group.acting };
         let moving = record.devices.is_none() && record.epoch < group.epoch && !group.is_clean();
@@ -219,7 +225,8 @@ impl<'a> Repair<'a> {
                 needed,
             });
         }
-        // A code without parity protects from nothing: the shards that are left wait for devices to make the others on.
+        // Re-encoding a damaged chunk without parity would add no protection. Keep its remaining
+        // shards until there are devices to rebuild the others on.
         let is_worth_it = self.wanted.parity() > 0 || self.displaced.is_empty();
         if self.record.code != self.wanted && is_worth_it {
             let layout = Candidates::new(self.request).lay_out(self.wanted, false);
@@ -297,7 +304,8 @@ impl<'a> Repair<'a> {
             return RepairPlan::Wait(WaitReason::HomeNotWritable { devices: closed });
         }
         if away().any(|(_, (_, to))| self.devices.contains(to)) {
-            // A device of the set holds another shard of this instance; only a new instance can put each in its place.
+            // A home device holds a different shard of this instance, so only a new instance can
+            // put every shard at its position.
             let devices = home.to_vec();
             return self.re_encode(devices);
         }
@@ -316,7 +324,7 @@ impl<'a> Repair<'a> {
     }
 }
 
-/// A re-encoding under way: a new instance that replaces another.
+/// A re-encoding in progress, which writes a new instance to replace an old one.
 #[derive(Clone, Debug)]
 pub struct ReEncoding {
     replaces: InstanceId,
@@ -326,35 +334,35 @@ pub struct ReEncoding {
     durable: BTreeMap<u8, DeviceId>,
 }
 
-/// The command that ends a re-encoding.
+/// The command that commits a re-encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replace {
-    /// The record must still name this instance.
+    /// The instance that the record must still refer to.
     pub replaces: InstanceId,
-    /// The instance to name from then on; every shard of it is durable.
+    /// The new instance. All of its shards are durable.
     pub instance: InstanceId,
-    /// Its code.
+    /// The code of the new instance.
     pub code: Code,
     /// The device of each shard.
     pub devices: Vec<DeviceId>,
 }
 
-/// What became of the command.
+/// The outcome of a [`Replace`] command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplaceOutcome {
-    /// The record names the new instance; the old one is on the group's delete list.
+    /// The record refers to the new instance, and the old one is on the group's delete list.
     Replaced,
-    /// The record names another instance than the one to replace, or the new one began before the collection horizon.
+    /// The record's instance has changed, or the new one was started before the collection horizon.
     Refused,
-    /// No answer.
+    /// No response arrived, so the command may or may not have been applied.
     Unknown,
 }
 
 impl ReEncoding {
-    /// Begins to write the shards of `code` to `devices`, under an instance id that was never used.
+    /// Starts tracking the write of `code`'s shards to `devices` under an unused instance id.
     ///
     /// # Panics
-    /// If the instance id is that of the instance to replace, or there is not one device for each shard.
+    /// If `instance` equals `replaces`, or if there is not exactly one device per shard.
     pub fn begin(
         replaces: InstanceId,
         instance: InstanceId,
@@ -369,22 +377,23 @@ impl ReEncoding {
         Self { replaces, instance, code, devices, durable: BTreeMap::new() }
     }
 
-    /// Takes note that a shard is durable; of another instance or on another device it does not count.
+    /// Records a durable shard. Ignores one from another instance or an unexpected device.
     pub fn durable(&mut self, instance: InstanceId, index: u8, device: DeviceId) {
         if instance == self.instance && self.devices.get(usize::from(index)) == Some(&device) {
             self.durable.insert(index, device);
         }
     }
 
-    /// The command to propose: only when all k+m shards are durable. The chunk has its promised redundancy already, so there is no hurry, and
-    /// with fewer it could have less than before.
+    /// Returns the command to propose, once all k+m shards are durable. The chunk already has its
+    /// promised redundancy, so there is no hurry, and committing earlier could reduce it.
     pub fn replace(&self) -> Option<Replace> {
         let all = self.durable.len() == self.devices.len();
         let (replaces, instance, code) = (self.replaces, self.instance, self.code);
         all.then(|| Replace { replaces, instance, code, devices: self.devices.clone() })
     }
 
-    /// What the worker deletes after the command: its own new instance if that was refused. Never the old one, and nothing on an unknown answer.
+    /// Returns the instance that the worker must delete: the new one, if the command was refused.
+    /// The worker never deletes the old one, and deletes nothing if the outcome is unknown.
     pub fn delete_after(&self, outcome: ReplaceOutcome) -> Option<(InstanceId, &[DeviceId])> {
         match outcome {
             ReplaceOutcome::Refused => Some((self.instance, &self.devices)),
@@ -415,7 +424,7 @@ mod tests {
         }
         assert_eq!(code.write_quorum(), 3);
         assert_eq!(work.replace(), None);
-        // Shards of the instance that is replaced, and shards elsewhere, are none of it.
+        // Shards of the old instance, shards on other devices and duplicates do not count.
         work.durable(instance(1), 3, DeviceId(4));
         work.durable(instance(2), 3, DeviceId(3));
         work.durable(instance(2), 2, DeviceId(3));
@@ -449,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repair_names_the_instance() {
+    fn a_repair_applies_only_to_its_instance() {
         let code = "2+1".parse().unwrap();
         let record = ChunkRecord {
             instance: instance(1),

@@ -1,9 +1,9 @@
-//! Clusters to test with. No part of what runs; other crates' tests use it too.
+//! Builds cluster views for tests in this and other crates. Production code does not use it.
 
 use crate::cluster_view::{ClusterView, Device, DeviceState};
 use crate::ids::{DeviceId, NodeId};
 
-/// Builds a view in which device ids count up from 1 over the nodes.
+/// Builds a view whose devices are numbered from 1, node by node.
 #[derive(Clone, Debug)]
 pub struct ClusterBuilder {
     nodes: u64,
@@ -13,30 +13,30 @@ pub struct ClusterBuilder {
 }
 
 impl ClusterBuilder {
-    /// So many nodes with one device each, all in one zone.
+    /// Starts with `nodes` nodes in one zone, with one device each.
     pub fn nodes(nodes: u64) -> Self {
         Self { nodes, devices_per_node: 1, zones: 1, weight: 100 }
     }
 
-    /// So many devices for each node.
+    /// Sets the number of devices per node.
     #[must_use]
     pub fn devices_per_node(self, devices_per_node: u64) -> Self {
         Self { devices_per_node, ..self }
     }
 
-    /// Nodes in turn in so many zones, `z1`, `z2` and so on.
+    /// Assigns the nodes round-robin to `zones` zones, named `z1`, `z2` and so on.
     #[must_use]
     pub fn zones(self, zones: u64) -> Self {
         Self { zones: zones.max(1), ..self }
     }
 
-    /// The weight of each device.
+    /// Sets the weight of each device.
     #[must_use]
     pub fn weight(self, weight: u32) -> Self {
         Self { weight, ..self }
     }
 
-    /// The view.
+    /// Builds the view.
     pub fn view(&self) -> ClusterView {
         let places = (0..self.nodes).flat_map(|node| (0..self.devices_per_node).map(move |_| node));
         ClusterView::new((1..).zip(places).map(|(id, node)| Device {

@@ -1,11 +1,11 @@
-//! Properties of the codec, the write rule, the map and the repair plan under chance.
+//! Property tests for the codec, the write rule, the placement map and the repair plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
 use skep_placement::checksum::{ShardAddress, block_checksums, verify_blocks};
-use skep_placement::choose::{Decision, Event, Failure, Placed, WritePlan, WriteRequest};
+use skep_placement::choose::{Decision, Event, Failure, Placed, PlacementRequest, WritePlan};
 use skep_placement::cluster_view::{ClusterView, DeviceState};
 use skep_placement::erasure::{decode, encode, reconstruct_shards, shard_length, shard_ranges};
 use skep_placement::ids::{BootNumber, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId};
@@ -19,7 +19,7 @@ fn codes() -> impl Strategy<Value = Code> {
     (1..=10_u8, 0..=4_u8).prop_map(|(data, parity)| Code::new(data, parity).expect("small enough"))
 }
 
-/// A code, a payload, and at most m shards that are gone.
+/// Generates a code, a payload and at most m lost shards.
 fn losses() -> impl Strategy<Value = (Code, Vec<u8>, BTreeSet<u8>)> {
     let payload = prop::collection::vec(any::<u8>(), 1..5000);
     codes().prop_flat_map(move |code| {
@@ -41,16 +41,21 @@ proptest! {
         let shards = encode(code, &payload);
         prop_assert_eq!(shards.len(), usize::from(code.total()));
         prop_assert!(shards.iter().all(|shard| shard.len() == shard_length(code, payload.len())));
-        prop_assert_eq!(decode(code, payload.len(), without(&shards, &gone)).expect("enough"), payload);
+        let decoded = decode(code, payload.len(), without(&shards, &gone)).expect("enough");
+        prop_assert_eq!(decoded, payload);
     }
 
     #[test]
-    fn a_range_of_a_gone_shard_comes_from_that_range_of_the_others((code, payload, gone) in losses(), cut in any::<(u16, u16)>()) {
+    fn a_range_of_a_lost_shard_can_be_rebuilt(
+        (code, payload, gone) in losses(),
+        cut in any::<(u16, u16)>()
+    ) {
         let shards = encode(code, &payload);
         let length = shard_length(code, payload.len());
         let (first, last) = (usize::from(cut.0) % length, usize::from(cut.1) % length);
         let range = first.min(last)..first.max(last) + 1;
-        let pieces: Vec<Vec<u8>> = shards.iter().map(|shard| shard[range.clone()].to_vec()).collect();
+        let pieces: Vec<Vec<u8>> =
+            shards.iter().map(|shard| shard[range.clone()].to_vec()).collect();
         let wanted: Vec<u8> = gone.iter().copied().collect();
         let made = reconstruct_shards(code, &wanted, without(&pieces, &gone)).expect("enough");
         let whole = reconstruct_shards(code, &wanted, without(&shards, &gone)).expect("enough");
@@ -61,16 +66,23 @@ proptest! {
     }
 
     #[test]
-    fn one_shard_more_gone_is_an_error(code in codes(), payload in prop::collection::vec(any::<u8>(), 1..100)) {
+    fn losing_more_than_m_shards_is_an_error(
+        code in codes(),
+        payload in prop::collection::vec(any::<u8>(), 1..100)
+    ) {
         let shards = encode(code, &payload);
         let gone: BTreeSet<u8> = (0..=code.parity()).collect();
         prop_assert!(decode(code, payload.len(), without(&shards, &gone)).is_err());
     }
 
     #[test]
-    fn ranges_of_data_shards_are_the_range_of_the_payload((code, payload, _) in losses(), cut in any::<(u16, u16)>()) {
+    fn ranges_of_data_shards_are_the_range_of_the_payload(
+        (code, payload, _) in losses(),
+        cut in any::<(u16, u16)>()
+    ) {
         let shards = encode(code, &payload);
-        let (first, last) = (usize::from(cut.0) % payload.len(), usize::from(cut.1) % payload.len());
+        let (first, last) =
+            (usize::from(cut.0) % payload.len(), usize::from(cut.1) % payload.len());
         let range = first.min(last)..first.max(last) + 1;
         let mut read = Vec::new();
         for part in shard_ranges(code, payload.len(), range.clone()) {
@@ -80,7 +92,11 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_byte_fails_its_checksum(shard in prop::collection::vec(any::<u8>(), 1..200_000), place in any::<prop::sample::Index>(), flip in 1..=255_u8) {
+    fn a_changed_byte_fails_its_checksum(
+        shard in prop::collection::vec(any::<u8>(), 1..200_000),
+        place in any::<prop::sample::Index>(),
+        flip in 1..=255_u8
+    ) {
         let address = ShardAddress { instance: instance_id(9), index: 3 };
         let checksums = block_checksums(address, &shard);
         prop_assert!(verify_blocks(address, 0, &shard, &checksums).is_ok());
@@ -92,19 +108,28 @@ proptest! {
     }
 
     #[test]
-    fn a_preference_list_names_each_device_once_and_domains_first(cluster in clusters(), index in 0..1024_u32, domain in domains()) {
+    fn a_preference_list_names_each_device_once_and_domains_first(
+        cluster in clusters(),
+        index in 0..1024_u32,
+        domain in domains()
+    ) {
         let view = cluster.view();
         let group = PgId { pool: PoolId(1), index };
         let list = preference_list(&view, group, domain);
         let devices: BTreeSet<DeviceId> = list.iter().copied().collect();
         prop_assert_eq!(devices.len(), list.len());
         prop_assert_eq!(list.len(), view.devices().count());
-        let count = view.devices().map(|device| device.domain(domain)).collect::<BTreeSet<_>>().len();
+        let count =
+            view.devices().map(|device| device.domain(domain)).collect::<BTreeSet<_>>().len();
         prop_assert!(check_domains(&view, domain, &list[..count]).is_ok());
     }
 
     #[test]
-    fn a_device_that_goes_changes_nothing_among_the_others(cluster in clusters(), index in 0..1024_u32, gone in any::<prop::sample::Index>()) {
+    fn removing_a_device_does_not_reorder_the_others(
+        cluster in clusters(),
+        index in 0..1024_u32,
+        gone in any::<prop::sample::Index>()
+    ) {
         let mut view = cluster.view();
         let group = PgId { pool: PoolId(1), index };
         let mut before = preference_list(&view, group, FailureDomain::Device);
@@ -195,10 +220,10 @@ fn setups() -> impl Strategy<Value = Setup> {
 #[derive(Clone, Debug)]
 enum Step {
     Deliver(prop::sample::Index),
-    /// A device answers what it has answered already.
+    /// A device repeats an earlier response.
     Repeat(prop::sample::Index),
     Fail(prop::sample::Index, Failure),
-    /// The placement group moves: the devices of the preference list from this place on.
+    /// The placement group moves to the devices that start at this offset in the preference list.
     Move(usize),
 }
 
@@ -207,7 +232,8 @@ fn steps() -> impl Strategy<Value = Step> {
     prop_oneof![
         6 => any::<prop::sample::Index>().prop_map(Step::Deliver),
         1 => any::<prop::sample::Index>().prop_map(Step::Repeat),
-        2 => (any::<prop::sample::Index>(), failure).prop_map(|(device, failure)| Step::Fail(device, failure)),
+        2 => (any::<prop::sample::Index>(), failure)
+            .prop_map(|(device, failure)| Step::Fail(device, failure)),
         1 => (0..8_usize).prop_map(Step::Move),
     ]
 }
@@ -224,7 +250,7 @@ struct Sent {
     epoch: Epoch,
 }
 
-/// Everything around a plan, with a memory of its own to judge it by.
+/// Simulates a plan's environment, and keeps an independent record to check its decisions.
 struct World {
     setup: Setup,
     view: ClusterView,
@@ -334,7 +360,7 @@ impl World {
             assert!(!self.refused, "{decision:?} after a refusal");
             match decision {
                 Decision::Send { instance, index, device, epoch } => {
-                    self.sent(Sent { instance, index, device, epoch })
+                    self.sent(Sent { instance, index, device, epoch });
                 }
                 Decision::Acknowledge(placed) => self.acknowledge(placed),
                 Decision::Late { instance, index } => {
@@ -384,7 +410,7 @@ impl World {
                     assert_eq!(
                         reason.live,
                         self.live_domains(domain),
-                        "domains that live were not counted"
+                        "the count of live domains is wrong"
                     );
                 }
             }
@@ -421,17 +447,18 @@ impl World {
         );
         check_placed(&self.view, self.plan.domain(), &placed).expect("may be acknowledged");
         if self.plan.domain() != self.setup.profile.domain {
-            assert!(self.setup.degraded, "spread over devices without leave");
+            assert!(self.setup.degraded, "degraded write although it is not allowed");
             let slow_or_dead = self.live_domains(self.setup.profile.domain);
             assert!(
                 slow_or_dead < usize::from(placed.code.domains_min()),
-                "spread over devices without need"
+                "degraded write although enough domains are up"
             );
         }
         for (index, device) in
             (0_u8..).zip(&placed.devices).filter(|(index, _)| !placed.missing.contains(index))
         {
-            // Answered for this instance, under the epoch in force or in its place of the set in force.
+            // The device must have confirmed this instance, either under the current epoch or at
+            // its position in the current set.
             let in_place = self.group.write_set().get(usize::from(index)) == Some(device);
             let counts = |sent: &&Sent| {
                 (sent.instance, sent.index, sent.device) == (placed.instance, index, *device)
@@ -441,7 +468,7 @@ impl World {
                 .iter()
                 .filter(counts)
                 .any(|sent| in_place || sent.epoch == self.group.epoch);
-            assert!(answer, "shard {index} counts and was never made durable where it counts");
+            assert!(answer, "shard {index} was counted but is not durable there");
             assert!(
                 !matches!(self.failed.get(device), Some(Failure::Down | Failure::Full)),
                 "shard {index} is on a failed device"
@@ -456,10 +483,10 @@ impl World {
         self.acknowledged = Some(placed);
     }
 
-    /// All that is under way arrives where devices live: then there is an end.
+    /// Delivers all shards in flight to live devices, and checks that the write reaches an outcome.
     fn end(&mut self) {
         while let Some(sent) = self.in_flight.pop() {
-            // Devices that have fenced refuse what is stale.
+            // Fenced devices reject stale epochs.
             if !matches!(self.failed.get(&sent.device), Some(Failure::Down | Failure::Full))
                 && sent.epoch == self.group.epoch
             {
@@ -469,7 +496,7 @@ impl World {
         assert!(self.refused || self.acknowledged.is_some(), "neither acknowledged nor refused");
     }
 
-    /// With every device back, repairs bring the chunk home in a few rounds.
+    /// Checks that a few rounds of repair bring the chunk home once all devices are back.
     fn repair(&mut self, placed: &Placed) {
         self.group = self.group.finish_move();
         let preference = preference_list(&self.view, self.group_id, self.setup.profile.domain);
@@ -489,14 +516,14 @@ impl World {
                 RepairPlan::Fill { instance, shards, .. } => {
                     record = record
                         .repaired(&ShardsRepaired { instance, shards }, self.group.write_set())
-                        .expect("names the instance");
+                        .expect("the instance matches");
                 }
                 RepairPlan::BringHome { instance, shards } => {
                     let shards = shards.iter().map(|shard| (shard.index, shard.to)).collect();
                     record = record
                         .repaired(&ShardsRepaired { instance, shards }, self.group.write_set())
-                        .expect("names the instance");
-                    assert_eq!(record.devices, None, "home, and still a list");
+                        .expect("the instance matches");
+                    assert_eq!(record.devices, None, "a chunk at home needs no device list");
                 }
                 RepairPlan::ReEncode { code, devices, .. } => {
                     check_domains(&self.view, self.setup.profile.domain, &devices)
@@ -515,12 +542,12 @@ impl World {
                 RepairPlan::Wait(reason) => {
                     let domains = self.live_domains_all();
                     let wanted = Code::for_chunk(self.setup.profile, self.setup.length);
-                    assert!(domains < usize::from(wanted.total()), "waits for nothing: {reason}");
+                    assert!(domains < usize::from(wanted.total()), "needless wait: {reason}");
                     return;
                 }
             }
         }
-        panic!("no end of repairs: {record:?}");
+        panic!("repairs do not converge: {record:?}");
     }
 
     fn live_domains_all(&self) -> usize {
@@ -538,9 +565,9 @@ fn request<'a>(
     preference: &'a [DeviceId],
     view: &'a ClusterView,
     failures: &'a BTreeMap<DeviceId, Failure>,
-) -> WriteRequest<'a> {
+) -> PlacementRequest<'a> {
     let Setup { profile, length, degraded, .. } = setup;
-    WriteRequest {
+    PlacementRequest {
         profile: *profile,
         length: *length,
         degraded_to_devices: *degraded,

@@ -1,64 +1,41 @@
-//! Consensus: the Raft groups of this node, and how commands and questions reach the right replica of each.
+//! Runs this node's Raft groups, and routes commands and queries to the right replica.
 //!
-//! Openraft stays inside. The pieces: [`state_machine`] applies entries to a [`stores::ReplicaStore`]; [`network`] and [`router`] carry calls between
-//! replicas, [`gateway_calls`] those of other nodes' gateways; [`batcher`] packs commands at a leader; [`sessions`], [`propose`] and [`forward`] bring a
-//! command to the leader exactly once; [`read_id`] and [`read`] make reads linearizable; [`groups`] starts what the system group places here; [`plan`], [`membership`] and
-//! [`reconciler`] decide and change who is a member; [`clocks`] keeps leaders with wrong clocks from leading, [`full_leader`] those without room;
-//! [`recover`], [`survey`], [`seed`] and [`system_placement`] have a group go on after a lost quorum.
+//! - [`replica`]: one replica, with its state machine, store and snapshots.
+//! - `transport`: the RPCs between replicas, and the checks on every caller.
+//! - `requests`: exactly-once proposals and linearizable reads.
+//! - `placement`: which nodes hold replicas of which groups.
+//! - `leadership`: cluster time, and handing over when a leader's clock or disk is unfit.
+//! - [`recovery`]: continuing a group from one replica after it has lost its quorum.
+//! - `housekeeping`: log compaction and the leader's periodic sweeps.
 //!
-//! Invariants: a replica that was begun is never begun again from nothing; a Raft id belongs to one placement for ever; every wait has a deadline; what
-//! may have been proposed is never reported as not done.
+//! All of them share one `Context`. The types that it holds never import it; only tasks do.
+//!
+//! A *placement* is the assignment of a group to a node under a Raft id. A group's *generation*
+//! increases each time the group is recovered.
+//!
+//! Invariants:
+//!
+//! - A replica that has been created never restarts empty.
+//! - A Raft id is never reused for another placement.
+//! - Every wait has a deadline.
+//! - A command that may have been proposed is never reported as not applied.
 
-mod adoption;
-mod batcher;
-pub(crate) mod clocks;
-pub(crate) mod cluster_time;
-mod codec;
-mod collecting;
-mod config;
 pub(crate) mod context;
-mod directory;
-pub(crate) mod forward;
-pub(crate) mod full_leader;
-pub(crate) mod gateway_calls;
-pub(crate) mod groups;
-pub(crate) mod hand_over;
+mod housekeeping;
+pub(crate) mod leadership;
 pub mod limits;
-pub(crate) mod line;
-mod membership;
-pub mod memory;
-mod network;
-mod note_index;
-mod plan;
-mod propose;
-mod pruning;
-mod read;
-mod read_id;
-pub(crate) mod reconciler;
-pub(crate) mod recover;
-pub(crate) mod replica;
-mod replica_state;
-pub(crate) mod replicated;
-#[cfg(feature = "rocksdb")]
-pub mod rocks;
-pub(crate) mod router;
-pub mod seed;
-mod sessions;
-pub mod snapshot;
-mod snapshot_receiver;
-mod snapshot_sender;
-mod space;
-mod state_checksum;
-mod state_machine;
-pub(crate) mod status;
-pub mod stores;
-mod survey;
-pub(crate) mod system_placement;
-mod upkeep;
+pub(crate) mod placement;
+pub mod recovery;
+pub mod replica;
+pub(crate) mod requests;
+pub(crate) mod transport;
 
 pub use context::Leadership;
+pub use requests::gateway_calls::MetadataService;
+pub use transport::router::RaftService;
 
-/// Every failpoint of applying and of snapshots. At each the process may end without any acknowledged thing being lost.
+/// The failpoints in applying entries and in snapshots. A crash at any of them loses no
+/// acknowledged write.
 pub const FAILPOINTS: &[&str] = &[
     "apply-before-commit",
     "apply-after-commit",
@@ -68,26 +45,32 @@ pub const FAILPOINTS: &[&str] = &[
     "install-after-pointer",
 ];
 
-/// Every failpoint of a recovery after a lost quorum: its steps, and what who hears of it notes. What was acknowledged to a majority that is
-/// gone may be lost then; ending at one of these loses nothing more.
+/// The failpoints in recovering from a lost quorum, and in adopting the result on other nodes.
+/// Recovery may lose writes that only the lost majority had, but a crash here loses nothing more.
 pub const RECOVERY_FAILPOINTS: &[&str] =
     &["recovery-copied", "recovery-before-vote", "recovery-before-start", "adoption-noted"];
 
-pub use gateway_calls::MetadataService;
-pub use router::RaftService;
-
 #[cfg(test)]
 mod tests {
-    use super::{FAILPOINTS, RECOVERY_FAILPOINTS, seed};
+    use std::fs;
+    use std::path::Path;
+
+    use super::recovery::seed;
+    use super::{FAILPOINTS, RECOVERY_FAILPOINTS};
+
+    /// Concatenates all files at or below a path.
+    fn read_sources(path: &Path) -> String {
+        if path.is_file() {
+            return fs::read_to_string(path).expect("source files are text");
+        }
+        let entries = fs::read_dir(path).expect("the source folder exists");
+        entries.map(|entry| read_sources(&entry.expect("the folder is readable").path())).collect()
+    }
 
     #[test]
     fn every_failpoint_is_listed_once() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/consensus");
-        let files = std::fs::read_dir(folder)
-            .expect("the sources are here")
-            .map(|file| file.expect("a file of the sources").path());
-        let sources: String =
-            files.map(|file| std::fs::read_to_string(&file).expect("text")).collect();
+        let sources = read_sources(Path::new(folder));
         let listed = [FAILPOINTS, RECOVERY_FAILPOINTS].concat();
         assert_eq!(sources.matches("fail_point!(").count(), listed.len(), "none is missing");
         for name in listed {

@@ -1,18 +1,20 @@
-//! What can go wrong when metadata are asked or changed, each with what the caller can do.
+//! Errors from starting, querying and changing the metadata, and how callers can handle them.
 
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1::Rejection;
 use skep_placement::ids::{GroupId, NodeId};
 
-use crate::wire::meta::v1::Rejection;
+/// The time that a caller is advised to wait before it retries.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Why the metadata of a node did not start. The node must not serve.
+/// A failure to start a node's metadata. The node must not serve requests.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The options contradict themselves; all faults are listed.
-    #[error("the options of the metadata are wrong: {}", faults.join("; "))]
+    /// The options are invalid.
+    #[error("invalid metadata options: {}", faults.join("; "))]
     Options {
-        /// Each fault as a sentence.
+        /// One message per invalid option.
         faults: Vec<String>,
     },
     /// The log cannot be opened.
@@ -21,78 +23,79 @@ pub enum StartError {
     /// The folder of a group's replica cannot be used.
     #[error("the replica of group {group} in {folder} cannot be opened: {problem}")]
     Replica {
-        /// Whose replica.
+        /// The replica's group.
         group: GroupId,
-        /// Its folder.
+        /// The replica's folder.
         folder: String,
-        /// What is wrong.
+        /// A description of the problem.
         problem: String,
     },
-    /// The node has no replica of the system group and was not told which one to begin.
+    /// The node has no replica of the system group, and the options specify none to create.
     #[error(
         "this node has no replica of the system group yet: start it with `skep init` or `skep join`"
     )]
     NoSystemReplica,
-    /// The log holds another replica of the system group than the node was told.
+    /// The system group replica in the log differs from the one in the options.
     #[error(
-        "the log of this node holds replica {found} of the system group, but the node is told to be replica {expected}: correct the configured folder"
+        "the log of this node holds replica {found} of the system group, but the node is \
+         configured as replica {expected}: correct the configured folder"
     )]
     OtherSystemReplica {
-        /// What the node was told.
+        /// The Raft id in the options.
         expected: u64,
-        /// What its log says.
+        /// The Raft id in the log.
         found: u64,
     },
 }
 
-/// Why a command was not done, or is not known to be done.
+/// The reason why a command failed or has an unknown outcome.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ProposeError {
-    /// The command was applied and refused; nothing was changed.
+    /// The state machine rejected the command. Nothing was changed.
     #[error("refused: {0:?}")]
     Rejected(Rejection),
-    /// Nothing was proposed and nothing was changed; a later try may succeed.
-    #[error("the metadata are not available: {why}")]
+    /// The command was not proposed. A retry may succeed.
+    #[error("the metadata is not available: {why}")]
     Unavailable {
-        /// For people.
+        /// A human-readable reason.
         why: String,
-        /// When to try again.
+        /// The time to wait before retrying.
         retry_after: Duration,
     },
-    /// The command may have been done or may still be done. Never try it again under a new id.
-    #[error("it is unknown whether the command was done: {why}")]
+    /// The command may have been applied, or may be applied later. Never retry it under a new id.
+    #[error("it is unknown whether the command was applied: {why}")]
     Unknown {
-        /// For people.
+        /// A human-readable reason.
         why: String,
     },
-    /// Too much waits already; nothing was proposed.
-    #[error("too many commands wait")]
+    /// Too many commands are queued. The command was not proposed.
+    #[error("too many commands are queued; try again later")]
     TooBusy,
-    /// The command is larger than an entry may be.
+    /// The command exceeds the maximum size of a log entry.
     #[error("the command has {bytes} bytes, the limit is {limit}")]
     TooLarge {
-        /// Its encoded length.
+        /// The command's encoded length.
         bytes: u64,
-        /// The limit.
+        /// The maximum length in bytes.
         limit: u64,
     },
-    /// The leader's disk is nearly full; only commands that free space are taken.
-    #[error("the disk of the metadata is nearly full")]
+    /// The leader's disk is nearly full, so it accepts only commands that free space.
+    #[error("the metadata disk is nearly full")]
     NoSpace,
     /// There is no such group.
     #[error("there is no group {0}")]
     NoSuchGroup(GroupId),
 }
 
-/// Why a question was not answered. Absence is an answer, never an error.
+/// A failed query. A missing entry is reported in the answer, never as an error.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum QueryError {
-    /// No answer that is surely fresh could be had in time.
-    #[error("the metadata are not available: {why}")]
+    /// No linearizable answer was available before the deadline.
+    #[error("the metadata is not available: {why}")]
     Unavailable {
-        /// For people.
+        /// A human-readable reason.
         why: String,
-        /// When to try again.
+        /// The time to wait before retrying.
         retry_after: Duration,
     },
     /// There is no such group.
@@ -101,31 +104,25 @@ pub enum QueryError {
 }
 
 impl QueryError {
-    /// Makes the error for what may be better soon.
+    /// Creates the error for a transient failure.
     pub(crate) fn unavailable(why: impl Into<String>) -> Self {
-        QueryError::Unavailable {
-            why: why.into(),
-            retry_after: crate::consensus::limits::RETRY_AFTER,
-        }
+        QueryError::Unavailable { why: why.into(), retry_after: RETRY_AFTER }
     }
 }
 
 impl ProposeError {
-    /// Makes the error for what was surely not proposed.
+    /// Creates the error for a command that was definitely not proposed.
     pub(crate) fn unavailable(why: impl Into<String>) -> Self {
-        ProposeError::Unavailable {
-            why: why.into(),
-            retry_after: crate::consensus::limits::RETRY_AFTER,
-        }
+        ProposeError::Unavailable { why: why.into(), retry_after: RETRY_AFTER }
     }
 }
 
-/// Why no channel to a node can be had.
+/// A failure to get a channel to another node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("node {node} cannot be reached: {why}")]
 pub struct PeerError {
-    /// Which node.
+    /// The unreachable node.
     pub node: NodeId,
-    /// For people.
+    /// A human-readable reason.
     pub why: String,
 }

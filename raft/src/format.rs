@@ -1,6 +1,8 @@
-//! What is stored and sent as bytes of our own making: fixed little-endian fields, a version first, lengths checked, nothing left over.
+//! Skep's own binary formats: a version followed by fixed-width little-endian fields. Decoders
+//! check all lengths and reject trailing bytes.
 //!
-//! Each format has a frozen byte vector a version in its tests; a new version keeps the decoder of the one before it.
+//! The tests contain a frozen byte vector for each version of each format. A new version must keep
+//! the decoder of the previous one.
 
 pub(crate) mod fields;
 pub mod raft_types;

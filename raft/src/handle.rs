@@ -1,51 +1,55 @@
-//! The only door to metadata: commands, questions, leadership, and the services for other nodes.
+//! [`Metadata`], the only entry point to the replicated metadata: commands, queries, leadership and
+//! the gRPC services for other nodes.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    Answer, ClusterCommand, Command, CreateFolder, Done, EntryPath, InitCluster, Outcome, Query,
+    RootOf, TreeCommand, cluster_command, command, outcome, tree_command,
+};
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, NodeId, Stamp};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::consensus::context::Context;
-use crate::consensus::hand_over::{HandOver, hand_over};
-use crate::consensus::{
-    Leadership, MetadataService, RaftService, clocks, forward, full_leader, groups, limits, line,
-    reconciler, replicated, status, system_placement,
-};
+use crate::consensus::leadership::hand_over::{HandOver, hand_over};
+use crate::consensus::leadership::{clock_monitor, full_leader};
+use crate::consensus::placement::{groups, reconciler, system_placement};
+use crate::consensus::replica::{replicated, status};
+use crate::consensus::requests::forwarder;
+use crate::consensus::transport::line;
+use crate::consensus::{Leadership, MetadataService, RaftService, limits};
 use crate::errors::{ProposeError, QueryError, StartError};
 use crate::log::{DiskFiles, Log, LogError, LogOptions};
 use crate::options::{MetadataOptions, Peers};
 use crate::recovery::{Choice, RecoverError, Recovered, Survey};
-use crate::system_view::SystemView;
 use crate::types::MemberNode;
-use crate::wire::meta::v1::{
-    Answer, ClusterCommand, Command, CreateFolder, Done, EntryPath, InitCluster, Outcome, Query,
-    RootOf, TreeCommand, cluster_command, command, outcome, tree_command,
-};
 use crate::wire::raft::v1::ReplicaStatus;
 use crate::wire::raft::v1::metadata_server::MetadataServer;
 use crate::wire::raft::v1::raft_server::RaftServer;
 
-/// The datasource that the first command makes for the common files.
+/// The datasource that `InitCluster` creates for the common files.
 const FIRST_DATASOURCE: DatasourceId = DatasourceId(1);
-/// The name of their folder in it.
+/// The name of the common files folder in that datasource.
 const COMMON_FOLDER: &str = "common-files";
 
-/// What a command that was done gave.
+/// The result of a successful command.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Proposed {
     /// The command's stamp.
     pub stamp: Stamp,
-    /// Its entry's index in the group's log.
+    /// The index of the command's entry in the group's log.
     pub index: u64,
-    /// What came of it.
+    /// The value that the state machine returned.
     pub done: Done,
 }
 
-/// The metadata of a node. Clones are the same; the last must be closed by [`Metadata::close`].
+/// A handle to a node's metadata. Clones share their state. Call [`Metadata::close`] before
+/// dropping the last one.
 #[derive(Clone)]
 pub struct Metadata {
     context: Arc<Context>,
@@ -59,10 +63,11 @@ impl fmt::Debug for Metadata {
 }
 
 impl Metadata {
-    /// Opens the log and every replica that this node has begun, and starts them.
+    /// Opens the log and starts every replica that exists on this node.
     ///
     /// # Errors
-    /// The options, the log or a replica's folder are wrong; each error is a sentence for the operator and the node must not serve.
+    /// The options are invalid, or the log or a replica's folder is unusable. The message is meant
+    /// for the operator, and the node must not serve requests.
     pub async fn start(
         options: MetadataOptions,
         peers: Arc<dyn Peers>,
@@ -84,19 +89,21 @@ impl Metadata {
         system_placement::start(&self.context).await?;
         groups::start_known(&self.context).await?;
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        tasks.spawn(forward::run(Arc::clone(&self.context)));
-        tasks.spawn(line::run(Arc::clone(&self.context)));
+        tasks.spawn(forwarder::run(Arc::clone(&self.context)));
+        tasks.spawn(line::run(Arc::clone(&self.context.lines), self.context.stop.subscribe()));
         tasks.spawn(groups::run(Arc::clone(&self.context)));
         tasks.spawn(full_leader::run(Arc::clone(&self.context)));
         tasks.spawn(reconciler::run(Arc::clone(&self.context)));
-        tasks.spawn(clocks::run(Arc::clone(&self.context)));
+        tasks.spawn(clock_monitor::run(Arc::clone(&self.context)));
         Ok(())
     }
 
-    /// Begins the cluster: this node's replica of the system group becomes its only member, and the command its first.
+    /// Initialises a cluster: makes this node the only member of the system group and applies
+    /// `command` as its first command.
     ///
     /// # Errors
-    /// As [`Metadata::propose`]; a cluster that has begun refuses the command. After any error begin again with an empty folder.
+    /// See [`Metadata::propose`]. An initialised cluster rejects the command. After any error,
+    /// start over with an empty folder.
     pub async fn init_cluster(&self, command: InitCluster) -> Result<Proposed, ProposeError> {
         let replica = self
             .context
@@ -118,7 +125,8 @@ impl Metadata {
         Ok(begun)
     }
 
-    /// Makes the folder that the workspace of the common files shows. Its datasource has only just been made, so this waits until the group answers.
+    /// Creates the root folder of the common files workspace. Its datasource has only just been
+    /// created, so this retries until the group is available.
     async fn make_common_folder(&self, entry: Bytes) -> Result<(), ProposeError> {
         let path = EntryPath {
             base: Bytes::copy_from_slice(&EntryId::ROOT.0),
@@ -138,7 +146,7 @@ impl Metadata {
         loop {
             let made = self.propose(FIRST_DATASOURCE.into(), command.clone(), deadline).await;
             match made {
-                // Making it twice under the same id is making it once.
+                // Retrying is safe: creating the folder with the same id is idempotent.
                 Err(
                     ProposeError::NoSuchGroup(_)
                     | ProposeError::Unavailable { .. }
@@ -153,13 +161,15 @@ impl Metadata {
         }
     }
 
-    /// Has a command done exactly once, wherever its group is led.
+    /// Applies a command exactly once, forwarding it to the group's leader if necessary.
     ///
     /// # Errors
-    /// See [`ProposeError`]: after `Unknown` the command may have been done, after all others it surely was not.
+    /// See [`ProposeError`]. After `Unknown` the command may have taken effect. After any other
+    /// error it has not.
     ///
     /// # Cancel safety
-    /// Dropped, the command may or may not be done; it is never done later than the next command of this process in the group.
+    /// If the future is dropped, the command may or may not be applied, but never after this
+    /// process's next command in the same group.
     pub async fn propose(
         &self,
         group: GroupId,
@@ -183,7 +193,7 @@ impl Metadata {
         }
     }
 
-    /// Answers a question by a state that holds everything acknowledged before this call.
+    /// Runs a linearizable query: it sees every command acknowledged before this call.
     ///
     /// # Errors
     /// See [`QueryError`].
@@ -196,33 +206,35 @@ impl Metadata {
         self.context.query(group, query, deadline).await
     }
 
-    /// A view of the system group that holds everything acknowledged before this call. It stays as it is.
+    /// Returns an immutable view of the system group that includes every command acknowledged
+    /// before this call.
     ///
     /// # Errors
-    /// No such view can be had in time.
+    /// No such view is available before the deadline.
     pub async fn system(&self, deadline: Instant) -> Result<SystemView, QueryError> {
         self.context.system(deadline).await
     }
 
-    /// A view of the system group as this node's replica has it: for the cluster map, placement and status, never for rights.
+    /// Returns a possibly stale view of the local system replica. Use it for the cluster map,
+    /// placement and status, but never to check rights.
     #[must_use]
     pub fn system_stale(&self) -> SystemView {
         self.context.system_stale()
     }
 
-    /// Follows the applied index of the system group here.
+    /// Watches the applied index of the local system replica.
     #[must_use]
     pub fn watch_system(&self) -> watch::Receiver<u64> {
         self.context.system_applied.subscribe()
     }
 
-    /// Follows the applied index of a group's replica here; none where this node has no replica of it.
+    /// Watches the applied index of a group's local replica. Returns `None` if there is none.
     #[must_use]
     pub fn watch_applied(&self, group: GroupId) -> Option<watch::Receiver<u64>> {
         self.context.replica(group).map(|replica| replica.state.applied())
     }
 
-    /// The status of this node's replicas.
+    /// Returns the status of this node's replicas.
     #[expect(
         clippy::unused_async,
         reason = "the signature leaves room for asking the replicas themselves"
@@ -231,7 +243,7 @@ impl Metadata {
         self.context.replicas().iter().map(|replica| status::of(&self.context, replica)).collect()
     }
 
-    /// Whether this node leads a group, as far as it knows.
+    /// Returns true if this node believes that it leads the group.
     #[expect(
         clippy::unused_async,
         reason = "the signature leaves room for asking the replica itself"
@@ -240,9 +252,11 @@ impl Metadata {
         self.context.replica(group).is_some_and(|replica| replica.leads())
     }
 
-    /// Returns the log index up to which every voter of a group has the log; `None` unless this node leads the group.
+    /// Returns the log index that every voter of a group has reached, or `None` unless this node
+    /// leads the group.
     ///
-    /// A voter that was silent for longer than the grace period (`collect_after`) is not waited for.
+    /// Ignores voters that have been unresponsive for longer than the grace period
+    /// (`collect_after`).
     #[expect(
         clippy::unused_async,
         reason = "the signature leaves room for asking the replicas themselves"
@@ -254,19 +268,21 @@ impl Metadata {
         )
     }
 
-    /// Follows whether this node leads a group; for workers that run with the leader.
+    /// Watches this node's leadership of a group, for workers that run only on the leader.
     #[must_use]
     pub fn watch_leader(&self, group: GroupId) -> watch::Receiver<Leadership> {
         self.context.leadership(group).subscribe()
     }
 
-    /// How far this node's clock is ahead of its peers' median, in microseconds; nothing while no peer has told its own.
+    /// Returns how far this node's clock is ahead of its peers' median, in microseconds, or `None`
+    /// until a peer has reported its time.
     #[must_use]
     pub fn clock_offset_micros(&self) -> Option<i64> {
         self.context.clocks.offsets().own()
     }
 
-    /// How far another node's clock is ahead of the median of all that this node has read, in microseconds.
+    /// Returns how far a node's clock is ahead of the median of all sampled clocks, in
+    /// microseconds.
     #[must_use]
     pub fn clock_offset_micros_of(&self, node: NodeId) -> Option<i64> {
         if node == self.context.options.node {
@@ -276,7 +292,7 @@ impl Metadata {
         }
     }
 
-    /// The service that other nodes' replicas call.
+    /// Returns the service that replicas on other nodes call.
     #[must_use]
     pub fn raft_service(&self) -> RaftServer<RaftService> {
         let service = RaftServer::new(RaftService { context: Arc::clone(&self.context) });
@@ -285,7 +301,7 @@ impl Metadata {
             .max_encoding_message_size(limits::MESSAGE_BYTES_MAX)
     }
 
-    /// The service that other nodes' gateways call.
+    /// Returns the service that gateways on other nodes call.
     #[must_use]
     pub fn metadata_service(&self) -> MetadataServer<MetadataService> {
         let service = MetadataServer::new(MetadataService { context: Arc::clone(&self.context) });
@@ -294,20 +310,22 @@ impl Metadata {
             .max_encoding_message_size(limits::MESSAGE_BYTES_MAX)
     }
 
-    /// Asks every node what it has of a group; works also without a quorum of any group.
+    /// Collects the state of a group's replicas from every node. Needs no quorum in any group.
     pub async fn survey(&self, group: GroupId) -> Survey {
         self.context.survey_group(group).await
     }
 
-    /// Has a group that has lost its quorum go on from the replica that a survey chose. What only others had is lost.
+    /// Recovers a group that has lost its quorum from the replica that a survey chose. Entries that
+    /// only other replicas had are lost.
     ///
     /// # Errors
-    /// [`RecoverError`]: after `Refused` and `Changed` nothing was changed; after `Failed` the same call goes on where it was.
+    /// See [`RecoverError`]. After `Refused` or `Changed`, nothing was modified. After `Failed`,
+    /// repeating the call resumes the recovery.
     pub async fn recover(&self, group: GroupId, choice: Choice) -> Result<Recovered, RecoverError> {
         self.context.recover_group(group, choice).await
     }
 
-    /// Hands every leadership over to a member that has caught up, if there is one.
+    /// Transfers the leadership of each group that this node leads to an up-to-date member, if any.
     pub async fn drain(&self) {
         let replicas = self.context.replicas();
         for replica in replicas.iter().filter(|replica| replica.leads()) {
@@ -317,12 +335,13 @@ impl Metadata {
         }
     }
 
-    /// Lets other nodes' lines to this one end when what has come by them is answered; without this a server that waits for its calls would wait for ever.
+    /// Closes incoming call streams once their pending calls are answered. Without this, a graceful
+    /// server shutdown would never finish.
     pub fn end_lines(&self) {
         self.context.lines_end.send_replace(true);
     }
 
-    /// Ends all tasks, all replicas and the log, and waits for them.
+    /// Stops all tasks, all replicas and the log, and waits for them.
     pub async fn close(&self) {
         self.context.stop.send_replace(true);
         let mut tasks =
@@ -338,12 +357,12 @@ impl Metadata {
         }
         let context = Arc::clone(&self.context);
         if tokio::task::spawn_blocking(move || context.log.close()).await.is_err() {
-            tracing::error!("the log did not close in order");
+            tracing::error!("the log did not close cleanly");
         }
     }
 }
 
-/// Opens the log on a blocking thread: it reads all segments.
+/// Opens the log on a blocking thread, because that reads all segments.
 async fn open_log(options: &MetadataOptions) -> Result<Log, StartError> {
     let mut salt = options.salt;
     let draw = Box::new(move || {

@@ -1,13 +1,20 @@
-//! The segment log: one log of 64 MiB files for all Raft groups of a node.
+//! The segment log: one write-ahead log shared by all Raft groups of a node. Applied state is kept
+//! in the store, not here.
 //!
-//! It is not a log of applied state: that is the store's. It promises that what was acknowledged is there after a crash or a power cut, and that
-//! damage is refused with a sentence, never skipped (the one exception: damage of the newest batch before a later one is durable passes for a
-//! torn tail; batches that hold a vote are therefore written twice). How: [`writer`] makes one batch at a time durable; [`recovery`] decides what
-//! counts; at every start a new [`segment`] begins that repeats the last valid batch. The rules are model-checked: `models/src/segment_log.rs`,
-//! rule set "repaired".
+//! The log guarantees that:
+//!
+//! - Every acknowledged write survives a crash or power cut.
+//! - Corruption is reported as an error and never skipped. There is one exception: until a later
+//!   batch is durable, corruption of the newest batch looks like a torn tail. Batches that contain
+//!   a vote are therefore written twice.
+//!
+//! The [`writer`] makes one batch durable at a time, and [`recovery`] decides which batches are
+//! valid. Every startup creates a new [`segment`] that repeats the last valid batch. These rules
+//! are model-checked in `chaos-tests/models/src/segment_log.rs`, as the rule set "repaired".
 
 mod batch;
 mod disk;
+mod durable;
 mod error;
 mod files;
 mod group;
@@ -23,7 +30,6 @@ mod shared;
 mod storage;
 pub mod testing;
 mod writer;
-mod written;
 
 use std::any::Any;
 use std::fmt;
@@ -38,19 +44,19 @@ pub use disk::DiskFiles;
 pub use error::LogError;
 pub use files::{LogFile, LogFiles};
 pub use group::GroupLog;
-use header::Header;
-pub use memory::Done;
-use memory::{GroupMemory, Memory};
+use header::SegmentHeader;
+pub use memory::OnDurable;
+use memory::{GroupMemory, LogMemory};
 use record::Record;
 pub use record::{GroupKey, LogEntry, LogPosition, StoredVote};
-use recovery::Identity;
+use recovery::LogOwner;
 pub use set_aside::make_room;
-use shared::Shared;
-pub use shared::{OnFatal, Pressure};
+use shared::LogShared;
+pub use shared::{OnLogFailure, Pressure};
 pub(crate) use storage::decode;
 use writer::Writer;
 
-/// Every failpoint of the log. At each the process may end without any acknowledged thing being lost.
+/// The log's crash failpoints. A crash at any of them loses no acknowledged write.
 pub const FAILPOINTS: &[&str] = &[
     "log-before-write",
     "log-before-sync",
@@ -61,27 +67,27 @@ pub const FAILPOINTS: &[&str] = &[
     "log-before-unlink",
 ];
 
-/// The sync of the log that tests leave out to see that they would notice. It lies.
+/// The failpoint that skips the sync but reports success, to check that tests detect data loss.
 pub const SKIP_SYNC: &str = "log-skip-sync";
 
-/// The sync of the log that tests make fail, as a device that dies does.
+/// The failpoint that fails the sync, like a dying device.
 pub const FAIL_SYNC: &str = "log-fail-sync";
 
-/// Draws the salt of a new segment; it must not repeat itself from one start to the next.
+/// Generates the salt of each new segment. The sequence must differ between restarts.
 pub type Salt = Box<dyn FnMut() -> u32 + Send>;
 
-/// What a log is opened with.
+/// The options for [`Log::open`].
 pub struct LogOptions {
-    /// Whose log it is; another cluster's is refused.
+    /// The cluster that the log must belong to.
     pub cluster: ClusterId,
-    /// Whose log it is; another node's is refused.
+    /// The node that the log must belong to.
     pub node: NodeId,
-    /// Whether an empty folder is right: only at the first start of a node.
+    /// Allows an empty folder. Set this only on a node's first start.
     pub allow_empty: bool,
-    /// Draws the salt of each new segment.
+    /// Generates the salt of each new segment.
     pub salt: Salt,
-    /// Called when a write or sync has failed; in production it ends the process.
-    pub on_fatal: OnFatal,
+    /// Runs when a write or sync has failed. In production it terminates the process.
+    pub on_fatal: OnLogFailure,
     /// See [`limits::SEGMENT_BYTES_MAX`].
     pub segment_bytes_max: u64,
     /// See [`limits::CACHE_BYTES_MAX`].
@@ -93,9 +99,9 @@ pub struct LogOptions {
 }
 
 impl LogOptions {
-    /// Makes options with the limits of [`limits`], for a folder that must not be empty.
+    /// Creates options with the default [`limits`], for a folder that must already contain a log.
     #[must_use]
-    pub fn new(cluster: ClusterId, node: NodeId, salt: Salt, on_fatal: OnFatal) -> Self {
+    pub fn new(cluster: ClusterId, node: NodeId, salt: Salt, on_fatal: OnLogFailure) -> Self {
         Self {
             cluster,
             node,
@@ -121,10 +127,10 @@ impl fmt::Debug for LogOptions {
 
 /// The log of a node.
 pub struct Log {
-    shared: Arc<Shared>,
-    /// The writer, until it is closed.
+    shared: Arc<LogShared>,
+    /// The writer thread, or `None` once the log is closed.
     thread: Mutex<Option<JoinHandle<()>>>,
-    /// Keeps other processes off the folder, until it is closed.
+    /// The folder's exclusive lock, held until the log is closed.
     lock: Mutex<Option<Box<dyn Any + Send + Sync>>>,
     files: Arc<dyn LogFiles>,
 }
@@ -139,8 +145,8 @@ impl Log {
     /// Opens the log in a folder and starts its writer. Blocks while it reads all segments.
     ///
     /// # Errors
-    /// The folder is in use, another's, damaged, empty though it must not be, or cannot be read and written. Each is a sentence for the operator;
-    /// the node must not start.
+    /// The folder is in use, corrupt, unexpectedly empty or inaccessible, or belongs to another
+    /// node. The message is meant for the operator, and the node must not start.
     pub fn open(options: LogOptions, files: Arc<dyn LogFiles>) -> Result<Self, LogError> {
         let (log, writer) = Self::prepare(options, files)?;
         let spawned =
@@ -151,7 +157,7 @@ impl Log {
         Ok(log)
     }
 
-    /// Recovers, begins a new segment, and returns a log whose writer nobody runs yet.
+    /// Recovers the log and creates a new segment. Returns the writer without starting it.
     fn prepare(
         mut options: LogOptions,
         files: Arc<dyn LogFiles>,
@@ -160,28 +166,33 @@ impl Log {
             std::io::ErrorKind::WouldBlock => LogError::Locked { folder: files.folder() },
             _ => LogError::io("lock", files.folder(), error),
         })?;
-        let identity = Identity { cluster: options.cluster, node: options.node };
+        let identity = LogOwner { cluster: options.cluster, node: options.node };
         let mut recovery = recovery::recover(files.as_ref(), identity)?;
         recovery::check_present(files.as_ref(), &recovery, options.allow_empty)?;
-        let header = Header {
+        let header = SegmentHeader {
             cluster: options.cluster,
             node: options.node,
             segment: recovery.next_segment,
             first: recovery.last.as_ref().map_or(recovery.next_number, |last| last.number),
             salt: (options.salt)(),
             sector: files.sector_bytes(),
-            points: recovery.written.points.clone(),
+            hard_state: recovery.durable.hard_state.clone(),
         };
         let last = recovery.finish(header.segment, header.stored_bytes())?;
+        assert_eq!(
+            header.first + u64::from(last.is_some()),
+            recovery.next_number,
+            "a new segment must repeat every batch that it supersedes"
+        );
         remove_unfinished(files.as_ref())?;
         let segment =
             segment::create(files.as_ref(), &header, last.as_ref().map(|last| &last.body))?;
         recovery.files.insert(segment.number, Arc::clone(&segment.file));
-        if let Some(segment_use) = recovery.written.segments.get_mut(&segment.number) {
+        if let Some(segment_use) = recovery.durable.segments.get_mut(&segment.number) {
             segment_use.bytes = segment.end;
         }
-        let memory = Memory::new(recovery.groups, recovery.files, options.cache_bytes_max);
-        let shared = Arc::new(Shared::new(
+        let memory = LogMemory::new(recovery.groups, recovery.files, options.cache_bytes_max);
+        let shared = Arc::new(LogShared::new(
             memory,
             options.idle_delay,
             options.kept_bytes_max,
@@ -193,20 +204,20 @@ impl Log {
             identity,
             salt: options.salt,
             segment_bytes_max: options.segment_bytes_max,
-            written: recovery.written,
+            durable: recovery.durable,
             segment,
             next_number: recovery.next_number,
-            // What was recovered is repeated once and not proven by a later batch yet.
+            // The last recovered batch was rewritten, and no later batch proves it yet.
             unproven: last.is_some(),
         };
         writer.remove_oldest()?;
         Ok((Self { shared, thread: Mutex::new(None), lock: Mutex::new(Some(lock)), files }, writer))
     }
 
-    /// Returns a group's log on this node, empty if it had none.
+    /// Returns a group's log, creating an empty one if necessary.
     ///
     /// # Errors
-    /// The node holds as many groups as it may.
+    /// The log already holds the maximum number of groups.
     pub fn group(&self, group: GroupId, raft: RaftId) -> Result<GroupLog, LogError> {
         let key = GroupKey { group, raft };
         let mut memory = self.shared.memory();
@@ -229,17 +240,18 @@ impl Log {
             .then(|| GroupLog { shared: Arc::clone(&self.shared), key })
     }
 
-    /// Lists the groups there are, in ascending order.
+    /// Lists all groups in ascending order.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupKey> {
         self.shared.memory().groups.keys().copied().collect()
     }
 
-    /// Removes a group's log for ever; `done` is called once that is durable. Its handles answer [`LogError::Removed`] from now on.
+    /// Removes a group's log permanently and calls `done` once that is durable. Existing handles
+    /// return [`LogError::Removed`] from now on.
     ///
     /// # Errors
     /// There is no such group or the log has stopped; `done` is not called.
-    pub fn remove(&self, group: GroupId, raft: RaftId, done: Done) -> Result<(), LogError> {
+    pub fn remove(&self, group: GroupId, raft: RaftId, done: OnDurable) -> Result<(), LogError> {
         let key = GroupKey { group, raft };
         let mut memory = self.shared.memory();
         memory.check_running()?;
@@ -250,27 +262,29 @@ impl Log {
         Ok(())
     }
 
-    /// Sets space aside while the disk has plenty, and gives some up when it has next to none. Blocks for a few system calls.
+    /// Reserves space while the disk has plenty, and releases some when it is nearly full. Blocks
+    /// for a few system calls.
     ///
     /// # Errors
-    /// The file system refuses; the log works all the same.
+    /// A system call failed. The log remains usable.
     pub fn adjust_space(&self) -> std::io::Result<()> {
         self.files.adjust_space()
     }
 
-    /// Follows how full the log is, and which groups must snapshot.
+    /// Watches the log's disk usage and the groups that must take a snapshot.
     #[must_use]
     pub fn pressure(&self) -> watch::Receiver<Pressure> {
         self.shared.pressure()
     }
 
-    /// The groups that must snapshot and purge so that the oldest segment can go; empty while there is room.
+    /// Returns the current [`Pressure::pinning`] groups.
     #[must_use]
     pub fn pinning_groups(&self) -> Vec<GroupKey> {
         self.shared.pressure().borrow().pinning.clone()
     }
 
-    /// Makes durable what waits, stops the writer and gives the folder free. Blocks; what is asked afterwards is refused.
+    /// Flushes queued requests, stops the writer and unlocks the folder. Blocks until finished.
+    /// Later requests fail.
     pub fn close(&self) {
         {
             let mut memory = self.shared.memory();
@@ -292,7 +306,7 @@ impl Drop for Log {
     }
 }
 
-/// Removes what a crash left of segments that were never finished.
+/// Removes the unfinished segments that a crash left behind.
 fn remove_unfinished(files: &dyn LogFiles) -> Result<(), LogError> {
     let names =
         files.list().map_err(|error| LogError::io("list the folder of", files.folder(), error))?;

@@ -1,20 +1,22 @@
-//! Names of the metrics of consensus. Labels: `group` is the number of the group, at most 64 values.
+//! The names of the consensus metrics. The `group` label is the group's id and has at most 64
+//! values.
 
 use metrics::{Unit, describe_counter, describe_gauge, describe_histogram};
 
-/// Commands proposed by this process, by `group` and `result` (done, rejected, unavailable, unknown, busy, other).
+/// Commands proposed by this process, by `group` and `result` (done, rejected, unavailable,
+/// unknown, busy, other).
 pub const COMMANDS_TOTAL: &str = "skep_raft_commands_total";
 
 /// Seconds from a command's proposal to its outcome as its caller saw it, by `group`.
 pub const COMMAND_SECONDS: &str = "skep_raft_command_seconds";
 
-/// Commands packed into one entry by a leader here, by `group`.
+/// Commands per log entry built by a local leader, by `group`.
 pub const ENTRY_COMMANDS: &str = "skep_raft_entry_commands";
 
-/// Commands brought to a leader on another node in one call.
+/// Commands per call forwarded to a remote leader.
 pub const FORWARDED_COMMANDS: &str = "skep_raft_forwarded_commands";
 
-/// Commands that wait for a leader here, by `group`.
+/// Commands queued at a local leader, by `group`.
 pub const WAITING_COMMANDS: &str = "skep_raft_waiting_commands";
 
 /// Read ids fetched, by `group`; many reads share one.
@@ -29,10 +31,10 @@ pub const SNAPSHOTS_BUILT_TOTAL: &str = "skep_raft_snapshots_built_total";
 /// Snapshots received and installed, by `group`.
 pub const SNAPSHOTS_INSTALLED_TOTAL: &str = "skep_raft_snapshots_installed_total";
 
-/// Whether this node leads the group (1) or not (0), by `group`.
+/// 1 if this node leads the group and 0 otherwise, by `group`.
 pub const LEADS: &str = "skep_raft_leads";
 
-/// Calls of other nodes that were refused because their envelope was wrong, by `reason`.
+/// Calls from other nodes rejected for an invalid envelope, by `reason`.
 pub const REFUSED_CALLS_TOTAL: &str = "skep_raft_refused_calls_total";
 
 /// Steps that the reconciler took, by `step`.
@@ -41,7 +43,7 @@ pub const RECONCILER_STEPS_TOTAL: &str = "skep_raft_reconciler_steps_total";
 /// Seconds that this node's clock is ahead of its peers' median.
 pub const CLOCK_OFFSET_SECONDS: &str = "skep_raft_clock_offset_seconds";
 
-/// Gives every metric of this crate its help text; called once by the node.
+/// Registers the help text of every metric in this crate. The node calls this once.
 pub fn describe() {
     describe_counter!(COMMANDS_TOTAL, "Commands proposed by this node, by group and result.");
     describe_histogram!(
@@ -52,18 +54,14 @@ pub fn describe() {
     describe_histogram!(
         ENTRY_COMMANDS,
         Unit::Count,
-        "Commands that a leader here packed into one entry, by group."
+        "Commands per log entry built by a local leader, by group."
     );
     describe_histogram!(
         FORWARDED_COMMANDS,
         Unit::Count,
-        "Commands sent to a leader elsewhere by one call, by group."
+        "Commands per call forwarded to a remote leader, by group."
     );
-    describe_gauge!(
-        WAITING_COMMANDS,
-        Unit::Count,
-        "Commands that wait for a leader here, by group."
-    );
+    describe_gauge!(WAITING_COMMANDS, Unit::Count, "Commands queued at a local leader, by group.");
     describe_counter!(
         READ_IDS_TOTAL,
         "Read ids fetched from leaders, by group; many reads share one."
@@ -77,7 +75,7 @@ pub fn describe() {
     describe_gauge!(LEADS, "1 if this node leads the group, else 0.");
     describe_counter!(
         REFUSED_CALLS_TOTAL,
-        "Calls of other nodes refused for their envelope, by reason."
+        "Calls from other nodes rejected for an invalid envelope, by reason."
     );
     describe_counter!(
         RECONCILER_STEPS_TOTAL,

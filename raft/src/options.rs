@@ -1,4 +1,4 @@
-//! What the metadata of a node are started with.
+//! The options and injected dependencies of a node's metadata.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -8,12 +8,12 @@ use std::time::Duration;
 use skep_placement::ids::{BootNumber, ClusterId, Generation, NodeId, RaftId};
 use tonic::transport::Channel;
 
-use crate::consensus::stores::StoreFactory;
 use crate::errors::PeerError;
+use crate::store::StoreFactory;
 
-/// Tells the time; handed in, so that a simulation can set it.
+/// A wall clock. It is injected so that simulations can control time.
 pub trait Clock: Send + Sync {
-    /// Microseconds since the Unix epoch.
+    /// Returns the microseconds since the Unix epoch.
     fn now_micros(&self) -> u64;
 }
 
@@ -23,96 +23,102 @@ impl<F: Fn() -> u64 + Send + Sync> Clock for F {
     }
 }
 
-/// Reaches other nodes.
+/// Provides connections to other nodes.
 pub trait Peers: Send + Sync {
-    /// Returns a channel that reaches exactly this node (its certificate is checked).
+    /// Returns a channel to `node` that verifies the node's certificate.
     ///
     /// # Errors
-    /// The node's address is not known, or it has none.
+    /// The node has no known address.
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError>;
 }
 
-/// Who calls, as its certificate says. The node adds it to the extensions of each request; a call without it is refused.
+/// The caller's identity, taken from its certificate. The node adds it to the extensions of each
+/// request, and calls without it are rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerIdentity {
     /// The calling node.
     pub node: NodeId,
 }
 
-/// Below so much free space the metadata take only what frees some, in hundredths of the file system.
+/// The default free-space floor, as a percentage of the file system. Below the floor, only commands
+/// that free space are accepted.
 pub const FREE_SPACE_FLOOR_PERCENT: u64 = 5;
 
-/// So many free bytes are enough on a file system of any size.
+/// The upper limit of the free-space floor in bytes, however large the file system is.
 pub const FREE_SPACE_FLOOR_BYTES_MAX: u64 = 8 << 30;
 
 /// Measures the file system of the data folder.
 pub trait FreeSpace: Send + Sync {
-    /// Returns free and total bytes, or nothing if they cannot be had (then nothing is refused).
+    /// Returns the free and total bytes, or `None` if unknown, in which case no floor is enforced.
     fn free_and_total(&self) -> Option<(u64, u64)>;
 }
 
-/// Called once with a sentence when the node cannot go on; in production it ends the process.
+/// A hook that runs once, with a message, on a fatal error. In production it terminates the
+/// process.
 pub type OnFatal = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// What the metadata of a node are started with.
+/// The options for starting a node's metadata.
 #[derive(Clone)]
 pub struct MetadataOptions {
-    /// The cluster.
+    /// The cluster's id.
     pub cluster: ClusterId,
-    /// This node.
+    /// This node's id.
     pub node: NodeId,
-    /// This process.
+    /// This process's boot number.
     pub boot: BootNumber,
     /// The folder for the log and the groups' states.
     pub data_dir: PathBuf,
-    /// The placement of the system group on this node: 1 on the first node, else what the join answered. A node that has one may leave it out.
+    /// The Raft id of the local system replica: 1 on the first node, otherwise the id from the join
+    /// response. May be `None` if the replica already exists.
     pub system_raft_id: Option<RaftId>,
-    /// The system group's generation as the join answered it; used until this node's own replica knows it.
+    /// The system group's generation from the join response, used until the local replica has it.
     pub system_generation: Generation,
-    /// Whether an empty log is right: only at the first start of a node.
+    /// Allows an empty log. Set this only on a node's first start.
     pub first_start: bool,
-    /// Opens states.
+    /// Opens the state store of each replica.
     pub stores: Arc<dyn StoreFactory>,
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
-    /// The seed of what must merely differ from one start to the next.
+    /// The seed for values that only need to differ between restarts.
     pub salt: u32,
-    /// Ends the process.
+    /// Terminates the process after a fatal error.
     pub on_fatal: OnFatal,
-    /// Measures the data folder; the file system itself if left out.
+    /// Measures the data folder's free space. The default asks the file system.
     pub free_space: Arc<dyn FreeSpace>,
-    /// Below so much free space only commands that free some are taken, in hundredths of the whole; at most 50. Never more
-    /// than [`FREE_SPACE_FLOOR_BYTES_MAX`].
+    /// The percentage of free space, at most 50, below which only commands that free space are
+    /// accepted. The floor is capped at [`FREE_SPACE_FLOOR_BYTES_MAX`].
     pub free_space_floor_percent: u64,
-    /// How often a leader is heard at least.
+    /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// The shortest time without a leader after which a voter stands for election.
+    /// The minimum time without a leader before a voter starts an election.
     pub election_timeout_min: Duration,
-    /// The longest time without a leader after which a voter stands for election.
+    /// The maximum time without a leader before a voter starts an election.
     pub election_timeout_max: Duration,
-    /// Bytes of a segment of the log.
+    /// The size of a log segment in bytes.
     pub log_segment_bytes: u64,
-    /// Bytes of log kept on this node, all groups together.
+    /// The maximum size of this node's log in bytes, across all groups.
     pub log_kept_bytes: u64,
-    /// A snapshot is built after so many bytes of log.
+    /// The number of log bytes that triggers a snapshot.
     pub snapshot_log_bytes: u64,
-    /// A snapshot is built after so many commands.
+    /// The number of commands that triggers a snapshot.
     pub snapshot_commands: u64,
-    /// Entries kept behind a snapshot for followers that are a little late.
+    /// The number of entries retained before a snapshot, for followers that lag slightly.
     pub kept_entries: u64,
-    /// How often the reconciler looks.
+    /// The interval between reconciler runs.
     pub reconcile_interval: Duration,
-    /// Replaces a voter that was silent so long, unless the cluster sets its own time.
+    /// The time until an unresponsive voter is replaced, unless the cluster overrides it.
     pub silent_voter: Duration,
-    /// How often the other nodes' clocks are read.
+    /// The interval at which other nodes' clocks are sampled.
     pub clock_interval: Duration,
-    /// How often the leader of a group has idle sessions closed.
+    /// The interval at which a group's leader closes idle sessions.
     pub session_sweep_interval: Duration,
-    /// How often the leader of a datasource's group has expired uploads ended.
+    /// The interval at which a datasource's leader aborts expired uploads.
     pub upload_sweep_interval: Duration,
-    /// How often the leader of a datasource's group prunes versions and history, and takes apart what was deleted.
+    /// The interval at which a datasource's leader prunes versions and history and reaps deleted
+    /// entries.
     pub prune_sweep_interval: Duration,
-    /// The grace period: a content without versions is kept so long for its readers, then its chunks are deleted. At least one second.
+    /// The grace period for which an unreferenced content stays readable before its chunks are
+    /// deleted. At least one second.
     pub collect_after: Duration,
 }
 
@@ -127,21 +133,21 @@ impl fmt::Debug for MetadataOptions {
     }
 }
 
-/// Who a node is and where its data lie: what every set of options needs.
+/// A node's identity and data folder, which have no defaults.
 #[derive(Clone, Debug)]
 pub struct NodeIdentity {
-    /// The cluster.
+    /// The cluster's id.
     pub cluster: ClusterId,
-    /// This node.
+    /// This node's id.
     pub node: NodeId,
-    /// This process.
+    /// This process's boot number.
     pub boot: BootNumber,
     /// The folder for the log and the groups' states.
     pub data_dir: PathBuf,
 }
 
 impl MetadataOptions {
-    /// Makes options with the defaults of a production node.
+    /// Creates options with production defaults.
     #[must_use]
     pub fn new(
         identity: NodeIdentity,
@@ -185,7 +191,7 @@ impl MetadataOptions {
     /// Checks everything that can be checked without the disk.
     ///
     /// # Errors
-    /// All faults, each a sentence.
+    /// Returns one message per invalid option.
     pub fn validate(&self) -> Result<(), Vec<String>> {
         let mut faults = Vec::new();
         if self.heartbeat < Duration::from_millis(10) {
@@ -201,7 +207,7 @@ impl MetadataOptions {
             faults.push("the free-space floor is above 50 %".to_owned());
         }
         if self.snapshot_log_bytes == 0 || self.snapshot_commands == 0 {
-            faults.push("snapshots after nothing".to_owned());
+            faults.push("the snapshot thresholds must be greater than zero".to_owned());
         }
         if self.log_kept_bytes < self.log_segment_bytes.saturating_mul(4) {
             faults.push("fewer than four segments of log are kept".to_owned());
@@ -212,16 +218,16 @@ impl MetadataOptions {
             || self.upload_sweep_interval.is_zero()
             || self.prune_sweep_interval.is_zero()
         {
-            faults.push("an interval of nothing".to_owned());
+            faults.push("all intervals must be greater than zero".to_owned());
         }
         if self.collect_after < Duration::from_secs(1) {
-            faults.push("contents without versions are kept for less than a second".to_owned());
+            faults.push("the grace period (collect_after) is less than a second".to_owned());
         }
         if faults.is_empty() { Ok(()) } else { Err(faults) }
     }
 }
 
-/// Asks the file system of a folder.
+/// Measures a folder's free space with `statvfs`.
 struct FileSystemSpace {
     folder: PathBuf,
 }

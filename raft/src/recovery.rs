@@ -1,11 +1,22 @@
-//! What is left of a group after a lost quorum, and which replica it goes on from. Pure.
+//! Chooses the replica from which a group is recovered after losing its quorum. Performs no I/O.
 //!
-//! The group goes on from the replica of the newest generation with the highest last log id; votes decide only between equals. **No reachable replica has
-//! a committed entry that the chosen one lacks**: let an entry be committed in term T at index i. The chosen log ends in a term t. If t > T, the
-//! leader of t had the entry before it appended its first own one, and the log is a prefix of what that leader had. If t = T, the log is a prefix of that
-//! leader's, and reaches i if any log that ends in T does. If t < T, no reachable log ends in T or later, so none has it. (The order of votes proves
-//! nothing: a replica that voted late for a leader that is lost may miss entries that another one, which did not vote, has.) What only unreachable
-//! replicas have may be lost: nobody who is left can say whether there is anything.
+//! The choice is the replica with the highest last log id in the newest generation. Votes only
+//! break ties.
+//!
+//! **No reachable replica has a committed entry that the chosen one lacks.** Suppose that an entry
+//! was committed in term T at index i, and that the chosen log ends in term t:
+//!
+//! - If t > T, the leader of t had the entry before it appended any of its own, and the chosen log
+//!   is a prefix of that leader's log.
+//! - If t = T, the chosen log is a prefix of the log of T's leader, and it reaches i if any
+//!   reachable log that ends in T does.
+//! - If t < T, no reachable log ends in T or later, so none has the entry.
+//!
+//! Choosing by vote would be wrong: a replica that recently voted for a lost leader may lack
+//! entries that a replica with an older vote has.
+//!
+//! Entries that only unreachable replicas have may be lost, and the survivors cannot determine
+//! whether any exist.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,109 +29,109 @@ use crate::format::raft_types::{FormatError, decode_log_id, decode_membership, d
 use crate::types::{LogId, MemberNode};
 use crate::wire::raft::v1::SurveyedReplica;
 
-/// A place in a group's log. Ordered as Raft orders them.
+/// A log position in a survey, ordered like Raft log ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Position {
+pub struct SurveyPosition {
     /// The term of the entry's leader.
     pub term: u64,
-    /// Its Raft id.
+    /// The Raft id of the entry's leader.
     pub leader: u64,
-    /// The index.
+    /// The entry's index.
     pub index: u64,
 }
 
-impl From<LogId> for Position {
+impl From<LogId> for SurveyPosition {
     fn from(id: LogId) -> Self {
         Self { term: id.leader_id.term, leader: id.leader_id.node_id, index: id.index }
     }
 }
 
-impl From<Position> for LogId {
-    fn from(position: Position) -> Self {
+impl From<SurveyPosition> for LogId {
+    fn from(position: SurveyPosition) -> Self {
         let leader_id = crate::types::LeaderId { term: position.term, node_id: position.leader };
         LogId { leader_id, index: position.index }
     }
 }
 
-impl fmt::Display for Position {
+impl fmt::Display for SurveyPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}:{}", self.term, self.leader, self.index)
     }
 }
 
-/// One replica that a node has.
+/// The state of one replica, as reported by its node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Replica {
-    /// Its Raft id.
+pub struct ReplicaReport {
+    /// The replica's Raft id.
     pub raft_id: u64,
-    /// The generation of the group that it belongs to; 0: the cluster map places it nowhere.
+    /// The replica's generation, or 0 if it is not in the cluster map.
     pub generation: u64,
-    /// Whether it runs.
+    /// True if the replica is running.
     pub running: bool,
     /// The term and the Raft id it last voted for.
     pub vote: Option<(u64, u64)>,
-    /// The last entry it has; none: it holds nothing.
-    pub last: Option<Position>,
-    /// The last entry in its state.
-    pub applied: Option<Position>,
+    /// The replica's last entry, or `None` if it is empty.
+    pub last: Option<SurveyPosition>,
+    /// The last applied entry.
+    pub applied: Option<SurveyPosition>,
     /// The last entry that it knows to be committed.
-    pub committed: Option<Position>,
-    /// The newest membership it has: sets of voters by Raft id, a quorum of each of which decides.
+    pub committed: Option<SurveyPosition>,
+    /// The voter sets of its latest membership, by Raft id. A quorum needs a majority of each set.
     pub voters: Vec<BTreeSet<u64>>,
-    /// Where its members are, by Raft id.
+    /// The members as pairs of Raft id and node id.
     pub members: Vec<(u64, u64)>,
 }
 
-/// A node and what it has.
+/// One node's response to a survey.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SurveyedNode {
-    /// Its id.
+    /// The node's id.
     pub node: u64,
-    /// Why it could not be asked; none: it answered.
+    /// The reason why the node was unreachable, or `None` if it responded.
     pub unreachable: Option<String>,
     /// Its replicas of the group.
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<ReplicaReport>,
 }
 
-/// The replica that a group would go on from.
+/// The replica from which a group would be recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Choice {
-    /// Where it is.
+    /// The node that hosts the replica.
     pub node: u64,
-    /// Its Raft id.
+    /// The replica's Raft id.
     pub raft_id: u64,
-    /// The last entry it has.
-    pub last: Position,
+    /// The replica's last entry.
+    pub last: SurveyPosition,
 }
 
-/// What was found.
+/// The state of a group's replicas across the cluster, and whether it can be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Survey {
     /// The group's id.
     pub group: u64,
-    /// Its generation, as far as it is known.
+    /// The group's last known generation.
     pub generation: u64,
     /// Every node of the cluster.
     pub nodes: Vec<SurveyedNode>,
-    /// Whether the replicas that can be reached are a quorum: then there is nothing to recover.
+    /// True if the reachable replicas form a quorum, so that no recovery is needed.
     pub has_quorum: bool,
-    /// A recovery was begun and its node can be reached: it only has to be waited for.
+    /// True if a recovery is already in progress on a reachable node.
     pub under_way: bool,
-    /// The replica to go on from; none: nobody who answers has one.
+    /// The replica to recover from, or `None` if no reachable node has one.
     pub choice: Option<Choice>,
     /// The last entry that any reachable replica knows to be committed.
-    pub committed: Option<Position>,
-    /// Nodes with a voter that is not there: what only they have may be lost.
+    pub committed: Option<SurveyPosition>,
+    /// The nodes of missing voters. Entries that only they have may be lost.
     pub missing: Vec<u64>,
 }
 
-impl Replica {
-    /// Reads what a node says of a replica.
+impl ReplicaReport {
+    /// Decodes a node's report of a replica.
     ///
     /// # Errors
-    /// It is no description of this version.
+    /// A field is malformed or has an unknown version.
     pub(crate) fn read(found: &SurveyedReplica) -> Result<Self, FormatError> {
-        let position = |bytes: &[u8]| decode_log_id(bytes).map(|id| id.map(Position::from));
+        let position = |bytes: &[u8]| decode_log_id(bytes).map(|id| id.map(SurveyPosition::from));
         let membership: Members<u64, MemberNode> = decode_membership(&found.membership)?;
         let vote = if found.vote.is_empty() { None } else { Some(decode_vote(&found.vote)?) };
         Ok(Self {
@@ -138,7 +149,8 @@ impl Replica {
 }
 
 impl Survey {
-    /// Draws the conclusions. `begun` are the Raft ids, before and after, of a recovery that was begun.
+    /// Evaluates the nodes' responses. `begun` holds the old and new Raft id of a recovery in
+    /// progress.
     pub(crate) fn of(
         group: GroupId,
         generation: Generation,
@@ -183,7 +195,7 @@ impl Survey {
         }
     }
 
-    /// Why nothing is to be recovered; none: it may be.
+    /// Returns the reason why the group must not be recovered, or `None` if recovery may proceed.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
         let group = GroupId(self.group);
@@ -194,18 +206,16 @@ impl Survey {
         }
         if self.under_way {
             return Some(format!(
-                "group {group} is being recovered already: the node that goes on answers, give it a moment"
+                "group {group} is being recovered already: wait for that recovery to finish"
             ));
         }
         match self.choice {
-            None => Some(format!(
-                "no node that answers has a replica of group {group} with anything in it"
-            )),
+            None => Some(format!("no node that answers has a non-empty replica of group {group}")),
             Some(_) => None,
         }
     }
 
-    /// What may be lost, for people.
+    /// Describes for the operator which entries a recovery may lose.
     #[must_use]
     pub fn losses(&self) -> String {
         let Some(choice) = self.choice else { return "everything: no replica is left".to_owned() };
@@ -213,19 +223,21 @@ impl Survey {
             self.committed.map_or_else(|| "none".to_owned(), |position| position.to_string());
         if self.missing.is_empty() {
             return format!(
-                "nothing that was acknowledged; entry {} is the last, {committed} the last known to be committed",
+                "nothing that was acknowledged; entry {} is the last, {committed} the last known \
+                 to be committed",
                 choice.last
             );
         }
         let missing = self.missing.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
         format!(
-            "entries after {} that only the unreachable nodes have (nodes {missing}); the group's last entry known to be committed is {committed}",
+            "entries after {} that only the unreachable nodes have (nodes {missing}); the group's \
+             last entry known to be committed is {committed}",
             choice.last
         )
     }
 }
 
-/// Whether these are a majority of every set.
+/// Returns true if `those` contains a majority of every voter set.
 fn is_quorum(voters: &[BTreeSet<u64>], those: &BTreeSet<u64>) -> bool {
     !voters.is_empty()
         && voters
@@ -233,26 +245,26 @@ fn is_quorum(voters: &[BTreeSet<u64>], those: &BTreeSet<u64>) -> bool {
             .all(|set| !set.is_empty() && set.intersection(those).count() * 2 > set.len())
 }
 
-/// A replica that is to be gone on from.
+/// The replica from which a recovered group continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// Where it is.
+    /// The node that hosts the replica.
     pub node: NodeId,
     /// The new Raft id of its group's only member.
     pub raft_id: RaftId,
 }
 
-/// Why a group was not recovered.
+/// A failure to recover a group.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoverError {
-    /// There is nothing to recover, or nothing to recover it from; a sentence.
+    /// Recovery is unnecessary or impossible, for the given reason.
     #[error("{0}")]
     Refused(String),
-    /// What is left has changed since it was shown.
-    #[error("the replicas are not as they were shown any more: look again and decide anew")]
+    /// The replicas have changed since the survey.
+    #[error("the replicas have changed since they were shown: check them and try again")]
     Changed,
-    /// It failed, or is not known to be done; asking again is safe.
-    #[error("the group is not recovered yet: {0}; run it again, it goes on where it was")]
+    /// The recovery failed or its outcome is unknown. Retrying is safe.
+    #[error("the group is not recovered yet: {0}; run the command again to resume")]
     Failed(String),
 }
 
@@ -260,13 +272,13 @@ pub enum RecoverError {
 mod tests {
     use super::*;
 
-    fn at(term: u64, index: u64) -> Position {
-        Position { term, leader: 1, index }
+    fn at(term: u64, index: u64) -> SurveyPosition {
+        SurveyPosition { term, leader: 1, index }
     }
 
-    /// A replica on the node of the same number, of a group with five voters.
-    fn replica(raft_id: u64, vote: u64, last: Position) -> Replica {
-        Replica {
+    /// Builds a replica of a five-voter group. Its node id equals its Raft id.
+    fn replica(raft_id: u64, vote: u64, last: SurveyPosition) -> ReplicaReport {
+        ReplicaReport {
             raft_id,
             generation: 1,
             running: true,
@@ -279,9 +291,9 @@ mod tests {
         }
     }
 
-    fn survey(found: Vec<Replica>) -> Survey {
+    fn survey(found: Vec<ReplicaReport>) -> Survey {
         let node = |id: u64| {
-            let replicas: Vec<Replica> =
+            let replicas: Vec<ReplicaReport> =
                 found.iter().filter(|replica| replica.raft_id == id).cloned().collect();
             let unreachable = replicas.is_empty().then(|| "it does not answer".to_owned());
             SurveyedNode { node: id, unreachable, replicas }
@@ -289,13 +301,14 @@ mod tests {
         Survey::of(GroupId(1), Generation(1), (1..=5).map(node).collect(), None)
     }
 
-    fn chosen(found: Vec<Replica>) -> Option<u64> {
+    fn chosen(found: Vec<ReplicaReport>) -> Option<u64> {
         survey(found).choice.map(|choice| choice.node)
     }
 
     #[test]
     fn the_last_log_id_decides_before_the_vote() {
-        // Node 1 voted in term 9 for a leader that is lost; node 2 has what nodes 2, 3 and 4 committed in term 7.
+        // Node 1 voted in term 9 for a lost leader. Node 2 has the entries that nodes 2, 3 and 4
+        // committed in term 7.
         assert_eq!(
             chosen(vec![replica(1, 9, at(5, 100)), replica(2, 8, at(7, 120))]),
             Some(2),
@@ -320,7 +333,7 @@ mod tests {
 
     #[test]
     fn an_older_generation_never_wins() {
-        let newer = Replica { generation: 2, ..replica(2, 1, at(2, 5)) };
+        let newer = ReplicaReport { generation: 2, ..replica(2, 1, at(2, 5)) };
         assert_eq!(
             chosen(vec![replica(1, 9, at(9, 900)), newer]),
             Some(2),
@@ -329,10 +342,10 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_that_holds_nothing_is_no_choice() {
-        let empty = Replica { last: None, ..replica(1, 9, at(1, 1)) };
+    fn an_empty_replica_is_never_chosen() {
+        let empty = ReplicaReport { last: None, ..replica(1, 9, at(1, 1)) };
         let found = survey(vec![empty]);
-        assert_eq!(found.choice, None, "there is nothing to go on from");
+        assert_eq!(found.choice, None, "there is nothing to recover from");
         assert!(found.refusal().expect("it is refused").contains("no node"), "{found:?}");
     }
 
@@ -344,25 +357,26 @@ mod tests {
         assert!(whole.refusal().expect("it is refused").contains("has a quorum"), "{whole:?}");
         let mut parked = [1, 3, 5].map(|id| replica(id, 1, at(1, 1)));
         parked[0].running = false;
-        assert!(!survey(parked.to_vec()).has_quorum, "who does not run does not vote");
-        let joint = |id| Replica {
+        assert!(!survey(parked.to_vec()).has_quorum, "a stopped replica does not vote");
+        let joint = |id| ReplicaReport {
             voters: vec![(1..=3).collect(), (3..=5).collect()],
             ..replica(id, 1, at(1, 1))
         };
         assert!(
             !survey(vec![joint(1), joint(2), joint(3)]).has_quorum,
-            "of both halves of a change"
+            "a joint membership needs both majorities"
         );
-        assert!(survey(vec![joint(2), joint(3), joint(4)]).has_quorum, "here it is one of both");
+        assert!(survey(vec![joint(2), joint(3), joint(4)]).has_quorum, "both majorities exist");
     }
 
     #[test]
-    fn what_may_be_lost_is_said() {
+    fn possible_losses_are_reported() {
         let found = survey(vec![replica(1, 9, at(5, 100))]);
         assert_eq!(found.missing, [2, 3, 4, 5], "nodes that do not answer");
         assert_eq!(
             found.losses(),
-            "entries after 5-1:100 that only the unreachable nodes have (nodes 2, 3, 4, 5); the group's last entry known to be committed is 1-1:1"
+            "entries after 5-1:100 that only the unreachable nodes have (nodes 2, 3, 4, 5); the \
+             group's last entry known to be committed is 1-1:1"
         );
         assert_eq!(found.refusal(), None, "it may be recovered");
     }
@@ -374,6 +388,6 @@ mod tests {
             Survey::of(GroupId(1), Generation(1), nodes.clone(), Some([RaftId(from), RaftId(70)]))
         };
         assert!(again(1).refusal().expect("it is refused").contains("already"), "its node answers");
-        assert_eq!(again(2).refusal(), None, "its node does not answer, so another goes on");
+        assert_eq!(again(2).refusal(), None, "its node is unreachable, so another may recover");
     }
 }

@@ -1,7 +1,8 @@
-//! The types openraft is used with: what an entry carries, what applying it answers, who a member is.
+//! The type configuration for openraft: entry payloads, apply results and member identities.
 //!
-//! A proposal and its answer are opaque bytes here; the commands and outcomes inside have their own versioned encoding. How entries, votes and
-//! memberships themselves look on disk and on the wire is decided in [`crate::format::raft_types`], never by serde.
+//! Proposals and their results are opaque bytes here, since commands and outcomes have their own
+//! versioned encoding. Entries, votes and memberships are encoded for disk and wire by
+//! [`crate::format::raft_types`], never by serde.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -12,7 +13,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use skep_placement::ids::NodeId;
 
 openraft::declare_raft_types!(
-    /// The types of every Raft group. Members are named by their `RaftId`, one leader id is (term, `RaftId`).
+    /// The types of every Raft group. A member's id is its `RaftId`, and a leader id is (term,
+    /// `RaftId`).
     pub TypeConfig:
         D = Proposal,
         R = Applied,
@@ -28,15 +30,15 @@ pub type LeaderId = openraft::type_config::alias::LeaderIdOf<TypeConfig>;
 pub type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
 /// A log entry.
 pub type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
-/// What a log entry carries.
+/// The payload of a log entry.
 pub type Payload = openraft::type_config::alias::PayloadOf<TypeConfig>;
 /// The members of a group: one configuration, or two while it changes.
 pub type Membership = openraft::Membership<u64, MemberNode>;
-/// A membership with the entry that made it.
+/// A membership and the log id of its entry.
 pub type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
-/// What a snapshot covers.
+/// A snapshot's last log id and membership.
 pub type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
-/// The running consensus of one group's replica.
+/// The running Raft instance of one replica.
 pub type Raft<StateMachine> = openraft::Raft<TypeConfig, StateMachine>;
 
 /// Defines a newtype of opaque bytes that serde writes as a byte string.
@@ -84,7 +86,7 @@ opaque_bytes!(
     Applied
 );
 
-/// Reads a byte string, or a sequence of bytes where the format knows no byte strings.
+/// Deserializes a byte string, or a sequence of bytes in formats without byte strings.
 struct OpaqueBytes;
 
 impl<'de> Visitor<'de> for OpaqueBytes {
@@ -111,15 +113,16 @@ impl<'de> Visitor<'de> for OpaqueBytes {
     }
 }
 
-/// Where a member of a group runs. Its address is looked up in the cluster map, so that a node may move.
+/// The node that hosts a group member. Its address is looked up in the cluster map, so it may
+/// change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberNode {
-    /// The number of the node's [`NodeId`].
+    /// The raw value of the [`NodeId`].
     pub node_id: u64,
 }
 
 impl MemberNode {
-    /// The node it runs on.
+    /// Returns the node's id.
     #[must_use]
     pub fn node(self) -> NodeId {
         NodeId(self.node_id)
@@ -138,9 +141,10 @@ impl fmt::Display for MemberNode {
     }
 }
 
-/// A snapshot as openraft passes it on: the folder with its files, which stays until whoever holds this has used it.
+/// A snapshot as passed through openraft: a folder of files that is kept until the holder has used
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotFiles {
-    /// The folder.
+    /// The folder that contains the snapshot's files.
     pub dir: PathBuf,
 }

@@ -12,7 +12,7 @@ mod feed;
 mod harness;
 #[path = "consensus/recovery.rs"]
 mod recovery;
-#[path = "state_machine/replayed.rs"]
+#[path = "../metadata/tests/state_machine/replayed.rs"]
 mod replayed;
 #[path = "consensus/sessions.rs"]
 mod sessions;
@@ -26,30 +26,30 @@ use futures_util::future::join_all;
 use harness::{
     Cluster, DATA, Settings, create_folder, has_folder, later, make_folder, soon, until,
 };
+use skep_metadata::wire::meta::v1::{Proposal, outcome};
 use skep_placement::ids::{GroupId, NodeId};
 use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::options::Peers as _;
-use skep_raft::wire::meta::v1::{Proposal, outcome};
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::raft_client::RaftClient;
 use skep_raft::wire::raft::v1::{AppendRequest, Envelope, ProposeRequest, Status};
 use tokio::time::Instant;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_node_begins_works_and_starts_again() {
+async fn a_single_node_initialises_serves_and_restarts() {
     let mut cluster = Cluster::begin(Settings::default()).await;
     make_folder(cluster.node(1), "before", 1, later()).await.expect("one node is a quorum");
     let refused = cluster.node(1).metadata.init_cluster(harness::init()).await;
     assert!(
         matches!(refused, Err(ProposeError::Rejected(_))),
-        "a cluster begins once: {refused:?}"
+        "a cluster is initialised only once: {refused:?}"
     );
     let node = cluster.kill(NodeId(1)).await;
     cluster.restart(node).await;
     let node = cluster.node(1);
-    assert!(has_folder(node, "before", later()).await.unwrap(), "what was acknowledged is there");
-    assert!(!has_folder(node, "after", later()).await.unwrap(), "what was not is not");
-    make_folder(node, "after", 2, later()).await.expect("it goes on");
+    assert!(has_folder(node, "before", later()).await.unwrap(), "acknowledged writes survive");
+    assert!(!has_folder(node, "after", later()).await.unwrap(), "nothing else exists");
+    make_folder(node, "after", 2, later()).await.expect("writes succeed");
     let view = node.metadata.system(later()).await.unwrap();
     assert_eq!(view.nodes().unwrap().len(), 1, "the cluster map is there");
     assert_eq!(node.metadata.replicas().await.len(), 3, "the system group and two datasources");
@@ -62,7 +62,8 @@ async fn three_nodes_lose_a_leader_and_no_command() {
     let leader = cluster.leader(DATA).await;
     let other = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();
     let metadata = cluster.node(other.0).metadata.clone();
-    // Each command would be refused if it were applied twice; whatever was under way when the leader goes is tried again.
+    // Each command would be rejected if applied twice. Those in flight when the leader dies are
+    // retried.
     let proposing = tokio::spawn(async move {
         let one = |number: u32| {
             let metadata = metadata.clone();
@@ -111,10 +112,10 @@ async fn a_command_sent_twice_is_done_once() {
     let other = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();
     let channel = cluster.peers(other).channel(leader).unwrap();
     let envelope = envelope(other, DATA);
-    let open = skep_raft::wire::meta::v1::OpenSession { node: other.0, boot: 1 };
-    let open = skep_raft::wire::meta::v1::Command {
-        what: Some(skep_raft::wire::meta::v1::command::What::OpenSession(open)),
-        ..skep_raft::wire::meta::v1::Command::default()
+    let open = skep_metadata::wire::meta::v1::OpenSession { node: other.0, boot: 1 };
+    let open = skep_metadata::wire::meta::v1::Command {
+        what: Some(skep_metadata::wire::meta::v1::command::What::OpenSession(open)),
+        ..skep_metadata::wire::meta::v1::Command::default()
     };
     let send = |proposal: Proposal| {
         let mut client = MetadataClient::new(channel.clone());
@@ -190,7 +191,7 @@ async fn a_late_joiner_gets_a_snapshot() {
     for name in ["f0", "f119"] {
         assert!(has_folder(joined, name, later()).await.unwrap(), "{name} is there");
     }
-    // Of what it got nothing is lost by a restart.
+    // The installed snapshot survives a restart.
     let node = cluster.kill(id).await;
     cluster.restart(node).await;
     assert!(has_folder(cluster.node(id.0), "f119", later()).await.unwrap(), "after a restart too");
@@ -198,11 +199,11 @@ async fn a_late_joiner_gets_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_log_makes_idle_groups_let_go() {
+async fn a_full_log_makes_idle_groups_purge() {
     let segment = 64 * 1024;
     let mut cluster =
         Cluster::begin(Settings { log_segment_bytes: segment, ..Settings::default() }).await;
-    // The system group and the second datasource hold the oldest segments and have nothing to do.
+    // The system group and the second datasource are idle and pin the oldest segments.
     for round in 0..60 {
         let one = |place: u32| {
             let (cluster, number) = (&cluster, round * 50 + place);
@@ -226,20 +227,20 @@ async fn a_full_log_makes_idle_groups_let_go() {
     let name = format!("2999-{}", "x".repeat(200));
     assert!(
         has_folder(cluster.node(1), &name, later()).await.unwrap(),
-        "what was acknowledged is there"
+        "acknowledged writes survive"
     );
     cluster.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_a_quorum_errors_come_soon_and_say_so() {
+async fn requests_fail_promptly_without_a_quorum() {
     let mut cluster = Cluster::grown(3, Settings::default()).await;
     make_folder(cluster.node(1), "before", 1, later()).await.unwrap();
     for id in [2, 3] {
         drop(cluster.kill(NodeId(id)).await);
     }
     let alone = cluster.node(1);
-    // However many are on their way when the others are gone.
+    // Every command must fail, however many are in flight when the quorum is lost.
     let many = (1_000..1_600).map(|number| async move {
         make_folder(alone, &format!("f{number}"), number, soon()).await
     });
@@ -255,9 +256,9 @@ async fn without_a_quorum_errors_come_soon_and_say_so() {
         let result = make_folder(alone, &format!("f{number}"), number, soon()).await;
         assert!(asked.elapsed() < Duration::from_secs(5), "an answer within five seconds");
         match result {
-            // A leader that does not know yet that it is alone appends; nobody can say what becomes of that.
+            // Until the leader notices that it is alone, it appends entries with unknown outcomes.
             Err(ProposeError::Unknown { .. }) => {
-                assert!(Instant::now() < limit, "it never learns that it is alone")
+                assert!(Instant::now() < limit, "it never learns that it is alone");
             }
             Err(ProposeError::Unavailable { .. }) => break,
             other => panic!("without a quorum: {other:?}"),
@@ -271,18 +272,18 @@ async fn without_a_quorum_errors_come_soon_and_say_so() {
     cluster.close().await;
 }
 
-/// A database that could not flush would lose what the log lets go of.
+/// A database that cannot flush would lose the entries that the log purges.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_state_that_fails_in_the_background_ends_the_node() {
+async fn a_background_store_failure_stops_the_node() {
     let cluster = Cluster::begin(Settings::default()).await;
     make_folder(cluster.node(1), "before", 1, later()).await.unwrap();
     assert!(cluster.node(1).take_fatal().is_empty(), "nothing has failed yet");
     cluster.world.failed.store(true, std::sync::atomic::Ordering::Relaxed);
     let told = std::sync::Mutex::new(Vec::new());
-    until("the node says that it cannot go on", || async {
+    until("the node reports a fatal error", || async {
         let mut told = told.lock().unwrap();
         told.extend(cluster.node(1).take_fatal());
-        // The system group and two datasources, each once.
+        // The system group and both datasources each report once.
         told.len() == 3
     })
     .await;
@@ -312,7 +313,9 @@ async fn a_silent_voter_is_replaced() {
         })
     })
     .await;
-    make_folder(cluster.node(spare.0), "after", 1, later()).await.expect("the group goes on");
+    make_folder(cluster.node(spare.0), "after", 1, later())
+        .await
+        .expect("the group accepts writes");
     cluster.close().await;
 }
 
@@ -357,7 +360,7 @@ async fn a_call_with_a_wrong_envelope_is_refused() {
     assert_eq!(
         status.code(),
         tonic::Code::InvalidArgument,
-        "a right envelope comes as far as its content: {status}"
+        "a valid envelope reaches payload validation: {status}"
     );
     cluster.close().await;
 }
@@ -375,7 +378,7 @@ fn envelope(from: NodeId, group: GroupId) -> Envelope {
 }
 
 impl Cluster {
-    fn peers(&self, from: NodeId) -> harness::From {
-        harness::From::new(from, Arc::clone(&self.world.ports))
+    fn peers(&self, from: NodeId) -> harness::LoopbackPeers {
+        harness::LoopbackPeers::new(from, Arc::clone(&self.world.ports))
     }
 }

@@ -1,24 +1,25 @@
-//! Somebody who signed in, for one request: the view its rights are decided over, and the way from paths to proofs.
+//! The authenticated user of one request. A [`Caller`] turns paths into authorization proofs, using
+//! the system view that was read for the request.
 
 use std::sync::Arc;
 
+use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
-use skep_raft::system_view::SystemView;
 
 use super::App;
-use crate::auth::authenticator::{Asking, SignedIn};
+use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, Cluster, Job, ReadTree, Subject,
 };
 use crate::error_code::Failure;
+use crate::request_conditions::RequestConditions;
 use crate::request_context::RequestContext;
 use crate::service::metadata::{Namespace, VisibleNotes};
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
 use crate::service::{Service, instant};
-use crate::stated::Stated;
 
-/// A caller.
+/// An authenticated user, with the system view and the context of their request.
 #[derive(Clone, Debug)]
 pub struct Caller {
     app: App,
@@ -37,21 +38,21 @@ impl Caller {
         Self { app, who, view, context }
     }
 
-    /// The same caller over a view that holds all that was acknowledged before now.
+    /// Revalidates the caller against a fresh view that includes every acknowledged change.
     pub(crate) async fn refreshed(&self, context: &RequestContext) -> Result<Self, Failure> {
         let view = self.service().metadata().system(context.deadline()).await?;
         let who = self.who.still_valid(&view, self.app.authenticator().now_micros(&view)?)?;
         Ok(Self { app: self.app.clone(), who: Arc::new(who), view, context: context.clone() })
     }
 
-    /// The same caller with a new wait for metadata: a request about many things waits for each.
+    /// Returns the caller with a new metadata deadline. Bulk requests get one per item.
     pub(crate) fn continued(&self) -> Self {
         Self { context: self.context.continued(), ..self.clone() }
     }
 
-    /// The same caller with what the request says of locks and states.
-    pub(crate) fn stating(self, stated: Stated) -> Self {
-        Self { context: self.context.stating(stated), ..self }
+    /// Attaches the request's lock tokens and state conditions.
+    pub(crate) fn with_conditions(self, conditions: RequestConditions) -> Self {
+        Self { context: self.context.with_conditions(conditions), ..self }
     }
 
     pub(crate) fn app(&self) -> &App {
@@ -70,8 +71,8 @@ impl Caller {
         &self.context
     }
 
-    pub(crate) fn asking(&self) -> Asking<'_> {
-        Asking { view: &self.view, remote: self.context.remote }
+    pub(crate) fn sign_in_context(&self) -> SignInContext<'_> {
+        SignInContext { view: &self.view, remote: self.context.remote }
     }
 
     pub(crate) fn login(&self) -> &str {
@@ -86,11 +87,11 @@ impl Caller {
         self.who.identity().admin
     }
 
-    /// The place of a path that names a workspace.
+    /// Resolves a path that starts with a workspace slug.
     pub(crate) fn place(&self, path: UserPath) -> Result<Place, Failure> {
         let place = Place::find(&self.view, &self.who, path)?;
         if place.instant() != 0 {
-            // Whoever may not see the workspace learns nothing from how an instant is refused.
+            // Authorize first, so that an error about the instant cannot reveal a hidden workspace.
             let _may_see = self.authorize::<ReadTree, _>(place.clone())?;
             let shown = place.path().to_string();
             instant::check_past(place.instant(), self.service().now_micros())
@@ -99,7 +100,7 @@ impl Caller {
         Ok(place)
     }
 
-    /// The proof for what is noted under a namespace.
+    /// Authorizes an action on the notes in a namespace.
     pub(crate) fn namespace<A: Action>(
         &self,
         name: &str,
@@ -107,12 +108,12 @@ impl Caller {
         self.authorize(Namespace::find(&self.view, name)?)
     }
 
-    /// Hides from entries what the caller may not see of their notes.
+    /// Returns a filter that removes the notes that the caller may not read.
     pub(crate) fn visible_notes(&self) -> VisibleNotes {
         VisibleNotes::new(self.view.clone(), self.who.identity().clone())
     }
 
-    /// Decides about anything, over the view of this request.
+    /// Authorizes an action on any subject, using this request's view.
     pub(crate) fn authorize<A: Action, S: Subject>(
         &self,
         subject: S,
@@ -120,17 +121,17 @@ impl Caller {
         Authorized::decide(&self.view, Arc::clone(&self.who), subject)
     }
 
-    /// The proof for the place of a path.
+    /// Authorizes an action on a path.
     pub(crate) fn at<A: Action>(&self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
         self.authorize(self.place(path.clone())?)
     }
 
-    /// Proofs for the places of many paths.
+    /// Returns a cache for authorizing many paths.
     pub(crate) fn proofs<A: Action>(&self) -> Proofs<'_, A> {
         Proofs { caller: self, last: None }
     }
 
-    /// The proof for the place of a path as it was at an instant that the client names; of now, where it names none.
+    /// Authorizes an action on a path as of the instant `at`, or as it is now if `at` is empty.
     pub(crate) fn at_instant<A: Action>(
         &self,
         path: &UserPath,
@@ -144,30 +145,30 @@ impl Caller {
         self.authorize(place.at(instant::check_past(at, self.service().now_micros())?))
     }
 
-    /// The proof for one's own account.
+    /// Authorizes an action on the caller's own account.
     pub(crate) fn own<A: Action>(&self) -> Result<Authorized<A, Account>, Failure> {
         self.authorize(Account(self.user()))
     }
 
-    /// The proof for administrators.
+    /// Authorizes cluster administration.
     pub(crate) fn administer(&self) -> Result<Authorized<Administer, Cluster>, Failure> {
         self.authorize(Cluster)
     }
 
-    /// The proof for a job.
+    /// Authorizes an action on a job.
     pub(crate) fn job<A: Action>(&self, job: RecordId) -> Result<Authorized<A, Job>, Failure> {
         self.authorize(Job(job))
     }
 }
 
-/// Proofs for many places: what was decided of a workspace counts for those that follow in it.
+/// Authorizes many paths, reusing one decision for consecutive paths in the same workspace.
 pub(crate) struct Proofs<'a, A> {
     caller: &'a Caller,
     last: Option<Authorized<A, Place>>,
 }
 
 impl<A: Action> Proofs<'_, A> {
-    /// The proof for the place of a path.
+    /// Authorizes the action on a path.
     pub(crate) fn at(&mut self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
         if let Some(known) = self.last.as_ref().and_then(|last| last.also_at(path)) {
             return Ok(known);

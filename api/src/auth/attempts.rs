@@ -1,7 +1,8 @@
-//! Limits failed sign-ins in a table of bounded size on each node.
+//! Rate-limits failed sign-ins, using a bounded table on each node.
 //!
-//! Invariant: only failures for a login close it, and only to the address that they came from. So nobody is locked out by others behind the same address, nor by
-//! strangers elsewhere.
+//! Invariant: a login is blocked only by failures for that login, and only for the address they
+//! came from. Neither other users behind the same address nor attackers elsewhere can lock a user
+//! out.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -12,76 +13,80 @@ use tokio::time::Instant;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-/// Who fails: one login from one address, or anybody from it. IPv6 addresses count by their /64.
+/// The key under which failures are counted: one login at an address, or the whole address. IPv6
+/// addresses are grouped by /64.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Row {
+enum AttemptKey {
     Login(IpAddr, String),
     Address(IpAddr),
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Failures {
+struct FailureCount {
     count: u32,
     first: Instant,
 }
 
-/// Counts failures within a window.
+/// Counts failed sign-ins within a time window.
 #[derive(Debug, Default)]
 pub struct Attempts {
-    rows: Mutex<BTreeMap<Row, Failures>>,
+    rows: Mutex<BTreeMap<AttemptKey, FailureCount>>,
 }
 
-/// How soon the password of an attempt is checked.
+/// The delay before an attempt's password is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
-    /// At once.
+    /// Check immediately.
     AtOnce,
-    /// After a pause, because many other sign-ins from this address have failed. Never not at all: they may be other people's.
+    /// Pause first, because many sign-ins from this address have failed. The attempt is not
+    /// refused, since the failures may be other people's.
     AfterPause,
 }
 
 impl Attempts {
-    /// Refuses an attempt for a login that is closed to this address.
+    /// Refuses an attempt if the login is blocked for this address.
     ///
     /// # Errors
     /// [`ErrorCode::TooManyAttempts`] with the time to wait.
     pub fn check(&self, login: &str, address: IpAddr, now: Instant) -> Result<(), Failure> {
-        is_open(&self.rows(), login, address, now)
+        check_not_blocked(&self.rows(), login, address, now)
     }
 
-    /// Counts an attempt as failed, before its password is checked: whoever does not wait for the answer has guessed all the same.
+    /// Counts an attempt as failed before its password is checked, so that a guess counts even if
+    /// the client disconnects early.
     ///
     /// # Errors
-    /// [`ErrorCode::TooManyAttempts`] with the time to wait, if too many attempts for this login have failed from this address.
+    /// [`ErrorCode::TooManyAttempts`] with the time to wait, if too many attempts for this login
+    /// have failed from this address.
     pub fn begin(&self, login: &str, address: IpAddr, now: Instant) -> Result<Pace, Failure> {
         let mut rows = self.rows();
-        is_open(&rows, login, address, now)?;
-        count(&mut rows, of_login(login, address), now);
+        check_not_blocked(&rows, login, address, now)?;
+        count(&mut rows, login_key(login, address), now);
         let of_address = count(&mut rows, of_address(address), now);
         Ok(if of_address > limits::ATTEMPTS_PER_ADDRESS { Pace::AfterPause } else { Pace::AtOnce })
     }
 
-    fn rows(&self) -> MutexGuard<'_, BTreeMap<Row, Failures>> {
+    fn rows(&self) -> MutexGuard<'_, BTreeMap<AttemptKey, FailureCount>> {
         self.rows.lock().expect("no holder of this lock panics")
     }
 
-    /// Takes back what was counted of an attempt that had the right password, and forgets the earlier failures of its login.
+    /// Undoes the count for a successful attempt, and clears the login's earlier failures.
     pub fn succeeded(&self, login: &str, address: IpAddr) {
         let mut rows = self.rows();
-        rows.remove(&of_login(login, address));
+        rows.remove(&login_key(login, address));
         if let Some(failures) = rows.get_mut(&of_address(address)) {
             failures.count = failures.count.saturating_sub(1);
         }
     }
 }
 
-fn is_open(
-    rows: &BTreeMap<Row, Failures>,
+fn check_not_blocked(
+    rows: &BTreeMap<AttemptKey, FailureCount>,
     login: &str,
     address: IpAddr,
     now: Instant,
 ) -> Result<(), Failure> {
-    let Some(failures) = rows.get(&of_login(login, address)) else { return Ok(()) };
+    let Some(failures) = rows.get(&login_key(login, address)) else { return Ok(()) };
     let left = (failures.first + limits::ATTEMPT_WINDOW).saturating_duration_since(now);
     if failures.count < limits::ATTEMPTS_PER_LOGIN || left.is_zero() {
         return Ok(());
@@ -94,35 +99,36 @@ fn is_open(
 }
 
 /// Adds a failure to a row, and returns how many it has within the window.
-fn count(rows: &mut BTreeMap<Row, Failures>, row: Row, now: Instant) -> u32 {
+fn count(rows: &mut BTreeMap<AttemptKey, FailureCount>, row: AttemptKey, now: Instant) -> u32 {
     if rows.len() >= limits::ATTEMPTS_REMEMBERED {
         rows.retain(|_, failures| now < failures.first + limits::ATTEMPT_WINDOW);
     }
     if rows.len() >= limits::ATTEMPTS_REMEMBERED && !rows.contains_key(&row) {
-        // The row with the fewest failures is the least loss.
+        // Evict the row with the fewest failures, which loses the least information.
         if let Some(least) =
             rows.iter().min_by_key(|(_, failures)| failures.count).map(|(row, _)| row.clone())
         {
             rows.remove(&least);
         }
     }
-    let failures = rows.entry(row).or_insert(Failures { count: 0, first: now });
+    let failures = rows.entry(row).or_insert(FailureCount { count: 0, first: now });
     if now >= failures.first + limits::ATTEMPT_WINDOW {
-        *failures = Failures { count: 0, first: now };
+        *failures = FailureCount { count: 0, first: now };
     }
     failures.count = failures.count.saturating_add(1);
     failures.count
 }
 
-fn of_login(login: &str, address: IpAddr) -> Row {
-    Row::Login(network(address), login.to_owned())
+fn login_key(login: &str, address: IpAddr) -> AttemptKey {
+    AttemptKey::Login(network(address), login.to_owned())
 }
 
-fn of_address(address: IpAddr) -> Row {
-    Row::Address(network(address))
+fn of_address(address: IpAddr) -> AttemptKey {
+    AttemptKey::Address(network(address))
 }
 
-/// What an address counts as: an IPv6 address by its /64, which is one customer's.
+/// Returns the rate-limiting key of an address. For IPv6 this is the /64, which usually belongs to
+/// one customer.
 pub(super) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(six) => {
@@ -147,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_failures_close_one_login_from_one_address_until_the_window_ends() {
+    fn failures_block_one_login_from_one_address_until_the_window_ends() {
         let (attempts, now) = (Attempts::default(), Instant::now());
         let (here, there) = (address("10.0.0.1"), address("10.0.0.2"));
         for _ in 0..limits::ATTEMPTS_PER_LOGIN {
@@ -176,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_forgets_failures_of_the_login_and_is_none() {
+    fn a_success_clears_failures_and_is_not_counted() {
         let (attempts, now) = (Attempts::default(), Instant::now());
         for _ in 0..10 * limits::ATTEMPTS_PER_ADDRESS {
             assert_eq!(attempts.begin("alice", address("10.0.0.1"), now), Ok(Pace::AtOnce));

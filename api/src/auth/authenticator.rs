@@ -1,104 +1,104 @@
-//! Turns credentials into a user of the cluster, over a linearizable view.
+//! Authenticates credentials against a linearizable view of the system group.
 //!
-//! The invariant: a disabled account, a deleted or expired token and a session older than the account's last change sign nobody in, from the moment the
-//! change was acknowledged.
+//! Invariant: a disabled account, a deleted or expired token, and a session that predates the
+//! account's last change are all rejected as soon as the change is acknowledged.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use skep_metadata::state::rights::Identity;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, TokenRecord, UserRecord};
 use skep_placement::ids::{RecordId, Stamp};
-use skep_raft::state::rights::Identity;
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{JobRecord, TokenKind, TokenRecord, UserRecord};
 use tokio::time::Instant;
 
 use crate::auth::attempts::{Attempts, Pace, network};
 use crate::auth::credentials::Credentials;
 use crate::auth::password::Passwords;
-use crate::auth::remembered::{Account, RememberedPasswords};
+use crate::auth::remembered::{AccountRevision, RememberedPasswords};
 use crate::auth::secret::Secret;
-use crate::auth::sign_in_line::SignInLines;
+use crate::auth::sign_in_queue::SignInQueues;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{Clock, Random};
 use crate::{limits, metrics};
 
-/// By what somebody signed in.
+/// The method by which a user was authenticated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Means {
+enum SignInMethod {
     Password,
     Token {
         hash: [u8; 32],
     },
-    /// A job goes on for the user who asked for it.
+    /// A job runs on behalf of the user who started it.
     Job,
-    /// A shell on a node.
+    /// An operator runs the CLI on a node.
     Operator,
 }
 
-/// Somebody who signed in.
+/// An authenticated user.
 #[derive(Clone, Debug)]
 pub struct SignedIn {
     identity: Identity,
-    means: Means,
-    /// Bytes and entries in each folder of the user's own; 0: no limit.
+    method: SignInMethod,
+    /// The byte and entry limits for each of the user's home folders. 0 means unlimited.
     quota: (u64, u64),
 }
 
 impl SignedIn {
-    /// How many bytes and entries each folder of the user's own may hold; 0: no limit.
+    /// Returns the byte and entry limits for each of the user's home folders. 0 means unlimited.
     #[must_use]
     pub fn quota(&self) -> (u64, u64) {
         self.quota
     }
 
-    /// Who it is, for decisions.
+    /// Returns the identity used in authorization decisions.
     #[must_use]
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// The stored hash of the token used, if one was.
+    /// Returns the stored hash of the token, if the user authenticated with one.
     #[must_use]
     pub fn token_hash(&self) -> Option<[u8; 32]> {
-        match self.means {
-            Means::Token { hash } => Some(hash),
+        match self.method {
+            SignInMethod::Token { hash } => Some(hash),
             _ => None,
         }
     }
 
-    /// True for a shell on a node.
+    /// Returns true for an operator who runs the CLI on a node.
     pub(crate) fn is_operator(&self) -> bool {
-        self.means == Means::Operator
+        self.method == SignInMethod::Operator
     }
 
-    /// The user for whom a job runs.
+    /// Returns the user on whose behalf a job runs.
     ///
     /// # Errors
-    /// [`ErrorCode::Unauthorized`] if the account is gone or disabled.
+    /// [`ErrorCode::Unauthorized`] if the account was deleted or disabled.
     pub fn of_job(view: &SystemView, job: &JobRecord) -> Result<Self, Failure> {
         let id = RecordId::try_from(job.user.as_ref()).map_err(|_bad_id| gone())?;
         let user = view.user(id)?.ok_or_else(gone)?;
         Ok(Self {
-            identity: identity_of(&user, Bound::ToUser, Vec::new())?,
-            means: Means::Job,
+            identity: identity_of(&user, IdentityBinding::ToUser, Vec::new())?,
+            method: SignInMethod::Job,
             quota: quota_of(&user),
         })
     }
 
-    /// The user that a shell on a node acts for.
+    /// Looks up the user on whose behalf an operator acts.
     pub(crate) fn named(view: &SystemView, login: &str) -> Result<Self, Failure> {
         let unknown =
             || Failure::new(ErrorCode::NotFound, format!("there is no user named {login}"));
         let user = view.user_by_login(login)?.ok_or_else(unknown)?;
         Ok(Self {
-            identity: identity_of(&user, Bound::ToUser, Vec::new())?,
-            means: Means::Job,
+            identity: identity_of(&user, IdentityBinding::ToUser, Vec::new())?,
+            method: SignInMethod::Job,
             quota: quota_of(&user),
         })
     }
 
-    /// A shell on a node.
+    /// Returns the identity of an operator who runs the CLI on a node.
     pub(crate) fn operator() -> Self {
         let identity = Identity {
             user: RecordId::default(),
@@ -107,28 +107,28 @@ impl SignedIn {
             revision: 0,
             scopes: Vec::new(),
         };
-        Self { identity, means: Means::Operator, quota: (0, 0) }
+        Self { identity, method: SignInMethod::Operator, quota: (0, 0) }
     }
 
-    /// The same as it is now.
+    /// Revalidates the sign-in against a newer view.
     ///
     /// # Errors
-    /// [`ErrorCode::Unauthorized`] if the account or the token no longer signs in.
+    /// [`ErrorCode::Unauthorized`] if the account or the token is no longer valid.
     pub(crate) fn still_valid(&self, view: &SystemView, now_micros: u64) -> Result<Self, Failure> {
-        match &self.means {
-            Means::Token { hash } => by_token_hash(view, *hash, now_micros),
-            // The decision itself reads the account anew.
-            Means::Password | Means::Job | Means::Operator => Ok(self.clone()),
+        match &self.method {
+            SignInMethod::Token { hash } => by_token_hash(view, *hash, now_micros),
+            // The authorization decision rereads the account itself.
+            SignInMethod::Password | SignInMethod::Job | SignInMethod::Operator => Ok(self.clone()),
         }
     }
 }
 
-/// A request as the authenticator needs it.
+/// The parts of a request that the authenticator needs.
 #[derive(Clone, Copy, Debug)]
-pub struct Asking<'a> {
-    /// Linearizable, read for this request.
+pub struct SignInContext<'a> {
+    /// A linearizable view, read for this request.
     pub view: &'a SystemView,
-    /// Of the client.
+    /// The client's address.
     pub remote: IpAddr,
 }
 
@@ -137,7 +137,7 @@ pub struct Authenticator {
     passwords: Passwords,
     remembered: RememberedPasswords,
     attempts: Attempts,
-    lines: SignInLines,
+    queues: SignInQueues,
     clock: Arc<dyn Clock>,
 }
 
@@ -148,7 +148,7 @@ impl std::fmt::Debug for Authenticator {
 }
 
 impl Authenticator {
-    /// An authenticator that remembers nothing yet.
+    /// Creates an authenticator with empty caches.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>, random: &dyn Random) -> Self {
         Self {
@@ -159,65 +159,66 @@ impl Authenticator {
                 limits::PASSWORDS_REMEMBERED,
             ),
             attempts: Attempts::default(),
-            lines: SignInLines::default(),
+            queues: SignInQueues::default(),
             clock,
         }
     }
 
-    /// The hasher, which limits how many run at once.
+    /// Returns the password hasher, which limits the number of concurrent hashes.
     #[must_use]
     pub fn passwords(&self) -> &Passwords {
         &self.passwords
     }
 
-    /// Who sends these credentials.
+    /// Authenticates credentials.
     ///
     /// # Errors
     /// [`ErrorCode::Unauthorized`] or [`ErrorCode::TooManyAttempts`].
     pub async fn sign_in(
         &self,
         credentials: &Credentials,
-        asking: Asking<'_>,
+        context: SignInContext<'_>,
     ) -> Result<SignedIn, Failure> {
         match credentials {
             Credentials::None => Err(Failure::new(ErrorCode::Unauthorized, "sign in first")),
-            Credentials::Bearer(token) => self.by_token(token, None, asking),
+            Credentials::Bearer(token) => self.by_token(token, None, context),
             Credentials::Basic { login, password } => {
                 if looks_like_token(password) {
-                    self.by_token(password, Some(login), asking)
+                    self.by_token(password, Some(login), context)
                 } else {
-                    self.by_password(login, password, asking).await
+                    self.by_password(login, password, context).await
                 }
             }
         }
     }
 
-    /// Who has this login and password; the way of `POST /a/frontend/session` and the web page.
+    /// Authenticates a login and password, as `POST /a/frontend/session` and the web page do.
     ///
-    /// Passwords from one address are checked one after the other, and each is counted before it is checked, so guesses that arrive together are limited like
-    /// others.
+    /// Passwords from one address are checked one at a time, and each is counted before it is
+    /// checked, so concurrent guesses cannot bypass the limit.
     ///
     /// # Errors
-    /// As [`Authenticator::sign_in`]; [`ErrorCode::TooBusy`] if too many passwords wait.
+    /// As [`Authenticator::sign_in`]; [`ErrorCode::TooBusy`] if too many checks are queued.
     pub async fn by_password(
         &self,
         login: &str,
         password: &Secret,
-        asking: Asking<'_>,
+        context: SignInContext<'_>,
     ) -> Result<SignedIn, Failure> {
-        let user = asking.view.user_by_login(login)?;
-        // Before anything is compared with the password, also before one that is remembered: else that one could be guessed without limit.
-        self.attempts.check(login, asking.remote, Instant::now())?;
+        let user = context.view.user_by_login(login)?;
+        // Check the limit before consulting the cache. Otherwise a cached password could be guessed
+        // without limit.
+        self.attempts.check(login, context.remote, Instant::now())?;
         if let Some(known) = self.remembered(user.as_ref(), password)? {
             return Ok(known);
         }
-        let _turn = self.lines.turn(network(asking.remote)).await?;
-        // A client that begins with many requests has its password checked once.
-        self.attempts.check(login, asking.remote, Instant::now())?;
+        let _turn = self.queues.turn(network(context.remote)).await?;
+        // Check again after queueing, so that a burst of requests hashes the password only once.
+        self.attempts.check(login, context.remote, Instant::now())?;
         if let Some(known) = self.remembered(user.as_ref(), password)? {
             return Ok(known);
         }
-        if self.attempts.begin(login, asking.remote, Instant::now())? == Pace::AfterPause {
+        if self.attempts.begin(login, context.remote, Instant::now())? == Pace::AfterPause {
             tokio::time::sleep(limits::ATTEMPT_PAUSE).await;
         }
         let phc = user.as_ref().map(|user| user.password_phc.clone()).filter(|phc| !phc.is_empty());
@@ -229,42 +230,43 @@ impl Authenticator {
                 "the login or the password is wrong, or the account is disabled",
             ));
         };
-        self.attempts.succeeded(login, asking.remote);
+        self.attempts.succeeded(login, context.remote);
         self.remembered.remember(
-            Account { login, revision: user.revision },
+            AccountRevision { login, revision: user.revision },
             password,
             Instant::now(),
         );
         Ok(SignedIn {
-            identity: identity_of(&user, Bound::ToRevision, Vec::new())?,
-            means: Means::Password,
+            identity: identity_of(&user, IdentityBinding::ToRevision, Vec::new())?,
+            method: SignInMethod::Password,
             quota: quota_of(&user),
         })
     }
 
-    /// The owner of an account whose password was checked not long ago.
+    /// Returns the user if this password was verified recently.
     fn remembered(
         &self,
         user: Option<&UserRecord>,
         password: &Secret,
     ) -> Result<Option<SignedIn>, Failure> {
         let Some(user) = user.filter(|user| !user.disabled) else { return Ok(None) };
-        let account = Account { login: &user.login, revision: user.revision };
+        let account = AccountRevision { login: &user.login, revision: user.revision };
         if !self.remembered.knows(account, password, Instant::now()) {
             return Ok(None);
         }
-        let identity = identity_of(user, Bound::ToRevision, Vec::new())?;
-        Ok(Some(SignedIn { identity, means: Means::Password, quota: quota_of(user) }))
+        let identity = identity_of(user, IdentityBinding::ToRevision, Vec::new())?;
+        Ok(Some(SignedIn { identity, method: SignInMethod::Password, quota: quota_of(user) }))
     }
 
     fn by_token(
         &self,
         token: &Secret,
         login: Option<&str>,
-        asking: Asking<'_>,
+        context: SignInContext<'_>,
     ) -> Result<SignedIn, Failure> {
-        // No limit on failures here: nobody guesses 512 bits, and an expired token must not shut out its whole network.
-        let found = by_token_hash(asking.view, token::hash(token), self.now_micros(asking.view)?);
+        // Failures are not rate-limited here: 512 bits cannot be guessed, and an expired token must
+        // not lock out its whole network.
+        let found = by_token_hash(context.view, token::hash(token), self.now_micros(context.view)?);
         let found = found.and_then(|signed_in| {
             if login.is_none_or(|login| login == signed_in.identity.login) {
                 Ok(signed_in)
@@ -276,7 +278,8 @@ impl Authenticator {
         found
     }
 
-    /// The clock that tokens end by: the node's, never behind what the cluster has seen.
+    /// Returns the time used for token expiry: the node's clock, or the system group's latest stamp
+    /// if that is later.
     ///
     /// # Errors
     /// [`ErrorCode::Internal`] if the view cannot be read.
@@ -285,7 +288,7 @@ impl Authenticator {
     }
 }
 
-/// Finds a token that signs in now.
+/// Authenticates a token by its hash.
 fn by_token_hash(view: &SystemView, hash: [u8; 32], now_micros: u64) -> Result<SignedIn, Failure> {
     let record = view.token_by_hash(&hash)?.ok_or_else(bad_token)?;
     if record.expires_at != 0 && record.expires_at <= now_micros {
@@ -293,8 +296,12 @@ fn by_token_hash(view: &SystemView, hash: [u8; 32], now_micros: u64) -> Result<S
     }
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
     let user = view.user(id)?.ok_or_else(bad_token)?;
-    let bound = if record.kind() == TokenKind::Session { Bound::ToRevision } else { Bound::ToUser };
-    if bound == Bound::ToRevision && record.user_revision != user.revision {
+    let bound = if record.kind() == TokenKind::Session {
+        IdentityBinding::ToRevision
+    } else {
+        IdentityBinding::ToUser
+    };
+    if bound == IdentityBinding::ToRevision && record.user_revision != user.revision {
         return Err(Failure::new(
             ErrorCode::Unauthorized,
             "the account has changed since this session began; sign in again",
@@ -303,17 +310,17 @@ fn by_token_hash(view: &SystemView, hash: [u8; 32], now_micros: u64) -> Result<S
     let quota = quota_of(&user);
     Ok(SignedIn {
         identity: identity_of(&user, bound, record.scopes)?,
-        means: Means::Token { hash },
+        method: SignInMethod::Token { hash },
         quota,
     })
 }
 
-/// How long an identity holds.
+/// The validity period of an identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Bound {
-    /// Until password, administrator flag or state change.
+enum IdentityBinding {
+    /// Valid until the account's password, administrator flag or state changes.
     ToRevision,
-    /// As long as the account is there and not disabled.
+    /// Valid while the account exists and is enabled.
     ToUser,
 }
 
@@ -321,16 +328,21 @@ fn quota_of(user: &UserRecord) -> (u64, u64) {
     (user.quota_bytes, user.quota_entries)
 }
 
-fn identity_of(user: &UserRecord, bound: Bound, scopes: Vec<String>) -> Result<Identity, Failure> {
+fn identity_of(
+    user: &UserRecord,
+    bound: IdentityBinding,
+    scopes: Vec<String>,
+) -> Result<Identity, Failure> {
     if user.disabled {
         return Err(gone());
     }
     let id = RecordId::try_from(user.id.as_ref()).map_err(|_bad_id| gone())?;
-    let revision = if bound == Bound::ToRevision { user.revision } else { 0 };
+    let revision = if bound == IdentityBinding::ToRevision { user.revision } else { 0 };
     Ok(Identity { user: id, login: user.login.clone(), admin: user.admin, revision, scopes })
 }
 
-/// Passwords with a token's form are never given out by people's hands: two parts of 43 characters.
+/// Returns true if the password has a token's form: two parts of 43 characters. People do not
+/// choose such passwords.
 fn looks_like_token(password: &Secret) -> bool {
     password.expose().split_once('.').is_some_and(|(first, second)| {
         [first, second].iter().all(|part| {
@@ -351,7 +363,7 @@ fn gone() -> Failure {
     Failure::new(ErrorCode::Unauthorized, "the account does not exist any more or is disabled")
 }
 
-/// True if a sliding token is so far into its window that it should be extended.
+/// Returns true if less than half of a sliding token's window remains.
 pub(crate) fn wants_extension(record: &TokenRecord, now: Stamp) -> bool {
     let window = record.auto_refresh_seconds.saturating_mul(1_000_000);
     window > 0 && record.expires_at != 0 && record.expires_at.saturating_sub(now.0) < window / 2
@@ -359,8 +371,8 @@ pub(crate) fn wants_extension(record: &TokenRecord, now: Stamp) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use skep_metadata::wire::meta::v1::TokenRecord;
     use skep_placement::ids::Stamp;
-    use skep_raft::wire::meta::v1::TokenRecord;
 
     use super::{looks_like_token, wants_extension};
     use crate::auth::secret::Secret;

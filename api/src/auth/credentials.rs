@@ -1,4 +1,4 @@
-//! The credentials that a request's head carries. Parsing only; nothing is believed here.
+//! Parses credentials from request headers. It does not verify them.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,24 +12,24 @@ use crate::limits;
 /// The cookie that holds a browser's session token.
 pub const SESSION_COOKIE: &str = "skep_session";
 
-/// What a request says of who it is.
+/// The unverified credentials of a request.
 #[derive(Clone, Debug)]
 pub enum Credentials {
-    /// Nothing.
+    /// The request has no credentials.
     None,
     /// An access token.
     Bearer(Secret),
     /// A login with its password, or with an access token in its place.
     Basic {
-        /// As sent.
+        /// The login as sent.
         login: String,
-        /// As sent.
+        /// The password or token as sent.
         password: Secret,
     },
 }
 
 impl Credentials {
-    /// The login that comes with them; a token has none.
+    /// Returns the login, or an empty string if the credentials contain none.
     pub(crate) fn login(&self) -> &str {
         match self {
             Self::Basic { login, .. } => login,
@@ -54,16 +54,16 @@ impl Credentials {
         }
         Err(Failure::new(
             ErrorCode::Unauthorized,
-            format!("the scheme {scheme} is not known here; use Bearer or Basic"),
+            format!("the scheme {scheme} is not supported; use Bearer or Basic"),
         ))
     }
 
-    /// An access token as it came in a message; none if it cannot be one.
+    /// Wraps an access token received in a message. Returns `None` if it is malformed.
     pub(crate) fn bearer(text: &str) -> Option<Self> {
         token(text).map(Self::Bearer)
     }
 
-    /// Reads the session cookie of the web page; other headers are not looked at.
+    /// Reads the web page's session cookie, ignoring all other headers.
     #[must_use]
     pub fn from_cookie(headers: &HeaderMap) -> Self {
         headers

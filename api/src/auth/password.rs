@@ -1,4 +1,5 @@
-//! Passwords as argon2id. A check takes 19 MiB and tens of milliseconds, so few run at once, on threads made for waiting.
+//! Password hashing with argon2id. A check takes 19 MiB and tens of milliseconds, so only a few run
+//! at a time, on blocking threads.
 
 use std::sync::Arc;
 
@@ -12,8 +13,9 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
 
-/// What an unknown login is checked against, so that it takes as long as a known one.
-const NOBODY: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2tlcC1ub2JvZHktc2FsdA$3Y4kmFAGyNw3bUDe2Uh0pWd0nq7pMNZyAAs8yqQ0yPU";
+/// A dummy hash for unknown logins, so that they take as long to check as known ones.
+const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2tlcC1ub2JvZHktc2FsdA$\
+                          3Y4kmFAGyNw3bUDe2Uh0pWd0nq7pMNZyAAs8yqQ0yPU";
 
 /// Hashes and checks passwords.
 #[derive(Clone, Debug)]
@@ -32,21 +34,23 @@ impl Default for Passwords {
 }
 
 impl Passwords {
-    /// True if the password is that of the hash; always takes the time of a check, also without a hash.
+    /// Returns true if the password matches the hash. Takes equally long if there is no hash.
     ///
     /// # Errors
-    /// [`ErrorCode::TooBusy`] if too many others wait; [`ErrorCode::Internal`] if the stored hash is not in PHC form.
+    /// [`ErrorCode::TooBusy`] if the queue is full; [`ErrorCode::Internal`] if the stored hash is
+    /// not in PHC format.
     ///
     /// # Cancel safety
-    /// A check that was begun runs to its end and keeps its permit till then.
+    /// Once started, a check runs to completion and keeps its permit until then.
     pub async fn verify(&self, password: Secret, phc: Option<String>) -> Result<bool, Failure> {
         self.blocking(move || verify_password(&password, phc.as_deref())).await
     }
 
-    /// The hash to store of a new password.
+    /// Hashes a new password for storage.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for a password that is too short or too long; [`ErrorCode::TooBusy`] if too many others wait.
+    /// [`ErrorCode::BadRequest`] if the password is too short or too long; [`ErrorCode::TooBusy`]
+    /// if the queue is full.
     pub async fn hash(&self, password: Secret, random: &dyn Random) -> Result<String, Failure> {
         let mut salt = [0; 16];
         random.fill(&mut salt);
@@ -60,7 +64,8 @@ impl Passwords {
         let waiting = self.waiting.try_acquire().map_err(|_none_left| {
             Failure::new(
                 ErrorCode::TooBusy,
-                "too many passwords wait to be checked on this node; try again, or at another node",
+                "too many password checks are queued on this node; try again later or use \
+                 another node",
             )
         })?;
         let permit =
@@ -76,10 +81,11 @@ impl Passwords {
     }
 }
 
-/// The argon2id hash in PHC form, computed on this thread; for `skep init` and tests. Others use [`Passwords::hash`].
+/// Computes the argon2id hash in PHC format on the current thread. This is for `skep init` and
+/// tests; other callers use [`Passwords::hash`].
 ///
 /// # Errors
-/// [`ErrorCode::BadRequest`] for a password that is too short or too long.
+/// [`ErrorCode::BadRequest`] if the password is too short or too long.
 pub fn hash_password(password: &Secret, salt: [u8; 16]) -> Result<String, Failure> {
     check_strength(password)?;
     let hash =
@@ -89,10 +95,10 @@ pub fn hash_password(password: &Secret, salt: [u8; 16]) -> Result<String, Failur
     Ok(hash.to_string())
 }
 
-/// Checks a password; without a hash it takes as long and is never right.
+/// Checks a password. Without a hash, the check takes equally long and always fails.
 fn verify_password(password: &Secret, phc: Option<&str>) -> Result<bool, Failure> {
     let malformed = |_bad_form| internal("a stored password hash is malformed; set a new password");
-    let stored = PasswordHash::new(phc.unwrap_or(NOBODY)).map_err(malformed)?;
+    let stored = PasswordHash::new(phc.unwrap_or(DUMMY_HASH)).map_err(malformed)?;
     let right = Argon2::default().verify_password(password.expose().as_bytes(), &stored).is_ok();
     Ok(right && phc.is_some())
 }
@@ -123,7 +129,7 @@ fn internal(sentence: &str) -> Failure {
 mod tests {
     use argon2::password_hash::phc::PasswordHash;
 
-    use super::{NOBODY, Passwords, hash_password};
+    use super::{DUMMY_HASH, Passwords, hash_password};
     use crate::auth::secret::Secret;
 
     fn secret(text: &str) -> Secret {
@@ -145,7 +151,7 @@ mod tests {
 
     #[test]
     fn the_stand_in_for_unknown_logins_has_the_usual_cost() {
-        let nobody = PasswordHash::new(NOBODY).expect("PHC form");
+        let nobody = PasswordHash::new(DUMMY_HASH).expect("PHC form");
         assert!(nobody.salt.is_some() && nobody.hash.is_some(), "a check would end early");
     }
 

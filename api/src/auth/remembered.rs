@@ -1,7 +1,9 @@
-//! Remembers for a few minutes that a login's password was right, so that WebDAV does not hash it on every request.
+//! Caches successful password checks for a few minutes, so that WebDAV requests do not each pay for
+//! a password hash.
 //!
-//! Only a keyed hash is kept, under a key that the process drew and never shows; it covers the user's revision, so that a new password, changed rights
-//! or a disabled account end it at once.
+//! Only an HMAC is stored, under a random key that never leaves the process. The HMAC covers the
+//! user's revision, so a new password, changed rights or a disabled account invalidate it
+//! immediately.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -13,16 +15,16 @@ use tokio::time::Instant;
 use crate::auth::secret::Secret;
 use crate::ports::Random;
 
-/// Whose password at which state of the account.
+/// An account at a specific revision.
 #[derive(Clone, Copy, Debug)]
-pub struct Account<'a> {
+pub struct AccountRevision<'a> {
     /// The login.
     pub login: &'a str,
     /// The user's revision as read for this request.
     pub revision: u64,
 }
 
-/// A bounded memory of verified passwords.
+/// A bounded cache of verified passwords.
 pub struct RememberedPasswords {
     key: hmac::Key,
     lifetime: Duration,
@@ -37,7 +39,7 @@ impl std::fmt::Debug for RememberedPasswords {
 }
 
 impl RememberedPasswords {
-    /// An empty memory under a key drawn now.
+    /// Creates an empty cache with a new random key.
     #[must_use]
     pub fn new(random: &dyn Random, lifetime: Duration, most: usize) -> Self {
         let mut key = zeroize::Zeroizing::new([0; 32]);
@@ -50,22 +52,22 @@ impl RememberedPasswords {
         }
     }
 
-    /// True if this very password was verified for this state of the account not long ago.
-    pub fn knows(&self, account: Account<'_>, password: &Secret, now: Instant) -> bool {
+    /// Returns true if this password was recently verified for this revision of the account.
+    pub fn knows(&self, account: AccountRevision<'_>, password: &Secret, now: Instant) -> bool {
         let tag = self.tag(account, password);
         let until = self.until();
         until.get(&tag).is_some_and(|end| now < *end)
     }
 
-    /// Remembers a password that was verified now.
-    pub fn remember(&self, account: Account<'_>, password: &Secret, now: Instant) {
+    /// Caches a password that has just been verified.
+    pub fn remember(&self, account: AccountRevision<'_>, password: &Secret, now: Instant) {
         let tag = self.tag(account, password);
         let mut until = self.until();
         if until.len() >= self.most {
             until.retain(|_, end| now < *end);
         }
         if until.len() >= self.most {
-            // Forgetting one costs its owner one more check, no more.
+            // Any entry can be evicted: it only costs its owner one more check.
             until.pop_first();
         }
         until.insert(tag, now + self.lifetime);
@@ -75,7 +77,7 @@ impl RememberedPasswords {
         self.until.lock().expect("no holder of this lock panics")
     }
 
-    fn tag(&self, account: Account<'_>, password: &Secret) -> [u8; 32] {
+    fn tag(&self, account: AccountRevision<'_>, password: &Secret) -> [u8; 32] {
         let mut context = hmac::Context::with_key(&self.key);
         let login_length = u64::try_from(account.login.len()).expect("a length fits 64 bits");
         context.update(&account.revision.to_be_bytes());
@@ -92,7 +94,7 @@ mod tests {
 
     use tokio::time::Instant;
 
-    use super::{Account, RememberedPasswords};
+    use super::{AccountRevision, RememberedPasswords};
     use crate::auth::secret::Secret;
     use crate::ports::Random;
 
@@ -112,21 +114,25 @@ mod tests {
     fn a_password_is_known_for_one_login_revision_and_time() {
         let (memory, now) = (memory(10), Instant::now());
         let (right, wrong) = (Secret::new("right".to_owned()), Secret::new("wrong".to_owned()));
-        let alice = Account { login: "alice", revision: 4 };
+        let alice = AccountRevision { login: "alice", revision: 4 };
         memory.remember(alice, &right, now);
         assert!(memory.knows(alice, &right, now));
         assert!(!memory.knows(alice, &wrong, now));
-        assert!(!memory.knows(Account { login: "bob", ..alice }, &right, now));
-        assert!(!memory.knows(Account { revision: 5, ..alice }, &right, now));
+        assert!(!memory.knows(AccountRevision { login: "bob", ..alice }, &right, now));
+        assert!(!memory.knows(AccountRevision { revision: 5, ..alice }, &right, now));
         assert!(!memory.knows(alice, &right, now + Duration::from_secs(600)));
     }
 
     #[test]
-    fn a_login_and_a_password_cannot_trade_letters() {
+    fn the_boundary_between_login_and_password_is_unambiguous() {
         let (memory, now) = (memory(10), Instant::now());
-        memory.remember(Account { login: "ab", revision: 1 }, &Secret::new("c".to_owned()), now);
+        memory.remember(
+            AccountRevision { login: "ab", revision: 1 },
+            &Secret::new("c".to_owned()),
+            now,
+        );
         assert!(!memory.knows(
-            Account { login: "a", revision: 1 },
+            AccountRevision { login: "a", revision: 1 },
             &Secret::new("bc".to_owned()),
             now
         ));
@@ -137,7 +143,7 @@ mod tests {
         let (memory, now) = (memory(3), Instant::now());
         for revision in 0..100 {
             memory.remember(
-                Account { login: "alice", revision },
+                AccountRevision { login: "alice", revision },
                 &Secret::new("right".to_owned()),
                 now,
             );

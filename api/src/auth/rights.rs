@@ -1,42 +1,44 @@
-//! The proof that somebody may do something: made only here, from a decision over a linearizable view of the system group.
+//! Authorization proofs. They are created only here, by a decision against a linearizable view of
+//! the system group.
 //!
-//! [`Authorized`] has private fields and no `Clone`; it is bound to who asked, to what, and to the system index it was decided at. Use cases take it by
-//! value, so each use is one decision. What cannot be decided is denied.
+//! [`Authorized`] has private fields and is not `Clone`. It records the user, the subject, and the
+//! system index of the decision. Use cases take it by value, so each use needs its own decision. If
+//! no decision can be made, access is denied.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use skep_metadata::state::rights::{self, Decision, Denial};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{Actor, QuotaLimit};
 use skep_placement::ids::RecordId;
 use skep_raft::handle::Metadata;
-use skep_raft::state::rights::{self, Decision, Denial};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{Actor, QuotaLimit};
 use tokio::time::Instant;
 
 use crate::auth::authenticator::SignedIn;
-use crate::error_code::{ErrorCode, Failure, Heard};
+use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
 
 /// A kind of action, as a type.
 pub trait Action: Send + Sync + 'static {
-    /// The same as a value.
+    /// The runtime value of this action.
     const ACTION: rights::Action;
 }
 
-/// Something that rights are decided about.
+/// The object of an authorization decision, such as a place or an account.
 pub trait Subject: Send + Sync {
-    /// What the decision is about.
+    /// Returns the resource whose permissions apply.
     fn resource(&self) -> rights::Resource;
-    /// Its name for people.
+    /// Returns the name to use in messages.
     fn shown(&self) -> String;
-    /// It is looked at as it was, and so cannot be changed.
+    /// Returns true if the subject is viewed at a past instant, which makes it read-only.
     fn is_past(&self) -> bool {
         false
     }
-    /// How much may lie there after a change.
+    /// Returns the quotas that a change to the subject must respect.
     fn quotas(&self) -> Vec<QuotaLimit> {
         Vec::new()
     }
@@ -60,7 +62,7 @@ action!(
     ReadTree
 );
 action!(
-    /// Make, rename, move and delete entries.
+    /// Create, rename, move and delete entries.
     WriteTree
 );
 action!(
@@ -72,7 +74,7 @@ action!(
     WriteContent
 );
 action!(
-    /// Everything about the cluster: users, workspaces, status.
+    /// Administer the cluster: users, workspaces and status.
     Administer
 );
 action!(
@@ -92,11 +94,11 @@ action!(
     ChangeJob
 );
 action!(
-    /// See what is noted under a namespace.
+    /// Read the notes in a namespace.
     ReadNamespace
 );
 action!(
-    /// Note something under a namespace.
+    /// Write notes in a namespace.
     WriteNamespace
 );
 
@@ -154,20 +156,24 @@ pub struct Authorized<A, S> {
 }
 
 impl<A: Action, S: Subject> Authorized<A, S> {
-    /// Decides over a linearizable view. The only way to a proof.
+    /// Checks the user's rights against a linearizable view. This is the only way for a client to
+    /// obtain a proof.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] for what the caller may not even see, [`ErrorCode::Forbidden`] for the rest.
+    /// [`ErrorCode::NotFound`] if the user may not even see the subject, otherwise
+    /// [`ErrorCode::Forbidden`].
     pub fn decide(view: &SystemView, who: Arc<SignedIn>, subject: S) -> Result<Self, Failure> {
         decide_value(view, &who, A::ACTION, &subject)?;
         let index = view.index()?;
         Ok(Self { who, subject, index, decided_at: Instant::now(), action: PhantomData })
     }
 
-    /// Decides again over a fresh view: before a proposal that follows a long body, in long streams, and when what was read knows a newer decision.
+    /// Repeats the decision against a fresh view. This is needed after a long upload, during long
+    /// streams, and after reading data that was written under newer rights.
     ///
     /// # Errors
-    /// As [`Authorized::decide`], and [`ErrorCode::Unauthorized`] if the account or token is gone.
+    /// As [`Authorized::decide`], and [`ErrorCode::Unauthorized`] if the account or token no longer
+    /// exists.
     pub async fn renew(
         self,
         metadata: &Metadata,
@@ -179,7 +185,8 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         Self::decide(&view, who, self.subject)
     }
 
-    /// [`Authorized::renew`] in place; after an error the proof stays as it was and must not be used.
+    /// Like [`Authorized::renew`], but in place. After an error the proof is unchanged and must not
+    /// be used.
     ///
     /// # Errors
     /// As [`Authorized::renew`].
@@ -198,8 +205,8 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         Ok(())
     }
 
-    /// The system index that a command proposed now rests on, that of a new decision: a revoke acknowledged before stops the command, however short ago the
-    /// proof was made.
+    /// Repeats the decision and returns the system index to put into a command. Any revocation
+    /// acknowledged before this call stops the command, however recent the proof is.
     ///
     /// # Errors
     /// As [`Authorized::renew`].
@@ -218,39 +225,40 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         Ok(view.index()?)
     }
 
-    /// What it is about.
+    /// Returns the subject of the proof.
     pub fn subject(&self) -> &S {
         &self.subject
     }
 
-    /// The system index it was decided at.
+    /// Returns the system index at which the decision was made.
     pub fn index(&self) -> u64 {
         self.index
     }
 
-    /// True if an open stream should have it decided again.
+    /// Returns true if an open stream should renew the proof.
     pub fn is_old(&self) -> bool {
         self.decided_at.elapsed() >= limits::STREAM_RIGHTS_CHECK
     }
 
-    /// Who was allowed.
+    /// Returns the authorized user.
     pub fn who(&self) -> &Arc<SignedIn> {
         &self.who
     }
 
-    /// The limits that a change of the subject is held to, as they were when this was decided.
+    /// Returns the subject's quotas, as of the time of the decision.
     pub fn quotas(&self) -> Vec<QuotaLimit> {
         self.subject.quotas()
     }
 
-    /// The same for commands.
+    /// Returns the authorized user in the form that commands carry.
     pub fn actor(&self) -> Actor {
         self.who.actor()
     }
 }
 
 impl<A: Action> Authorized<A, Place> {
-    /// The same proof for another path of the same workspace, whose rights are those of all that is in it; none for another workspace's.
+    /// Extends the proof to another path in the same workspace, since rights apply to a whole
+    /// workspace. Returns `None` for a path in another workspace.
     pub(crate) fn also_at(&self, path: &UserPath) -> Option<Self> {
         (path.slug() == self.subject.path().slug()).then(|| Self {
             who: Arc::clone(&self.who),
@@ -263,8 +271,8 @@ impl<A: Action> Authorized<A, Place> {
 }
 
 impl Authorized<Administer, Cluster> {
-    /// The proof for a command that came over mutual TLS from a node of this cluster, where the operator's shell runs: whoever holds a node's key holds the
-    /// cluster. Never for a client of the API.
+    /// Creates the proof for an operator command that arrived over mutual TLS from a node of this
+    /// cluster. A node's key grants full control of the cluster. Never use this for an API client.
     ///
     /// # Errors
     /// [`ErrorCode::Internal`] if the view cannot be read.
@@ -281,17 +289,18 @@ impl Authorized<Administer, Cluster> {
 }
 
 impl Authorized<WriteTree, Place> {
-    /// The proof for a command of an operator's shell about a path, as [`Authorized::operator`]; with a login it is that user's own rights that count, and the
-    /// user's own folders that are meant.
+    /// Like [`Authorized::operator`], for a command on a path. If `login` is not empty, that user's
+    /// rights and home folders apply.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] for an unknown workspace or user, [`ErrorCode::Forbidden`] for what the user may not.
+    /// [`ErrorCode::NotFound`] for an unknown workspace or user; [`ErrorCode::Forbidden`] if the
+    /// user lacks the right.
     pub fn operator_at(view: &SystemView, path: UserPath, login: &str) -> Result<Self, Failure> {
         if login.is_empty() {
             let who = Arc::new(SignedIn::operator());
             let subject = Place::find(view, &who, path)?;
             if subject.is_past() {
-                return Err(Failure::new(ErrorCode::Forbidden, "the past is only to look at"));
+                return Err(Failure::new(ErrorCode::Forbidden, "past versions are read-only"));
             }
             return Ok(Self {
                 who,
@@ -317,7 +326,7 @@ fn decide_value(
         && matches!(action, rights::Action::WriteTree | rights::Action::WriteContent)
     {
         let why = format!(
-            "{}: the past is only to look at; restore it, or copy from it",
+            "{}: past versions are read-only; restore or copy them instead",
             subject.shown()
         );
         return Err(Failure::new(ErrorCode::Forbidden, why));
@@ -342,13 +351,13 @@ fn decide_value(
         _ => false,
     };
     if hidden {
-        return Err(Failure::not_found(&subject.shown()).heard(Heard::Always));
+        return Err(Failure::not_found(&subject.shown()).audit(AuditRule::Always));
     }
     Err(Failure::new(ErrorCode::Forbidden, format!("{}: {reason}", subject.shown())))
 }
 
 impl SignedIn {
-    /// Who asks, as it is written into versions and audit.
+    /// Returns the user as recorded in versions and in the audit log.
     #[must_use]
     pub fn actor(&self) -> Actor {
         let user = if self.is_operator() {

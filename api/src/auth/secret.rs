@@ -1,4 +1,4 @@
-//! A text that must never reach a log, an error or a disk.
+//! A string that must never reach a log, an error message or a disk.
 
 use std::fmt;
 
@@ -9,13 +9,13 @@ use zeroize::Zeroizing;
 pub struct Secret(Zeroizing<String>);
 
 impl Secret {
-    /// Takes the text.
+    /// Wraps a secret string.
     #[must_use]
     pub fn new(text: String) -> Self {
         Self(Zeroizing::new(text))
     }
 
-    /// The text, for the check that it is for.
+    /// Returns the plaintext. The caller must not log or store it.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0

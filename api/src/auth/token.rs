@@ -1,4 +1,4 @@
-//! Access tokens: drawn at random, shown once, stored only as their SHA-256.
+//! Access tokens. They are random, shown once, and stored only as a SHA-256 hash.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -10,7 +10,7 @@ use crate::ports::Random;
 
 const HALF_BYTES: usize = 32;
 
-/// Draws a token of the form `<base64url>.<base64url>`, 512 bits in all.
+/// Generates a 512-bit token of the form `<base64url>.<base64url>`.
 #[must_use]
 pub fn draw(random: &dyn Random) -> Secret {
     let mut bytes = zeroize::Zeroizing::new([0; 2 * HALF_BYTES]);
@@ -19,7 +19,7 @@ pub fn draw(random: &dyn Random) -> Secret {
     Secret::new(format!("{}.{}", URL_SAFE_NO_PAD.encode(first), URL_SAFE_NO_PAD.encode(second)))
 }
 
-/// What is stored of a token: 32 bytes. A fast hash is enough because the token is no word that one could guess.
+/// Returns the hash under which a token is stored. A fast hash suffices because tokens are random.
 #[must_use]
 pub fn hash(token: &Secret) -> [u8; 32] {
     let mut hash = [0; 32];
@@ -27,14 +27,15 @@ pub fn hash(token: &Secret) -> [u8; 32] {
     hash
 }
 
-/// The value that forms of a browser's session carry against requests forged by other sites: known only to who holds the session.
+/// Derives the CSRF token that a browser session's forms carry. Only the session's holder can
+/// compute it.
 #[must_use]
 pub fn form_proof(session: &Secret) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, session.expose().as_bytes());
     URL_SAFE_NO_PAD.encode(hmac::sign(&key, b"skep form proof 1"))
 }
 
-/// True if the form carries the proof of this session.
+/// Returns true if `sent` is this session's CSRF token.
 #[must_use]
 pub fn form_proof_holds(session: &Secret, sent: &str) -> bool {
     let key = hmac::Key::new(hmac::HMAC_SHA256, session.expose().as_bytes());
@@ -71,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_form_proof_is_of_one_session() {
+    fn a_form_proof_is_valid_for_one_session() {
         let (mine, other) = (Secret::new("a.b".to_owned()), Secret::new("a.c".to_owned()));
         assert!(form_proof_holds(&mine, &form_proof(&mine)));
         assert!(!form_proof_holds(&other, &form_proof(&mine)));

@@ -1,54 +1,59 @@
-//! Conditional requests: for reads decided here, for changes handed on to where the change is applied. Source: RFC 9110, section 13.
+//! HTTP conditional requests.
+//!
+//! The conditions of a read are evaluated here. Those of a write become part of its command and are
+//! evaluated when that is applied.
+//!
+//! Source: RFC 9110, section 13.
 
 use http::HeaderMap;
 use http::header::{
     HeaderName, IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, IF_UNMODIFIED_SINCE,
 };
-use skep_raft::wire::meta::v1::Precondition;
+use skep_metadata::wire::meta::v1::Precondition;
 
 use super::http_date;
 use crate::error_code::{ErrorCode, Failure};
 
-/// Entity tags of one header.
+/// The entity tags listed in one header.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Tags {
+enum EntityTags {
     Any,
-    Some(Vec<Tag>),
+    Some(Vec<EntityTag>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Tag {
+struct EntityTag {
     weak: bool,
     text: String,
 }
 
-/// What a condition says of reading.
+/// The result of evaluating the conditions of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    /// Go on.
+pub(crate) enum ReadDecision {
+    /// The request can be served.
     Proceed,
-    /// The client has it already.
+    /// The client's cached copy is up to date.
     NotModified,
-    /// A condition does not hold.
+    /// A precondition failed.
     Failed,
 }
 
-/// What is compared with.
+/// The current validators of a file, against which conditions are evaluated.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Current<'a> {
-    /// Without quotes.
+pub(crate) struct Validators<'a> {
+    /// The entity tag, without quotes.
     pub etag: &'a str,
-    /// Seconds since the Unix epoch.
+    /// The modification time, in seconds since the Unix epoch.
     pub modified: u64,
 }
 
-/// The conditions of a change, for the command that makes it.
+/// Converts the conditional headers of a write to a precondition for its command.
 pub(crate) fn for_change(headers: &HeaderMap) -> Result<Option<Precondition>, Failure> {
     let mut condition = Precondition::default();
     match tags(headers, &IF_MATCH)? {
-        Some(Tags::Any) => condition.must_exist = true,
-        Some(Tags::Some(tags)) => {
-            // A weak tag never matches here; if no other is there nothing can.
+        Some(EntityTags::Any) => condition.must_exist = true,
+        Some(EntityTags::Some(tags)) => {
+            // `If-Match` uses strong comparison, so a list of only weak tags can never match.
             condition.etags_any =
                 tags.into_iter().filter(|tag| !tag.weak).map(|tag| tag.text).collect();
             if condition.etags_any.is_empty() {
@@ -61,78 +66,81 @@ pub(crate) fn for_change(headers: &HeaderMap) -> Result<Option<Precondition>, Fa
         None => condition.unmodified_since = date(headers, &IF_UNMODIFIED_SINCE).unwrap_or(0),
     }
     match tags(headers, &IF_NONE_MATCH)? {
-        Some(Tags::Any) => condition.must_not_exist = true,
-        Some(Tags::Some(tags)) => {
-            condition.etags_none = tags.into_iter().map(|tag| tag.text).collect()
+        Some(EntityTags::Any) => condition.must_not_exist = true,
+        Some(EntityTags::Some(tags)) => {
+            condition.etags_none = tags.into_iter().map(|tag| tag.text).collect();
         }
         None => {}
     }
     Ok((condition != Precondition::default()).then_some(condition))
 }
 
-/// Whether a read goes on.
-pub(crate) fn for_read(headers: &HeaderMap, current: Current<'_>) -> Result<Verdict, Failure> {
-    let matches = |tags: &Tags, weak_too: bool| match tags {
-        Tags::Any => true,
-        Tags::Some(tags) => {
+/// Evaluates the conditional headers of a read.
+pub(crate) fn for_read(
+    headers: &HeaderMap,
+    current: Validators<'_>,
+) -> Result<ReadDecision, Failure> {
+    let matches = |tags: &EntityTags, weak_too: bool| match tags {
+        EntityTags::Any => true,
+        EntityTags::Some(tags) => {
             tags.iter().any(|tag| tag.text == current.etag && (weak_too || !tag.weak))
         }
     };
     match tags(headers, &IF_MATCH)? {
-        Some(tags) if !matches(&tags, false) => return Ok(Verdict::Failed),
+        Some(tags) if !matches(&tags, false) => return Ok(ReadDecision::Failed),
         Some(_) => {}
         None if date(headers, &IF_UNMODIFIED_SINCE)
             .is_some_and(|since| current.modified > since) =>
         {
-            return Ok(Verdict::Failed);
+            return Ok(ReadDecision::Failed);
         }
         None => {}
     }
     Ok(match tags(headers, &IF_NONE_MATCH)? {
-        Some(tags) if matches(&tags, true) => Verdict::NotModified,
-        Some(_) => Verdict::Proceed,
+        Some(tags) if matches(&tags, true) => ReadDecision::NotModified,
+        Some(_) => ReadDecision::Proceed,
         None if date(headers, &IF_MODIFIED_SINCE)
             .is_some_and(|since| current.modified <= since) =>
         {
-            Verdict::NotModified
+            ReadDecision::NotModified
         }
-        None => Verdict::Proceed,
+        None => ReadDecision::Proceed,
     })
 }
 
-/// True if a range may be served: `If-Range` is not there, or names this very content.
-pub(crate) fn range_holds(headers: &HeaderMap, current: Current<'_>) -> bool {
+/// Returns true if a range may be served: `If-Range` is absent or matches the current content.
+pub(crate) fn if_range_matches(headers: &HeaderMap, current: Validators<'_>) -> bool {
     let Some(value) = headers.get(IF_RANGE).and_then(|value| value.to_str().ok()) else {
         return !headers.contains_key(IF_RANGE);
     };
     match parse_tags(value) {
-        Some(Tags::Some(tags)) => {
+        Some(EntityTags::Some(tags)) => {
             matches!(tags.as_slice(), [tag] if !tag.weak && tag.text == current.etag)
         }
-        // A date is weak unless it is old enough; only an exact one is followed.
+        // A date is a weak validator unless it is old enough, so accept only an exact match.
         _ => http_date::parse(value) == Some(current.modified),
     }
 }
 
-fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, Failure> {
+fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<EntityTags>, Failure> {
     let mut all = Vec::new();
     for value in headers.get_all(name) {
         let parsed = value.to_str().ok().and_then(parse_tags);
         match parsed.ok_or_else(|| {
-            Failure::new(ErrorCode::BadRequest, format!("{name}: this is no list of entity tags"))
+            Failure::new(ErrorCode::BadRequest, format!("{name}: expected * or quoted entity tags"))
         })? {
-            Tags::Any => return Ok(Some(Tags::Any)),
-            Tags::Some(tags) => all.extend(tags),
+            EntityTags::Any => return Ok(Some(EntityTags::Any)),
+            EntityTags::Some(tags) => all.extend(tags),
         }
     }
-    Ok((!all.is_empty()).then_some(Tags::Some(all)))
+    Ok((!all.is_empty()).then_some(EntityTags::Some(all)))
 }
 
-/// Reads `*` or a list of entity tags; nothing if it is neither.
-fn parse_tags(text: &str) -> Option<Tags> {
+/// Parses `*` or a list of entity tags. Returns `None` for anything else.
+fn parse_tags(text: &str) -> Option<EntityTags> {
     let mut rest = text.trim();
     if rest == "*" {
-        return Some(Tags::Any);
+        return Some(EntityTags::Any);
     }
     let mut tags = Vec::new();
     while !rest.is_empty() {
@@ -141,11 +149,11 @@ fn parse_tags(text: &str) -> Option<Tags> {
             None => (false, rest),
         };
         let (tag, after) = opened.strip_prefix('"')?.split_once('"')?;
-        tags.push(Tag { weak, text: tag.to_owned() });
+        tags.push(EntityTag { weak, text: tag.to_owned() });
         let after = after.trim_start();
         rest = if after.is_empty() { after } else { after.strip_prefix(',')?.trim_start() };
     }
-    (!tags.is_empty()).then_some(Tags::Some(tags))
+    (!tags.is_empty()).then_some(EntityTags::Some(tags))
 }
 
 fn date(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
@@ -156,9 +164,9 @@ fn date(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
 mod tests {
     use http::{HeaderMap, HeaderName, HeaderValue};
 
-    use super::{Current, Verdict, for_change, for_read, range_holds};
+    use super::{ReadDecision, Validators, for_change, for_read, if_range_matches};
 
-    const NOW: Current<'_> = Current { etag: "v1", modified: 784_111_777 };
+    const NOW: Validators<'_> = Validators { etag: "v1", modified: 784_111_777 };
     const THEN: &str = "Sun, 06 Nov 1994 08:49:37 GMT";
     const BEFORE: &str = "Sun, 06 Nov 1994 08:49:36 GMT";
 
@@ -175,28 +183,28 @@ mod tests {
     fn reads_follow_their_conditions() {
         let verdict =
             |name, value: &str| for_read(&headers(&[(name, value)]), NOW).expect("good headers");
-        assert_eq!(verdict("if-none-match", "\"v1\""), Verdict::NotModified);
-        assert_eq!(verdict("if-none-match", "W/\"v1\""), Verdict::NotModified);
-        assert_eq!(verdict("if-none-match", "\"v0\", \"v2\""), Verdict::Proceed);
-        assert_eq!(verdict("if-none-match", "*"), Verdict::NotModified);
-        assert_eq!(verdict("if-match", "\"v0\""), Verdict::Failed);
-        assert_eq!(verdict("if-match", "W/\"v1\""), Verdict::Failed);
-        assert_eq!(verdict("if-match", "\"v0\",\"v1\""), Verdict::Proceed);
-        assert_eq!(verdict("if-modified-since", THEN), Verdict::NotModified);
-        assert_eq!(verdict("if-modified-since", BEFORE), Verdict::Proceed);
-        assert_eq!(verdict("if-unmodified-since", BEFORE), Verdict::Failed);
-        assert_eq!(verdict("if-unmodified-since", "nonsense"), Verdict::Proceed);
+        assert_eq!(verdict("if-none-match", "\"v1\""), ReadDecision::NotModified);
+        assert_eq!(verdict("if-none-match", "W/\"v1\""), ReadDecision::NotModified);
+        assert_eq!(verdict("if-none-match", "\"v0\", \"v2\""), ReadDecision::Proceed);
+        assert_eq!(verdict("if-none-match", "*"), ReadDecision::NotModified);
+        assert_eq!(verdict("if-match", "\"v0\""), ReadDecision::Failed);
+        assert_eq!(verdict("if-match", "W/\"v1\""), ReadDecision::Failed);
+        assert_eq!(verdict("if-match", "\"v0\",\"v1\""), ReadDecision::Proceed);
+        assert_eq!(verdict("if-modified-since", THEN), ReadDecision::NotModified);
+        assert_eq!(verdict("if-modified-since", BEFORE), ReadDecision::Proceed);
+        assert_eq!(verdict("if-unmodified-since", BEFORE), ReadDecision::Failed);
+        assert_eq!(verdict("if-unmodified-since", "nonsense"), ReadDecision::Proceed);
         assert!(for_read(&headers(&[("if-match", "v1")]), NOW).is_err());
     }
 
     #[test]
-    fn a_tag_goes_before_a_date() {
+    fn etag_takes_precedence_over_date() {
         let both = headers(&[("if-none-match", "\"v0\""), ("if-modified-since", THEN)]);
-        assert_eq!(for_read(&both, NOW).expect("good headers"), Verdict::Proceed);
+        assert_eq!(for_read(&both, NOW).expect("good headers"), ReadDecision::Proceed);
     }
 
     #[test]
-    fn changes_hand_their_conditions_on() {
+    fn write_headers_become_preconditions() {
         let condition = |name, value: &str| {
             for_change(&headers(&[(name, value)])).expect("good headers").expect("a condition")
         };
@@ -209,10 +217,10 @@ mod tests {
     }
 
     #[test]
-    fn a_range_is_served_only_of_the_content_the_client_has() {
-        let holds = |value: &str| range_holds(&headers(&[("if-range", value)]), NOW);
+    fn if_range_requires_an_exact_match() {
+        let holds = |value: &str| if_range_matches(&headers(&[("if-range", value)]), NOW);
         assert!(holds("\"v1\"") && holds(THEN));
         assert!(!holds("\"v0\"") && !holds("W/\"v1\"") && !holds(BEFORE) && !holds("nonsense"));
-        assert!(range_holds(&HeaderMap::new(), NOW));
+        assert!(if_range_matches(&HeaderMap::new(), NOW));
     }
 }

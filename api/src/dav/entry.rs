@@ -1,4 +1,4 @@
-//! GET and HEAD of files.
+//! GET and HEAD requests for files.
 
 use axum::extract::Query;
 use axum::response::Response;
@@ -8,31 +8,31 @@ use serde::Deserialize;
 use super::range;
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
-use crate::download::{Disposition, answer};
+use crate::download::{Disposition, file_response};
 use crate::error_code::{ErrorCode, Failure};
 use crate::rest::batch::version_id;
 use crate::service::content::OpenRequest;
 use crate::service::user_path::UserPath;
 
-pub(super) use crate::download::Wanted;
+pub(super) use crate::download::DownloadMode;
 
-/// Which state of a file is wanted; none: the current one.
+/// The query parameters that select a version of a file. The default is the current version.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-struct Asked {
-    /// A version's id, as Cells' clients send it.
+struct FileQuery {
+    /// A version id, under the parameter name that Cells clients use.
     #[serde(rename = "versionId")]
     version_id: String,
     /// An instant: RFC 3339 or Unix time.
     at: String,
 }
 
-/// Serves a file or a range of it, of now or of the past.
+/// Serves the current or a past version of a file, in full or as a byte range.
 pub(super) async fn get(
     caller: &Caller,
     path: &UserPath,
     parts: &Parts,
-    wanted: Wanted,
+    mode: DownloadMode,
 ) -> Result<Response, Failure> {
     let headers = &parts.headers;
     if path.below().is_empty() {
@@ -42,25 +42,25 @@ pub(super) async fn get(
         );
         return Err(Failure::new(ErrorCode::IsAFolder, why));
     }
-    let (offset, length) = range::guess(range::asked(headers));
-    let Query(asked) = Query::<Asked>::try_from_uri(&parts.uri).map_err(|error| {
+    let (offset, length) = range::prefetch_range(range::parse_range(headers));
+    let Query(query) = Query::<FileQuery>::try_from_uri(&parts.uri).map_err(|error| {
         Failure::new(
             ErrorCode::BadRequest,
-            format!("the query: {error}; it may hold versionId or at"),
+            format!("query string: {error}; the parameters are versionId and at"),
         )
     })?;
     let version =
-        if asked.version_id.is_empty() { None } else { Some(version_id(&asked.version_id)?) };
-    if version.is_some() && !asked.at.is_empty() {
+        if query.version_id.is_empty() { None } else { Some(version_id(&query.version_id)?) };
+    if version.is_some() && !query.at.is_empty() {
         return Err(Failure::new(
             ErrorCode::BadRequest,
-            "the query: send versionId or at, not both",
+            "query string: send versionId or at, not both",
         ));
     }
-    let proof = caller.at_instant::<ReadContent>(path, &asked.at)?;
+    let proof = caller.at_instant::<ReadContent>(path, &query.at)?;
     let file = caller
         .service()
         .open_file(proof, OpenRequest { version, offset, length }, caller.context())
         .await?;
-    answer(file, headers, (wanted, Disposition::AsSafe), caller.context()).await
+    file_response(file, headers, mode, Disposition::InlineIfSafe, caller.context()).await
 }

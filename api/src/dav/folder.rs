@@ -1,9 +1,9 @@
-//! MKCOL: makes a folder. Source: RFC 4918, section 9.3.
+//! MKCOL, which creates a folder. Source: RFC 4918, section 9.3.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode};
-use skep_raft::wire::meta::v1::Precondition;
+use skep_metadata::wire::meta::v1::Precondition;
 
 use super::{conditions, context, refuse_root};
 use crate::app::Caller;
@@ -14,8 +14,8 @@ use crate::rest::body::read_whole;
 use crate::service::tree::FolderRequest;
 use crate::service::user_path::UserPath;
 
-/// Makes a folder. A body could say what the folder is to be; no such thing is known here.
-pub(super) async fn make(
+/// Creates a folder. A request body (extended MKCOL) is not supported.
+pub(super) async fn create(
     caller: &Caller,
     path: &UserPath,
     headers: &HeaderMap,
@@ -23,16 +23,16 @@ pub(super) async fn make(
 ) -> Result<Response, Failure> {
     refuse_root(path)?;
     if !read_whole(body, limits::XML_BODY_BYTES).await?.is_empty() {
-        return Err(Failure::new(ErrorCode::Unsupported, "MKCOL: a body is not understood"));
+        return Err(Failure::new(ErrorCode::Unsupported, "MKCOL: a request body is not supported"));
     }
-    // A folder is made where nothing is: no condition on what is there can hold.
-    let wants = |condition: Precondition| {
+    // The path must be free, so any condition that requires an existing entry fails.
+    let needs_existing = |condition: Precondition| {
         condition.must_exist || !condition.etags_any.is_empty() || condition.unmodified_since != 0
     };
-    if conditions::for_change(headers)?.is_some_and(wants) {
+    if conditions::for_change(headers)?.is_some_and(needs_existing) {
         return Err(Failure::new(
             ErrorCode::PreconditionFailed,
-            format!("{path}: a folder that is to be made matches no condition yet"),
+            format!("{path}: MKCOL cannot have a precondition on an existing entry"),
         ));
     }
     caller

@@ -1,58 +1,65 @@
-//! WebDAV's `If` header: read here, decided where the change is applied. Source: RFC 4918, section 10.4.
+//! Parses WebDAV's `If` header. The state machine evaluates it when it applies the change.
 //!
-//! A list without a resource is about the request's own. Every token that is named is submitted, also in a list that does not hold.
+//! An untagged list applies to the request's own resource. Every lock token in the header counts as
+//! submitted, even if its list evaluates to false.
+//!
+//! Source: RFC 4918, section 10.4.
 
 use http::HeaderMap;
 use http::request::Parts;
+use skep_metadata::wire::meta::v1::{StateList, StateTest};
 use skep_placement::ids::DatasourceId;
-use skep_raft::wire::meta::v1::{StateList, StateTest};
 
 use super::path;
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::request_conditions::{RequestConditions, token_of};
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
-use crate::stated::{Stated, token_of};
 
 const NAME: &str = "if";
 
-/// The header as it was sent.
+/// A parsed `If` header.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct IfHeader {
-    lists: Vec<List>,
+    lists: Vec<TaggedList>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-struct List {
-    /// The URL of what it is about; none: the request's own resource.
+struct TaggedList {
+    /// The URL that the list applies to, or `None` for the request's own resource.
     resource: Option<String>,
     tests: Vec<StateTest>,
 }
 
-/// A list and where what it is about lies; nowhere, if the caller sees nothing there.
+/// A state list with its resource resolved. `place` is `None` if the caller cannot see it.
 #[derive(Clone, Debug)]
-pub(super) struct PlacedList {
+pub(super) struct ResolvedList {
     place: Option<Place>,
     tests: Vec<StateTest>,
 }
 
-/// The caller with what the request says by this header too.
-pub(super) fn stated_by(caller: Caller, path: &UserPath, parts: &Parts) -> Result<Caller, Failure> {
+/// Adds the lock tokens and state lists of the `If` header to the caller's request context.
+pub(super) fn attach_to_caller(
+    caller: Caller,
+    path: &UserPath,
+    parts: &Parts,
+) -> Result<Caller, Failure> {
     let Some(header) = IfHeader::of(&parts.headers)? else { return Ok(caller) };
-    let mut stated = Stated::clone(&caller.context().stated);
+    let mut stated = RequestConditions::clone(&caller.context().conditions);
     for token in header.tokens() {
         stated.submit(token)?;
     }
-    let placed = header.placed(&caller, path, parts);
+    let resolved = header.resolve(&caller, path, parts);
     let own = caller.place(path.clone()).ok().map(|place| place.datasource());
-    stated.lists = placed.into_iter().map(|list| list.judged_by(own)).collect();
-    Ok(caller.stating(stated))
+    stated.lists = resolved.into_iter().map(|list| list.for_datasource(own)).collect();
+    Ok(caller.with_conditions(stated))
 }
 
 impl IfHeader {
-    /// Reads the header; nothing if the request has none.
+    /// Parses the header. Returns `None` if the request does not have one.
     pub(super) fn of(headers: &HeaderMap) -> Result<Option<Self>, Failure> {
         let bad = |why: &str| Failure::new(ErrorCode::BadRequest, format!("If: {why}"));
         let mut values = headers.get_all(NAME).iter();
@@ -60,30 +67,31 @@ impl IfHeader {
         if values.next().is_some() {
             return Err(bad("send one header with all lists"));
         }
-        let text = value.to_str().map_err(|_not_ascii| bad("it is in ASCII"))?;
+        let text = value.to_str().map_err(|_not_ascii| bad("the header must be ASCII"))?;
         parse(text).map(Some).map_err(|why| bad(&why))
     }
 
-    /// All tokens of ours that it names.
+    /// Returns all lock tokens in the header that have this server's format.
     pub(super) fn tokens(&self) -> Vec<[u8; 16]> {
         let tests = self.lists.iter().flat_map(|list| &list.tests);
         tests.filter_map(|test| <[u8; 16]>::try_from(test.lock_token.as_ref()).ok()).collect()
     }
 
-    /// The lists with the places that they are about.
-    pub(super) fn placed(
+    /// Resolves the resource of each list to a place.
+    pub(super) fn resolve(
         &self,
         caller: &Caller,
         path: &UserPath,
         parts: &Parts,
-    ) -> Vec<PlacedList> {
+    ) -> Vec<ResolvedList> {
         let own_host = path::own_host(&parts.headers, &parts.uri);
         let place = |resource: &Option<String>| {
             let about = match resource {
                 None => path.clone(),
                 Some(url) => path::of_url(url, own_host).ok()?,
             };
-            // What the caller may not see has no state to be asked about; nor has the past, in which nothing is changed.
+            // Resources that the caller may not read are treated as having no state. So are past
+            // instants, which cannot be changed.
             caller
                 .at::<ReadTree>(&about)
                 .ok()
@@ -92,18 +100,19 @@ impl IfHeader {
         };
         self.lists
             .iter()
-            .map(|list| PlacedList { place: place(&list.resource), tests: list.tests.clone() })
+            .map(|list| ResolvedList { place: place(&list.resource), tests: list.tests.clone() })
             .collect()
     }
 }
 
-impl PlacedList {
+impl ResolvedList {
     pub(super) fn datasource(&self) -> Option<DatasourceId> {
         self.place.as_ref().map(Place::datasource)
     }
 
-    /// As the group of a datasource judges it: of what lies elsewhere it knows no state.
-    pub(super) fn judged_by(self, datasource: Option<DatasourceId>) -> StateList {
+    /// Converts the list for evaluation by the group of `datasource`. That group treats resources
+    /// in other datasources as having no state.
+    pub(super) fn for_datasource(self, datasource: Option<DatasourceId>) -> StateList {
         let place = self.place.filter(|place| Some(place.datasource()) == datasource);
         StateList { path: place.map(|place| place.entry()), tests: self.tests }
     }
@@ -118,24 +127,28 @@ fn parse(text: &str) -> Result<IfHeader, String> {
             let (url, after) = after.split_once('>').ok_or("a resource has no closing >")?;
             rest = after.trim_start();
             if !rest.starts_with('(') {
-                return Err(format!("after the resource {url:?} no list in parentheses follows"));
+                return Err(format!("expected a list in parentheses after the resource {url:?}"));
             }
             resource = Some(url.to_owned());
         } else if let Some(after) = rest.strip_prefix('(') {
             let (tests, after) = parse_list(after)?;
-            header.lists.push(List { resource: resource.clone(), tests });
+            header.lists.push(TaggedList { resource: resource.clone(), tests });
             rest = after.trim_start();
         } else {
-            return Err("a list of states stands in parentheses".to_owned());
+            return Err("a state list must be in parentheses".to_owned());
         }
         if header.lists.len() > limits::STATE_TESTS {
-            return Err(format!("it has at most {} lists", limits::STATE_TESTS));
+            return Err(format!("the header may have at most {} lists", limits::STATE_TESTS));
         }
     }
-    if header.lists.is_empty() { Err("it has no list of states".to_owned()) } else { Ok(header) }
+    if header.lists.is_empty() {
+        Err("the header has no state list".to_owned())
+    } else {
+        Ok(header)
+    }
 }
 
-/// Reads a list after its opening parenthesis; gives what follows its closing one.
+/// Parses a list, starting after its `(`. Returns the tests and the input after its `)`.
 fn parse_list(mut rest: &str) -> Result<(Vec<StateTest>, &str), String> {
     let mut tests = Vec::new();
     loop {
@@ -151,7 +164,7 @@ fn parse_list(mut rest: &str) -> Result<(Vec<StateTest>, &str), String> {
         tests.push(test);
         rest = after;
         if tests.len() > limits::STATE_TESTS {
-            return Err(format!("a list has at most {} states", limits::STATE_TESTS));
+            return Err(format!("a list may have at most {} states", limits::STATE_TESTS));
         }
     }
 }
@@ -165,19 +178,19 @@ fn parse_test(text: &str) -> Result<(StateTest, &str), String> {
     let mut test = StateTest { negated, ..StateTest::default() };
     if let Some(after) = rest.strip_prefix('<') {
         let (token, after) = after.split_once('>').ok_or("a state token has no closing >")?;
-        // A token of another server, or DAV:no-lock, is one that nothing has.
+        // A foreign token or `DAV:no-lock` becomes an empty token, which never matches.
         test.lock_token = token_of(token).map(|token| token.to_vec().into()).unwrap_or_default();
         return Ok((test, after));
     }
     let after = rest
         .strip_prefix('[')
-        .ok_or("a state is a token in < and > or an entity tag in [ and ]")?
+        .ok_or("expected a token in < and > or an entity tag in [ and ]")?
         .trim_start();
     let (weak, quoted) = after.strip_prefix("W/").map_or((false, after), |quoted| (true, quoted));
     let (tag, after) = quoted
         .strip_prefix('"')
         .and_then(|tag| tag.split_once('"'))
-        .ok_or("an entity tag stands in quotes")?;
+        .ok_or("an entity tag must be quoted")?;
     let after = after.trim_start().strip_prefix(']').ok_or("an entity tag has no closing ]")?;
     // A weak tag never matches. Source: RFC 4918, section 10.4.4.
     if !weak {
@@ -195,9 +208,9 @@ mod tests {
 
     const TOKEN: &str = "opaquelocktoken:01234567-89ab-cdef-0123-456789abcdef";
 
-    /// Lists as text: resource, then for each state its sign and what is tested.
+    /// Parses a header and formats each list as its resource, followed by its signed tests.
     fn shown(text: &str) -> Vec<String> {
-        let test = |test: &skep_raft::wire::meta::v1::StateTest| {
+        let test = |test: &skep_metadata::wire::meta::v1::StateTest| {
             let what =
                 if test.lock_token.is_empty() { test.etag.clone() } else { "token".to_owned() };
             format!("{}{what}", if test.negated { "-" } else { "+" })
@@ -223,12 +236,12 @@ mod tests {
             shown(&format!("<http://here/dav/a> (<{TOKEN}>) ([\"x\"]) </dav/b>(not [\"]>)\"])")),
             ["http://here/dav/a +token", "http://here/dav/a +x", "/dav/b -]>)"]
         );
-        assert_eq!(shown("([W/\"v1\"])"), ["own +"], "a weak tag is one that nothing has");
+        assert_eq!(shown("([W/\"v1\"])"), ["own +"], "a weak tag never matches");
         assert_eq!(parse(&format!("(<{TOKEN}> Not <{TOKEN}>)")).expect("read").tokens().len(), 2);
     }
 
     #[test]
-    fn what_is_no_header_is_refused_with_a_reason() {
+    fn malformed_headers_are_rejected() {
         for bad in [
             "",
             "()",
@@ -263,14 +276,14 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(2_000))]
         #[test]
-        fn no_text_ends_the_reading_otherwise_than_by_lists_or_a_reason(text in "[()<>\\[\\]\"NotW/:é a-f0-9]{0,60}") {
+        fn parsed_lists_are_never_empty(text in "[()<>\\[\\]\"NotW/:é a-f0-9]{0,60}") {
             if let Ok(header) = parse(&text) {
                 prop_assert!(header.lists.iter().all(|list| !list.tests.is_empty()));
             }
         }
 
         #[test]
-        fn nor_does_any_text(text in any::<String>()) {
+        fn arbitrary_input_does_not_panic(text in any::<String>()) {
             let _either = parse(&text);
         }
     }

@@ -1,54 +1,55 @@
-//! Locks as XML: what a client asks for, and what it is told. Source: RFC 4918, section 14.
+//! The XML of lock requests and responses. Source: RFC 4918, section 14.
 
 use std::collections::BTreeMap;
 
 use roxmltree::Node;
-use skep_raft::wire::meta::v1::LockRecord;
+use skep_metadata::wire::meta::v1::LockRecord;
 
 use super::href;
 use super::xml::{DAV, bad, elements, escaped, is_dav, standalone};
 use crate::error_code::Failure;
+use crate::request_conditions::shown;
 use crate::service::locks::SeenLock;
 use crate::service::user_path::UserPath;
-use crate::stated::shown;
 
-/// What a lock shows instead of a token that is not the caller's to know. Source: RFC 4918, section 10.4.8.
+/// The placeholder for a token that the caller may not see. Source: RFC 4918, section 10.4.8.
 const NO_TOKEN: &str = "DAV:no-lock";
 
 /// The content of `supportedlock`.
-pub(super) const SUPPORTED: &str = "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>\
-     <D:lockentry><D:lockscope><D:shared/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>";
+pub(super) const SUPPORTED: &str = "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope>\
+    <D:locktype><D:write/></D:locktype></D:lockentry><D:lockentry><D:lockscope><D:shared/>\
+    </D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>";
 
-/// What the body of a LOCK asks for.
+/// The parsed body of a LOCK request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LockInfo {
     pub(super) shared: bool,
-    /// The element that says who owns the lock; empty if there is none.
+    /// The `owner` element as XML, or empty if there is none.
     pub(super) owner: String,
 }
 
 impl LockInfo {
     pub(super) fn of(root: Node<'_, '_>) -> Result<Self, Failure> {
         if !is_dav(root, "lockinfo") {
-            return Err(bad("LOCK takes a lockinfo"));
+            return Err(bad("LOCK needs a lockinfo element"));
         }
         let child = |name: &str| elements(root).find(|node| is_dav(*node, name));
         let has = |parent: Option<Node<'_, '_>>, name: &str| {
             parent.is_some_and(|node| elements(node).any(|node| is_dav(node, name)))
         };
         if !has(child("locktype"), "write") {
-            return Err(bad("the only type of locks is write"));
+            return Err(bad("locktype must be write"));
         }
         let (shared, exclusive) =
             (has(child("lockscope"), "shared"), has(child("lockscope"), "exclusive"));
         if shared == exclusive {
-            return Err(bad("the scope of a lock is exclusive or shared"));
+            return Err(bad("lockscope must be either exclusive or shared"));
         }
         Ok(Self { shared, owner: child("owner").map(standalone).unwrap_or_default() })
     }
 }
 
-/// A lock as one of those in `lockdiscovery`.
+/// Renders a lock as an `activelock` element for `lockdiscovery`.
 pub(super) fn active(seen: &SeenLock, now_micros: u64) -> String {
     active_for(
         &seen.lock,
@@ -57,11 +58,12 @@ pub(super) fn active(seen: &SeenLock, now_micros: u64) -> String {
     )
 }
 
-/// The answer to a LOCK.
-pub(super) fn taken(lock: &LockRecord, root: &UserPath) -> String {
+/// Renders the response body for a successful LOCK.
+pub(super) fn lock_response_xml(lock: &LockRecord, root: &UserPath) -> String {
     let active = active_for(lock, root, lock.lifetime_seconds);
     format!(
-        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:prop xmlns:D=\"{DAV}\"><D:lockdiscovery>{active}</D:lockdiscovery></D:prop>\n"
+        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:prop xmlns:D=\"{DAV}\">\
+         <D:lockdiscovery>{active}</D:lockdiscovery></D:prop>\n"
     )
 }
 
@@ -76,23 +78,24 @@ fn active_for(lock: &LockRecord, root: &UserPath, seconds: u64) -> String {
         lock.owner_xml.clone()
     };
     format!(
-        "<D:activelock><D:lockscope><D:{scope}/></D:lockscope><D:locktype><D:write/></D:locktype><D:depth>{depth}</D:depth>{owner}\
-         <D:timeout>Second-{seconds}</D:timeout><D:locktoken><D:href>{token}</D:href></D:locktoken>\
-         <D:lockroot><D:href>{}</D:href></D:lockroot></D:activelock>",
+        "<D:activelock><D:lockscope><D:{scope}/></D:lockscope><D:locktype><D:write/></D:locktype>\
+         <D:depth>{depth}</D:depth>{owner}<D:timeout>Second-{seconds}</D:timeout><D:locktoken>\
+         <D:href>{token}</D:href></D:locktoken><D:lockroot><D:href>{}</D:href></D:lockroot>\
+         </D:activelock>",
         href(root)
     )
 }
 
-/// The locks that cover a folder or its members, as they were when a listing began.
+/// The locks that cover a folder or its members, read once at the start of a listing.
 #[derive(Debug, Default)]
-pub(super) struct SeenLocks {
+pub(super) struct ListingLocks {
     at: BTreeMap<UserPath, Vec<SeenLock>>,
-    /// Those that cover the folder with all its members.
+    /// The deep locks that cover the folder and all its members.
     over_all: Vec<SeenLock>,
 }
 
-impl SeenLocks {
-    /// Those of what is listed at a path; others are left out.
+impl ListingLocks {
+    /// Keeps the locks that cover `path` or its direct members, and drops the rest.
     pub(super) fn of(path: &UserPath, seen: Vec<SeenLock>) -> Self {
         let mut locks = Self::default();
         for seen in seen {
@@ -105,7 +108,7 @@ impl SeenLocks {
         locks
     }
 
-    /// Those that cover the path itself or one of its members.
+    /// Returns the locks that cover `path`, which is the listed folder or one of its members.
     pub(super) fn covering(&self, path: &UserPath) -> Vec<SeenLock> {
         self.over_all.iter().chain(self.at.get(path).into_iter().flatten()).cloned().collect()
     }
@@ -114,9 +117,9 @@ impl SeenLocks {
 #[cfg(test)]
 mod tests {
     use roxmltree::Document;
-    use skep_raft::wire::meta::v1::{Actor, LockRecord};
+    use skep_metadata::wire::meta::v1::{Actor, LockRecord};
 
-    use super::{LockInfo, SeenLocks, taken};
+    use super::{ListingLocks, LockInfo, lock_response_xml};
     use crate::service::locks::SeenLock;
     use crate::service::user_path::UserPath;
 
@@ -126,8 +129,9 @@ mod tests {
 
     #[test]
     fn a_lock_shows_the_owner_that_was_sent_or_else_the_login() {
-        let sent = "<x:lockinfo xmlns:x=\"DAV:\"><x:lockscope><x:shared/></x:lockscope><x:locktype><x:write/></x:locktype>\
-                    <x:owner><o:name xmlns:o=\"urn:o\" o:a=\"&lt;\">A &amp; B</o:name></x:owner></x:lockinfo>";
+        let sent = "<x:lockinfo xmlns:x=\"DAV:\"><x:lockscope><x:shared/></x:lockscope>\
+            <x:locktype><x:write/></x:locktype><x:owner>\
+            <o:name xmlns:o=\"urn:o\" o:a=\"&lt;\">A &amp; B</o:name></x:owner></x:lockinfo>";
         let info = info(sent).expect("a lockinfo");
         let owner = Actor { login: "ana".to_owned(), ..Actor::default() };
         let mut lock = LockRecord {
@@ -138,7 +142,7 @@ mod tests {
             ..LockRecord::default()
         };
         let root = "ws/ü.txt".parse().expect("a path");
-        let answer = taken(&lock, &root);
+        let answer = lock_response_xml(&lock, &root);
         let document = Document::parse(&answer).expect("good XML");
         let has = |namespace: &str, name: &str, text: &str| {
             document
@@ -155,7 +159,7 @@ mod tests {
         );
         lock.owner_xml.clear();
         lock.token.clear();
-        let answer = taken(&lock, &root);
+        let answer = lock_response_xml(&lock, &root);
         assert!(
             answer.contains("<D:owner>ana</D:owner>") && answer.contains("DAV:no-lock"),
             "{answer}"
@@ -163,19 +167,20 @@ mod tests {
     }
 
     #[test]
-    fn only_a_whole_lockinfo_asks_for_a_lock() {
+    fn incomplete_lockinfo_is_rejected() {
         for bad in [
             "<lockinfo/>",
             "<lockinfo xmlns=\"DAV:\"/>",
             "<lockinfo xmlns=\"DAV:\"><lockscope><exclusive/></lockscope></lockinfo>",
-            "<lockinfo xmlns=\"DAV:\"><lockscope><exclusive/><shared/></lockscope><locktype><write/></locktype></lockinfo>",
+            "<lockinfo xmlns=\"DAV:\"><lockscope><exclusive/><shared/></lockscope><locktype>\
+             <write/></locktype></lockinfo>",
         ] {
             assert_eq!(info(bad), None, "{bad}");
         }
     }
 
     #[test]
-    fn a_deep_lock_covers_all_below_and_a_shallow_one_itself() {
+    fn only_deep_locks_cover_descendants() {
         let path = |text: &str| -> UserPath { text.parse().expect("a path") };
         let seen = |text: &str, deep, fence| {
             let lock = LockRecord { deep, fence, ..LockRecord::default() };
@@ -188,7 +193,7 @@ mod tests {
             seen("ws/a/m", false, 4),
             seen("ws/a/m/x", true, 5),
         ];
-        let listed = SeenLocks::of(&path("ws/a"), all.to_vec());
+        let listed = ListingLocks::of(&path("ws/a"), all.to_vec());
         let covering = |text| {
             listed.covering(&path(text)).iter().map(|seen| seen.lock.fence).collect::<Vec<_>>()
         };

@@ -1,4 +1,7 @@
-//! LOCK and UNLOCK. Whether another lock or a condition stands in the way is decided where the lock is taken. Source: RFC 4918, sections 9.10 and 9.11.
+//! LOCK and UNLOCK. The state machine checks for conflicting locks and evaluates preconditions when
+//! it grants the lock.
+//!
+//! Source: RFC 4918, sections 9.10 and 9.11.
 
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -7,19 +10,19 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 
 use super::if_header::IfHeader;
-use super::lock_xml::{LockInfo, taken};
+use super::lock_xml::{LockInfo, lock_response_xml};
 use super::{conditions, context, refuse_workspace, xml};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::request_conditions::{FENCE_HEADER, shown, token_of};
 use crate::service::locks::{LockRequest, Locked};
 use crate::service::user_path::UserPath;
-use crate::stated::{FENCE_HEADER, shown, token_of};
 
 const LOCK_TOKEN: &str = "lock-token";
 
-/// Takes a lock; without a body it has one last longer.
+/// Acquires a lock, or refreshes an existing one if the body is empty.
 pub(super) async fn lock(
     caller: &Caller,
     path: &UserPath,
@@ -29,14 +32,14 @@ pub(super) async fn lock(
     refuse_workspace(path)?;
     let headers = &parts.headers;
     let deep = is_deep(headers)?;
-    let seconds = seconds_asked(headers);
+    let seconds = requested_timeout(headers);
     let proof = caller.at::<WriteTree>(path)?;
     if body.is_empty() {
         let lock = caller
             .service()
-            .refresh_lock(proof, (refreshed(headers)?, seconds), &context(caller))
+            .refresh_lock(proof, token_to_refresh(headers)?, seconds, &context(caller))
             .await?;
-        // It may have been taken further up.
+        // The lock root may be an ancestor of `path`.
         let seen = caller
             .service()
             .locks_of(caller.at::<ReadTree>(path)?, false, &context(caller))
@@ -49,7 +52,7 @@ pub(super) async fn lock(
     }
     let condition = conditions::for_change(headers)?;
     let info = xml::read(body, LockInfo::of).await?;
-    // A path that ends in a slash names a folder, and no folder comes of a lock.
+    // A trailing slash denotes a folder, and LOCK never creates folders.
     let make_file = !parts.uri.path().ends_with('/');
     let request = LockRequest {
         seconds,
@@ -67,23 +70,24 @@ pub(super) async fn lock(
     Ok(response)
 }
 
-/// Gives a lock back.
+/// Releases a lock.
 pub(super) async fn unlock(
     caller: &Caller,
     path: &UserPath,
     headers: &HeaderMap,
 ) -> Result<Response, Failure> {
     refuse_workspace(path)?;
-    let token = given_back(headers)?;
+    let token = token_to_release(headers)?;
     caller.service().unlock(caller.at::<WriteTree>(path)?, token, None, &context(caller)).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// The lock with its fencing number; the status says whether a file was made for it.
+/// Builds the response with the lock and its fencing number. The status is 201 if LOCK created the
+/// file.
 fn answer(locked: &Locked, root: &UserPath) -> Response {
     let status = if locked.created { StatusCode::CREATED } else { StatusCode::OK };
     let headers = [(CONTENT_TYPE, "application/xml; charset=utf-8")];
-    let mut response = (status, headers, taken(&locked.lock, root)).into_response();
+    let mut response = (status, headers, lock_response_xml(&locked.lock, root)).into_response();
     response
         .headers_mut()
         .insert(HeaderName::from_static(FENCE_HEADER), HeaderValue::from(locked.lock.fence));
@@ -96,46 +100,43 @@ fn is_deep(headers: &HeaderMap) -> Result<bool, Failure> {
         Some(b"0") => Ok(false),
         Some(value) if value.eq_ignore_ascii_case(b"infinity") => Ok(true),
         Some(_) => {
-            Err(Failure::new(ErrorCode::BadRequest, "Depth: a lock has the depth 0 or infinity"))
+            Err(Failure::new(ErrorCode::BadRequest, "Depth: must be 0 or infinity for LOCK"))
         }
     }
 }
 
-/// The first time that a client asks for and is given; 0: as long as is usual. Many ask for ever and go away.
-fn seconds_asked(headers: &HeaderMap) -> u64 {
+/// Returns the first finite value of the `Timeout` header, capped at the maximum, or 0 for the
+/// default. `Infinite` is ignored, because many clients request it and never unlock.
+fn requested_timeout(headers: &HeaderMap) -> u64 {
     let asked = headers.get("timeout").and_then(|value| value.to_str().ok()).unwrap_or_default();
     let seconds =
         asked.split(',').find_map(|time| time.trim().strip_prefix("Second-")?.parse::<u64>().ok());
     seconds.map_or(0, |seconds| seconds.min(limits::LOCK_SECONDS))
 }
 
-/// The lock that a LOCK without a body names.
-fn refreshed(headers: &HeaderMap) -> Result<[u8; 16], Failure> {
+/// Returns the token of the lock that a LOCK without a body refreshes.
+fn token_to_refresh(headers: &HeaderMap) -> Result<[u8; 16], Failure> {
     let bad = |why: &str| Err(Failure::new(ErrorCode::BadRequest, why));
     let Some(header) = IfHeader::of(headers)? else {
-        return bad(
-            "LOCK: without a body it refreshes a lock, whose token stands in an If header; a new lock is asked for by a lockinfo",
-        );
+        return bad("LOCK: send a lockinfo body to create a lock, or an If header to refresh one");
     };
     let mut tokens = header.tokens();
     tokens.dedup();
     match tokens.as_slice() {
         [token] => Ok(*token),
-        [] => {
-            Err(Failure::new(ErrorCode::PreconditionFailed, "If: it names no lock of this server"))
-        }
-        _several => bad("If: one lock is refreshed at a time"),
+        [] => Err(Failure::new(ErrorCode::PreconditionFailed, "If: no lock token of this server")),
+        _several => bad("If: only one lock can be refreshed at a time"),
     }
 }
 
-/// The lock that an UNLOCK ends.
-fn given_back(headers: &HeaderMap) -> Result<[u8; 16], Failure> {
+/// Returns the token of the lock that an UNLOCK releases.
+fn token_to_release(headers: &HeaderMap) -> Result<[u8; 16], Failure> {
     let sent = headers.get(LOCK_TOKEN).and_then(|value| value.to_str().ok());
     let sent = sent.ok_or_else(|| {
-        Failure::new(ErrorCode::BadRequest, "Lock-Token: UNLOCK names the lock by this header")
+        Failure::new(ErrorCode::BadRequest, "Lock-Token: UNLOCK requires this header")
     })?;
     token_of(sent).ok_or_else(|| {
-        Failure::new(ErrorCode::LockLost, format!("Lock-Token: {sent} is no lock of this server"))
+        Failure::new(ErrorCode::LockLost, format!("Lock-Token: {sent} is not from this server"))
     })
 }
 
@@ -143,7 +144,7 @@ fn given_back(headers: &HeaderMap) -> Result<[u8; 16], Failure> {
 mod tests {
     use http::{HeaderMap, HeaderName, HeaderValue};
 
-    use super::{given_back, is_deep, refreshed, seconds_asked};
+    use super::{is_deep, requested_timeout, token_to_refresh, token_to_release};
     use crate::error_code::ErrorCode;
 
     const TOKEN: &str = "opaquelocktoken:07070707-0707-0707-0707-070707070707";
@@ -157,36 +158,38 @@ mod tests {
 
     #[test]
     fn a_lock_without_a_body_refreshes_the_one_that_is_named() {
-        let of = |value: &str| refreshed(&headers("if", value)).map_err(|failure| failure.code);
+        let of =
+            |value: &str| token_to_refresh(&headers("if", value)).map_err(|failure| failure.code);
         assert_eq!(of(&format!("(<{TOKEN}>) (<{TOKEN}> [\"v\"])")), Ok([7; 16]));
         assert_eq!(of("(<urn:other:1>)"), Err(ErrorCode::PreconditionFailed));
         assert_eq!(
             of(&format!("(<{TOKEN}>) (<{}>)", TOKEN.replace('7', "8"))),
             Err(ErrorCode::BadRequest)
         );
-        assert!(refreshed(&HeaderMap::new()).is_err());
+        assert!(token_to_refresh(&HeaderMap::new()).is_err());
     }
 
     #[test]
-    fn an_unlock_names_its_lock() {
-        let of =
-            |value: &str| given_back(&headers("lock-token", value)).map_err(|failure| failure.code);
+    fn unlock_requires_a_valid_token() {
+        let of = |value: &str| {
+            token_to_release(&headers("lock-token", value)).map_err(|failure| failure.code)
+        };
         assert_eq!(of(&format!("<{TOKEN}>")), Ok([7; 16]));
         assert_eq!(of("<urn:other:1>"), Err(ErrorCode::LockLost));
         assert_eq!(
-            given_back(&HeaderMap::new()).map_err(|failure| failure.code),
+            token_to_release(&HeaderMap::new()).map_err(|failure| failure.code),
             Err(ErrorCode::BadRequest)
         );
     }
 
     #[test]
-    fn depths_and_times_are_read() {
+    fn depth_and_timeout_are_parsed() {
         let deep = |value| is_deep(&headers("depth", value)).ok();
         assert_eq!(
             (deep("0"), deep("Infinity"), deep("1"), is_deep(&HeaderMap::new()).ok()),
             (Some(false), Some(true), None, Some(true))
         );
-        let seconds = |value| seconds_asked(&headers("timeout", value));
+        let seconds = |value| requested_timeout(&headers("timeout", value));
         assert_eq!(
             (seconds("Second-60"), seconds("Infinite, Second-30"), seconds("Infinite")),
             (60, 30, 0)

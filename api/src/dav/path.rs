@@ -1,4 +1,6 @@
-//! Between URL paths and users' paths. Each segment is decoded by itself, so that an escaped slash cannot make two names of one.
+//! Converts between URL paths and user paths.
+//!
+//! Each segment is decoded separately, so that an escaped slash cannot split one name into two.
 
 use http::{HeaderMap, Uri};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
@@ -7,7 +9,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::user_path::UserPath;
 
 const PREFIX: &str = "/dav";
-/// Everything but the unreserved characters of RFC 3986.
+/// The ASCII characters that are percent-encoded in a path segment. Source: RFC 3986.
 const ESCAPED: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')
@@ -31,7 +33,7 @@ const ESCAPED: &AsciiSet = &CONTROLS
     .add(b'}')
     .add(b'/');
 
-/// The user's path of a URL path below `/dav`.
+/// Converts a URL path under `/dav` to a user path.
 pub(super) fn of_uri(path: &str) -> Result<UserPath, Failure> {
     let below = path.strip_prefix(PREFIX).filter(|rest| rest.is_empty() || rest.starts_with('/'));
     let below = below.ok_or_else(|| {
@@ -42,14 +44,14 @@ pub(super) fn of_uri(path: &str) -> Result<UserPath, Failure> {
         below.trim_matches('/').split('/').filter(|_| !below.trim_matches('/').is_empty())
     {
         let name = percent_decode_str(segment).decode_utf8().map_err(|_not_utf8| {
-            Failure::new(ErrorCode::NameInvalid, format!("{segment}: names are UTF-8"))
+            Failure::new(ErrorCode::NameInvalid, format!("{segment}: names must be UTF-8"))
         })?;
         decoded = decoded.child(&name).map_err(|failure| failure.at(segment))?;
     }
     Ok(decoded)
 }
 
-/// The URL path of a user's path.
+/// Converts a user path to a URL path.
 pub(super) fn href(path: &UserPath) -> String {
     let mut href = PREFIX.to_owned();
     for name in path.names() {
@@ -59,7 +61,7 @@ pub(super) fn href(path: &UserPath) -> String {
     href
 }
 
-/// The user's path that a `Destination` names: a path, or a URL of this very server.
+/// Parses the `Destination` header, which must be a path or a URL on this server.
 pub(super) fn destination(
     headers: &HeaderMap,
     own_host: Option<&str>,
@@ -73,7 +75,7 @@ pub(super) fn destination(
     })
 }
 
-/// The user's path of a path or of a URL of this very server.
+/// Converts an absolute path, or a URL on this server, to a user path.
 pub(super) fn of_url(text: &str, own_host: Option<&str>) -> Result<UserPath, Failure> {
     let uri: Uri =
         text.parse().map_err(|_no_uri| Failure::new(ErrorCode::BadRequest, "it is not a URL"))?;
@@ -82,13 +84,13 @@ pub(super) fn of_url(text: &str, own_host: Option<&str>) -> Result<UserPath, Fai
     {
         return Err(Failure::new(
             ErrorCode::AcrossDatasources,
-            format!("{authority} is another server than {own}"),
+            format!("{authority} is not this server ({own})"),
         ));
     }
     of_uri(uri.path())
 }
 
-/// The host that a request was sent to.
+/// Returns the host that the request was sent to.
 pub(super) fn own_host<'a>(headers: &'a HeaderMap, uri: &'a Uri) -> Option<&'a str> {
     uri.authority()
         .map(http::uri::Authority::as_str)
@@ -103,7 +105,7 @@ mod tests {
     use crate::error_code::ErrorCode;
 
     #[test]
-    fn paths_go_to_urls_and_back() {
+    fn paths_round_trip_through_urls() {
         for path in ["", "ws", "ws/a b/ü%2f#?.txt", "ws/100%/\"x\"&'y'"] {
             let parsed = path.parse().expect("a path");
             assert_eq!(of_uri(&href(&parsed)).expect("a path"), parsed, "{path}");
@@ -113,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn an_escaped_slash_or_dots_or_bad_utf8_make_no_path() {
+    fn escaped_slashes_dots_and_invalid_utf8_are_rejected() {
         for bad in
             ["/dav/ws/a%2Fb", "/dav/ws/%2e%2e/x", "/dav/ws/%ff", "/dav/ws//x", "/dav/ws/a%00"]
         {
@@ -123,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn destinations_are_of_this_server() {
+    fn destination_must_be_on_this_server() {
         let to = |value: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert("destination", HeaderValue::from_static(value));

@@ -1,6 +1,9 @@
-//! PROPFIND: properties of an entry, and of the members of a folder. Source: RFC 4918, section 9.1.
+//! PROPFIND, which returns the properties of an entry and of a folder's members.
 //!
-//! The answer is written while the folder is read, page by page. If that fails midway the connection is cut, so that no listing ends short.
+//! The response is streamed while the folder is read page by page. If a read fails midway, the
+//! connection is aborted, so that a client never mistakes a partial listing for a complete one.
+//!
+//! Source: RFC 4918, section 9.1.
 
 use std::collections::BTreeSet;
 use std::vec::IntoIter;
@@ -12,10 +15,10 @@ use futures_util::stream;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use roxmltree::Node;
-use skep_raft::wire::meta::v1::{Entry, EntryKind};
+use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-use super::live::{Live, Shown};
-use super::lock_xml::SeenLocks;
+use super::live::{LiveProperty, PropertySource};
+use super::lock_xml::ListingLocks;
 use super::xml::{self, bad, elements, is_dav, name_of};
 use super::{context, href};
 use crate::app::Caller;
@@ -28,72 +31,72 @@ use crate::service::quota::Usage;
 use crate::service::tree::{StatRequest, is_folder};
 use crate::service::user_path::UserPath;
 
-/// How an answer of WebDAV begins.
+/// The start of a multistatus document.
 pub(super) const BEGIN: &str =
     "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:multistatus xmlns:D=\"DAV:\">";
-/// How it ends.
+/// The end of a multistatus document.
 pub(super) const END: &str = "</D:multistatus>\n";
-/// Bytes after which a piece of the answer is sent.
+/// The number of buffered bytes at which a piece of the response is sent.
 const PIECE_BYTES: usize = 32 * 1024;
 
-/// Which properties a client asks for.
+/// The properties that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Asked {
-    /// All that are shown unasked, and these.
+enum PropertySelection {
+    /// `allprop`: the default properties, plus those listed in `include`.
     All(BTreeSet<PropertyName>),
-    /// The names of all that there are.
+    /// `propname`: the names of all properties, without values.
     Names,
-    These(BTreeSet<PropertyName>),
+    Only(BTreeSet<PropertyName>),
 }
 
-impl Asked {
+impl PropertySelection {
     fn of(root: Node<'_, '_>) -> Result<Self, Failure> {
         if !is_dav(root, "propfind") {
-            return Err(bad("PROPFIND takes a propfind"));
+            return Err(bad("PROPFIND needs a propfind element"));
         }
         let names = |node: Node<'_, '_>| elements(node).map(name_of).collect::<BTreeSet<_>>();
-        let mut asked = None;
+        let mut selection = None;
         for child in elements(root) {
             let new = match child.tag_name().name() {
-                "prop" if is_dav(child, "prop") => Asked::These(names(child)),
-                "propname" if is_dav(child, "propname") => Asked::Names,
-                "allprop" if is_dav(child, "allprop") => Asked::All(
+                "prop" if is_dav(child, "prop") => PropertySelection::Only(names(child)),
+                "propname" if is_dav(child, "propname") => PropertySelection::Names,
+                "allprop" if is_dav(child, "allprop") => PropertySelection::All(
                     elements(root)
                         .find(|node| is_dav(*node, "include"))
                         .map(names)
                         .unwrap_or_default(),
                 ),
-                // What is not known is passed over. Source: RFC 4918, section 17.
+                // Unknown elements are ignored. Source: RFC 4918, section 17.
                 _ => continue,
             };
-            if asked.replace(new).is_some() {
-                return Err(bad("it asks for one of prop, propname and allprop"));
+            if selection.replace(new).is_some() {
+                return Err(bad("send only one of prop, propname and allprop"));
             }
         }
-        asked.ok_or_else(|| bad("it asks for no property"))
+        selection.ok_or_else(|| bad("expected prop, propname or allprop"))
     }
 
-    fn has(&self, live: Live) -> bool {
+    fn has(&self, live: LiveProperty) -> bool {
         match self {
-            Asked::All(more) => live.is_shown_unasked() || more.contains(&live.name()),
-            Asked::Names => true,
-            Asked::These(names) => names.contains(&live.name()),
+            PropertySelection::All(more) => live.is_in_allprop() || more.contains(&live.name()),
+            PropertySelection::Names => true,
+            PropertySelection::Only(names) => names.contains(&live.name()),
         }
     }
 
-    /// Whether properties may be wanted that clients have set.
-    fn has_kept(&self) -> bool {
+    /// Returns true if the request may include dead properties, which clients have stored.
+    fn needs_dead_properties(&self) -> bool {
         match self {
-            Asked::All(_) | Asked::Names => true,
-            // Whoever has set a name to show wants to see that one.
-            Asked::These(names) => names
-                .iter()
-                .any(|name| Live::named(name).is_none_or(|live| live == Live::DisplayName)),
+            PropertySelection::All(_) | PropertySelection::Names => true,
+            // A display name that a client stored overrides the computed one.
+            PropertySelection::Only(names) => names.iter().any(|name| {
+                LiveProperty::named(name).is_none_or(|live| live == LiveProperty::DisplayName)
+            }),
         }
     }
 }
 
-/// Answers a PROPFIND.
+/// Handles a PROPFIND request.
 pub(super) async fn propfind(
     caller: &Caller,
     path: &UserPath,
@@ -101,23 +104,23 @@ pub(super) async fn propfind(
     xml: Bytes,
 ) -> Result<Response, Failure> {
     let Some(with_members) = has_members(headers)? else { return Ok(refuse_infinity()) };
-    let asked = if xml.is_empty() {
-        Asked::All(BTreeSet::new())
+    let selection = if xml.is_empty() {
+        PropertySelection::All(BTreeSet::new())
     } else {
-        xml::read(xml, Asked::of).await?
+        xml::read(xml, PropertySelection::of).await?
     };
-    let mut answer = Answer {
-        asked,
-        locks: SeenLocks::default(),
+    let mut writer = PropertyWriter {
+        selection,
+        locks: ListingLocks::default(),
         usage: None,
         now_micros: caller.service().now_micros(),
     };
     if path.slug().is_none() {
         let members = if with_members { workspaces(caller)? } else { Vec::new() };
-        let items = std::iter::once(Item::folder("/dav/".to_owned())).chain(members);
-        return Ok(Listing::new(answer, items.collect(), None).into_response());
+        let items = std::iter::once(ListedEntry::folder("/dav/".to_owned())).chain(members);
+        return Ok(MultistatusStream::new(writer, items.collect(), None).into_response());
     }
-    let with_meta = answer.asked.has_kept();
+    let with_meta = writer.selection.needs_dead_properties();
     let folder = if with_members { open_folder(caller, path, with_meta).await? } else { None };
     let entry = match &folder {
         Some(folder) => folder.folder.clone(),
@@ -128,60 +131,65 @@ pub(super) async fn propfind(
                 .await?
         }
     };
-    if answer.asked.has(Live::LockDiscovery) {
-        answer.locks = locks(caller, path, folder.is_some()).await?;
+    if writer.selection.has(LiveProperty::LockDiscovery) {
+        writer.locks = locks(caller, path, folder.is_some()).await?;
     }
-    if answer.asked.has(Live::QuotaAvailable) || answer.asked.has(Live::QuotaUsed) {
-        answer.usage =
+    if writer.selection.has(LiveProperty::QuotaAvailable)
+        || writer.selection.has(LiveProperty::QuotaUsed)
+    {
+        writer.usage =
             caller.service().usage(caller.at::<ReadTree>(path)?, &context(caller)).await?;
     }
-    let itself = Item::of(path.clone(), entry);
-    Ok(Listing::new(answer, vec![itself], folder.map(|folder| (folder, path.clone())))
+    let itself = ListedEntry::of(path.clone(), entry);
+    Ok(MultistatusStream::new(writer, vec![itself], folder.map(|folder| (folder, path.clone())))
         .into_response())
 }
 
-/// What stands above all faces: whoever connects a drive to a server's name begins there, and is led to the files.
+/// Handles PROPFIND on `/`. A client that mounts the bare host name starts here and finds `/dav/`
+/// as the only member.
 pub(super) async fn propfind_root(
     caller: &Caller,
     headers: &HeaderMap,
     xml: Bytes,
 ) -> Result<Response, Failure> {
     let Some(with_members) = has_members(headers)? else { return Ok(refuse_infinity()) };
-    let asked = if xml.is_empty() {
-        Asked::All(BTreeSet::new())
+    let selection = if xml.is_empty() {
+        PropertySelection::All(BTreeSet::new())
     } else {
-        xml::read(xml, Asked::of).await?
+        xml::read(xml, PropertySelection::of).await?
     };
-    let answer = Answer {
-        asked,
-        locks: SeenLocks::default(),
+    let writer = PropertyWriter {
+        selection,
+        locks: ListingLocks::default(),
         usage: None,
         now_micros: caller.service().now_micros(),
     };
-    let mut items = vec![Item::folder("/".to_owned())];
+    let mut items = vec![ListedEntry::folder("/".to_owned())];
     if with_members {
-        items.push(Item::folder("/dav/".to_owned()));
+        items.push(ListedEntry::folder("/dav/".to_owned()));
     }
-    Ok(Listing::new(answer, items, None).into_response())
+    Ok(MultistatusStream::new(writer, items, None).into_response())
 }
 
-/// Whether the members of a folder are wanted, too; `None` for all below it. A missing depth means that. Source: RFC 4918, section 9.1.
+/// Parses the `Depth` header: `Some(false)` for 0, `Some(true)` for 1, and `None` for infinity,
+/// which is the default. Source: RFC 4918, section 9.1.
 fn has_members(headers: &HeaderMap) -> Result<Option<bool>, Failure> {
     match headers.get("depth").map(HeaderValue::as_bytes) {
         Some(b"0") => Ok(Some(false)),
         Some(b"1") => Ok(Some(true)),
         None => Ok(None),
         Some(value) if value.eq_ignore_ascii_case(b"infinity") => Ok(None),
-        Some(_) => Err(Failure::new(ErrorCode::BadRequest, "Depth: it is 0, 1 or infinity")),
+        Some(_) => Err(Failure::new(ErrorCode::BadRequest, "Depth: must be 0, 1 or infinity")),
     }
 }
 
 fn refuse_infinity() -> Response {
-    let xml = "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:error xmlns:D=\"DAV:\"><D:propfind-finite-depth/></D:error>\n";
+    let xml = "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:error xmlns:D=\"DAV:\">\
+        <D:propfind-finite-depth/></D:error>\n";
     (StatusCode::FORBIDDEN, [(CONTENT_TYPE, "application/xml; charset=utf-8")], xml).into_response()
 }
 
-/// Opens a folder; `None` for a file, which has no members.
+/// Opens a folder for listing. Returns `None` if the path is a file.
 async fn open_folder(
     caller: &Caller,
     path: &UserPath,
@@ -199,16 +207,23 @@ async fn open_folder(
     }
 }
 
-async fn locks(caller: &Caller, path: &UserPath, with_members: bool) -> Result<SeenLocks, Failure> {
+async fn locks(
+    caller: &Caller,
+    path: &UserPath,
+    with_members: bool,
+) -> Result<ListingLocks, Failure> {
     let proof = caller.at::<ReadTree>(path)?;
     if proof.subject().instant() != 0 {
-        // Locks are of now.
-        return Ok(SeenLocks::default());
+        // Locks have no history, so a past instant has none.
+        return Ok(ListingLocks::default());
     }
-    Ok(SeenLocks::of(path, caller.service().locks_of(proof, with_members, &context(caller)).await?))
+    Ok(ListingLocks::of(
+        path,
+        caller.service().locks_of(proof, with_members, &context(caller)).await?,
+    ))
 }
 
-fn workspaces(caller: &Caller) -> Result<Vec<Item>, Failure> {
+fn workspaces(caller: &Caller) -> Result<Vec<ListedEntry>, Failure> {
     let seen = caller.service().workspaces_of(caller.own()?, caller.view())?;
     let items = seen.into_iter().map(|workspace| {
         let (slug, changed_at) = (workspace.record.slug, workspace.record.changed_at);
@@ -218,25 +233,25 @@ fn workspaces(caller: &Caller) -> Result<Vec<Item>, Failure> {
             changed_at,
             ..Entry::default()
         };
-        Ok(Item::of(UserPath::default().child(&slug)?, entry))
+        Ok(ListedEntry::of(UserPath::default().child(&slug)?, entry))
     });
     items.collect()
 }
 
-/// An entry on its way into the answer.
-struct Item {
+/// An entry that is waiting to be written to the response.
+struct ListedEntry {
     href: String,
     path: UserPath,
     entry: Entry,
 }
 
-impl Item {
+impl ListedEntry {
     fn of(path: UserPath, entry: Entry) -> Self {
         let slash = if is_folder(&entry) { "/" } else { "" };
         Self { href: format!("{}{slash}", href(&path)), path, entry }
     }
 
-    /// A folder above all workspaces, of which nothing else is known.
+    /// Returns a virtual folder above the workspaces, which has no metadata.
     fn folder(href: String) -> Self {
         Self {
             href,
@@ -246,33 +261,36 @@ impl Item {
     }
 }
 
-/// What is said of each entry.
-struct Answer {
-    asked: Asked,
-    locks: SeenLocks,
+/// Renders the requested properties of each entry.
+struct PropertyWriter {
+    selection: PropertySelection,
+    locks: ListingLocks,
     usage: Option<Usage>,
     now_micros: u64,
 }
 
-impl Answer {
-    /// Writes the properties that an entry has, and names those that it lacks.
-    fn write(&self, text: &mut String, item: &Item) {
-        let locks = if self.asked.has(Live::LockDiscovery) {
+impl PropertyWriter {
+    /// Writes the properties that an entry has, and lists the requested ones that it lacks.
+    fn write(&self, text: &mut String, item: &ListedEntry) {
+        let locks = if self.selection.has(LiveProperty::LockDiscovery) {
             self.locks.covering(&item.path)
         } else {
             Vec::new()
         };
         let (name, usage, now_micros) =
             (item.path.last().unwrap_or_default(), self.usage, self.now_micros);
-        let shown = Shown { entry: &item.entry, name, locks: &locks, usage, now_micros };
+        let shown = PropertySource { entry: &item.entry, name, locks: &locks, usage, now_micros };
         let mut found = Vec::new();
-        // What a client has set goes before what the server would say.
+        // Stored properties take precedence over live ones.
         let mut kept = BTreeSet::new();
         for (name, element) in properties_of(&item.entry) {
-            let is_asked =
-                if let Asked::These(names) = &self.asked { names.contains(&name) } else { true };
+            let is_asked = if let PropertySelection::Only(names) = &self.selection {
+                names.contains(&name)
+            } else {
+                true
+            };
             if is_asked {
-                found.push(if self.asked == Asked::Names {
+                found.push(if self.selection == PropertySelection::Names {
                     xml::element(&name, "")
                 } else {
                     element.to_owned()
@@ -280,11 +298,11 @@ impl Answer {
                 kept.insert(name);
             }
         }
-        for live in Live::ALL.into_iter().filter(|live| self.asked.has(*live)) {
+        for live in LiveProperty::ALL.into_iter().filter(|live| self.selection.has(*live)) {
             if !kept.contains(&live.name())
                 && let Some(element) = live.show(&shown)
             {
-                found.push(if self.asked == Asked::Names {
+                found.push(if self.selection == PropertySelection::Names {
                     xml::element(&live.name(), "")
                 } else {
                     element
@@ -292,11 +310,11 @@ impl Answer {
                 kept.insert(live.name());
             }
         }
-        let missing: Vec<String> = match &self.asked {
-            Asked::These(names) | Asked::All(names) => {
+        let missing: Vec<String> = match &self.selection {
+            PropertySelection::Only(names) | PropertySelection::All(names) => {
                 names.difference(&kept).map(|name| xml::element(name, "")).collect()
             }
-            Asked::Names => Vec::new(),
+            PropertySelection::Names => Vec::new(),
         };
         text.push_str(&format!("<D:response><D:href>{}</D:href>", xml::escaped(&item.href)));
         if !found.is_empty() || missing.is_empty() {
@@ -309,26 +327,30 @@ impl Answer {
     }
 }
 
-/// Properties with what became of them, and why.
+/// Renders a `propstat` element: properties, their status and an optional error element.
 pub(super) fn propstat(properties: &str, status: StatusCode, error: &str) -> String {
     let reason = status.canonical_reason().unwrap_or_default();
     let status = format!("<D:status>HTTP/1.1 {} {reason}</D:status>", status.as_u16());
     format!("<D:propstat><D:prop>{properties}</D:prop>{status}{error}</D:propstat>")
 }
 
-/// An answer that is being written.
-struct Listing {
-    answer: Answer,
+/// The state of a streaming PROPFIND response.
+struct MultistatusStream {
+    writer: PropertyWriter,
     text: String,
-    items: IntoIter<Item>,
-    /// The folder whose members follow, and where it is.
+    items: IntoIter<ListedEntry>,
+    /// The reader and the path of the folder whose members are still to be written.
     folder: Option<(FolderReader, UserPath)>,
     is_ended: bool,
 }
 
-impl Listing {
-    fn new(answer: Answer, items: Vec<Item>, folder: Option<(FolderReader, UserPath)>) -> Self {
-        Self { answer, text: BEGIN.to_owned(), items: items.into_iter(), folder, is_ended: false }
+impl MultistatusStream {
+    fn new(
+        writer: PropertyWriter,
+        items: Vec<ListedEntry>,
+        folder: Option<(FolderReader, UserPath)>,
+    ) -> Self {
+        Self { writer, text: BEGIN.to_owned(), items: items.into_iter(), folder, is_ended: false }
     }
 
     fn into_response(self) -> Response {
@@ -346,11 +368,12 @@ impl Listing {
         (StatusCode::MULTI_STATUS, headers, Body::from_stream(pieces)).into_response()
     }
 
-    /// The next piece; the last one closes the document, and comes only after everything was read.
+    /// Returns the next piece of the response. The last piece closes the document, and is produced
+    /// only after the whole folder has been read.
     async fn next_piece(&mut self) -> Result<Option<Bytes>, Failure> {
         while !self.is_ended {
             for item in self.items.by_ref() {
-                self.answer.write(&mut self.text, &item);
+                self.writer.write(&mut self.text, &item);
                 if self.text.len() >= PIECE_BYTES {
                     return Ok(Some(std::mem::take(&mut self.text).into()));
                 }
@@ -366,9 +389,9 @@ impl Listing {
                 self.text.push_str(END);
                 return Ok(Some(std::mem::take(&mut self.text).into()));
             };
-            let items: Result<Vec<Item>, Failure> = entries
+            let items: Result<Vec<ListedEntry>, Failure> = entries
                 .into_iter()
-                .map(|entry| Ok(Item::of(path.child(&entry.name)?, entry)))
+                .map(|entry| Ok(ListedEntry::of(path.child(&entry.name)?, entry)))
                 .collect();
             self.items = items?.into_iter();
         }
@@ -382,21 +405,26 @@ mod tests {
 
     use http::{HeaderMap, HeaderName, HeaderValue};
     use roxmltree::Document;
-    use skep_raft::wire::meta::v1::{Entry, EntryKind};
+    use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{Answer, Asked, Item, SeenLocks, has_members};
+    use super::{ListedEntry, ListingLocks, PropertySelection, PropertyWriter, has_members};
     use crate::limits;
 
-    fn asked(inner: &str) -> Result<Asked, crate::error_code::Failure> {
+    fn selection(inner: &str) -> Result<PropertySelection, crate::error_code::Failure> {
         let text = format!("<D:propfind xmlns:D=\"DAV:\">{inner}</D:propfind>");
-        Asked::of(Document::parse(&text).expect("good XML").root_element())
+        PropertySelection::of(Document::parse(&text).expect("good XML").root_element())
     }
 
-    fn answered(asked: Asked) -> String {
-        let answer = Answer { asked, locks: SeenLocks::default(), usage: None, now_micros: 0 };
+    fn rendered(selection: PropertySelection) -> String {
+        let writer = PropertyWriter {
+            selection,
+            locks: ListingLocks::default(),
+            usage: None,
+            now_micros: 0,
+        };
         let entry = Entry { kind: EntryKind::File.into(), size: 5, ..Entry::default() };
         let mut text = String::new();
-        answer.write(&mut text, &Item::of("ws/a.txt".parse().expect("a path"), entry));
+        writer.write(&mut text, &ListedEntry::of("ws/a.txt".parse().expect("a path"), entry));
         text
     }
 
@@ -416,22 +444,22 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_for_is_one_of_three_things() {
+    fn body_needs_exactly_one_selection() {
         assert!(
-            matches!(asked("<x/><D:allprop/>"), Ok(Asked::All(_))),
-            "what is not known is passed over"
+            matches!(selection("<x/><D:allprop/>"), Ok(PropertySelection::All(_))),
+            "unknown elements are ignored"
         );
-        assert_eq!(asked("<D:propname/>").ok(), Some(Asked::Names));
+        assert_eq!(selection("<D:propname/>").ok(), Some(PropertySelection::Names));
         for bad in ["", "<prop/>", "<D:allprop/><D:propname/>"] {
-            assert!(asked(bad).is_err(), "{bad}");
+            assert!(selection(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
-    fn a_property_that_is_not_there_is_listed_as_such() {
-        let text = answered(
-            asked("<D:prop><D:getcontentlength/><x xmlns=\"urn:&amp;\"/></D:prop>")
-                .expect("a question"),
+    fn missing_properties_are_reported_as_404() {
+        let text = rendered(
+            selection("<D:prop><D:getcontentlength/><x xmlns=\"urn:&amp;\"/></D:prop>")
+                .expect("a valid propfind"),
         );
         let (found, missing) = text.split_once("200 OK").expect("something is there");
         assert!(
@@ -445,11 +473,11 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_takes_no_longer_for_many_unknown_properties() {
+    fn many_unknown_properties_render_quickly() {
         let many: String = (0..limits::XML_TAGS).map(|number| format!("<D:a{number}/>")).collect();
-        let question = asked(&format!("<D:prop>{many}</D:prop>")).expect("a question");
-        let begun = Instant::now();
-        assert!(answered(question).len() > limits::XML_TAGS);
-        assert!(begun.elapsed() < Duration::from_millis(200), "{:?}", begun.elapsed());
+        let question = selection(&format!("<D:prop>{many}</D:prop>")).expect("a valid propfind");
+        let started = Instant::now();
+        assert!(rendered(question).len() > limits::XML_TAGS);
+        assert!(started.elapsed() < Duration::from_millis(200), "{:?}", started.elapsed());
     }
 }

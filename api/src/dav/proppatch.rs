@@ -1,6 +1,9 @@
-//! PROPPATCH: all properties of a request are changed or none. Source: RFC 4918, section 9.2.
+//! PROPPATCH, which changes all properties of a request atomically.
 //!
-//! Properties of the server itself are not changed by clients, but for the modification time that Windows sets after each copy.
+//! Live properties are read-only, except for the display name and the modification time that
+//! Windows sets after each copy.
+//!
+//! Source: RFC 4918, section 9.2.
 
 use std::collections::BTreeSet;
 
@@ -10,36 +13,36 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, StatusCode};
 use roxmltree::Node;
 
-use super::live::Live;
+use super::live::LiveProperty;
 use super::propfind::{BEGIN, END, propstat};
 use super::xml::{self, bad, elements, is_dav, name_of, standalone};
 use super::{conditions, context, href, http_date, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::Failure;
-use crate::service::locks::{Hold, Passes};
+use crate::service::locks::{ConditionCheck, LockAccess};
 use crate::service::properties::{PropertyChange, PropertyName, PropertyPatch};
 use crate::service::tree::StatRequest;
 use crate::service::user_path::UserPath;
 
 const PROTECTED: &str = "<D:error><D:cannot-modify-protected-property/></D:error>";
 
-/// What a request asks for.
+/// The parsed body of a PROPPATCH request.
 #[derive(Clone, Debug, Default)]
-struct Update {
+struct PropertyUpdate {
     patch: PropertyPatch,
-    /// All that it names.
+    /// All properties that the request mentions.
     names: BTreeSet<PropertyName>,
-    /// What a client cannot change.
+    /// The properties that clients may not change.
     protected: BTreeSet<PropertyName>,
-    /// What cannot have the value that was sent.
-    senseless: BTreeSet<PropertyName>,
+    /// The properties whose new value is invalid.
+    invalid: BTreeSet<PropertyName>,
 }
 
-impl Update {
+impl PropertyUpdate {
     fn of(root: Node<'_, '_>) -> Result<Self, Failure> {
         if !is_dav(root, "propertyupdate") {
-            return Err(bad("PROPPATCH takes a propertyupdate"));
+            return Err(bad("PROPPATCH needs a propertyupdate element"));
         }
         let mut update = Self::default();
         for instruction in elements(root) {
@@ -48,26 +51,30 @@ impl Update {
                 for property in
                     elements(instruction).filter(|node| is_dav(*node, "prop")).flat_map(elements)
                 {
-                    update.take(property, is_set);
+                    update.add(property, is_set);
                 }
             }
         }
-        if update.names.is_empty() { Err(bad("it changes no property")) } else { Ok(update) }
+        if update.names.is_empty() {
+            Err(bad("expected a property to set or remove"))
+        } else {
+            Ok(update)
+        }
     }
 
-    fn take(&mut self, property: Node<'_, '_>, is_set: bool) {
+    fn add(&mut self, property: Node<'_, '_>, is_set: bool) {
         let name = name_of(property);
         self.names.insert(name.clone());
-        match Live::named(&name) {
-            None | Some(Live::DisplayName) => {
+        match LiveProperty::named(&name) {
+            None | Some(LiveProperty::DisplayName) => {
                 let element = is_set.then(|| standalone(property));
                 self.patch.changes.push(PropertyChange { name, element });
             }
-            Some(Live::WindowsModified) if is_set => {
+            Some(LiveProperty::WindowsModified) if is_set => {
                 match property.text().and_then(http_date::parse) {
                     Some(seconds) => self.patch.mtime = Some(seconds.saturating_mul(1_000_000)),
                     None => {
-                        self.senseless.insert(name);
+                        self.invalid.insert(name);
                     }
                 }
             }
@@ -77,14 +84,14 @@ impl Update {
         }
     }
 
-    /// What becomes of each property.
+    /// Renders the multistatus response with the status of each property.
     fn answer(&self, path: &UserPath) -> String {
         let of = |names: &BTreeSet<PropertyName>, status, error| {
             let elements: String = names.iter().map(|name| xml::element(name, "")).collect();
             if elements.is_empty() { String::new() } else { propstat(&elements, status, error) }
         };
         let refused: BTreeSet<PropertyName> =
-            self.protected.union(&self.senseless).cloned().collect();
+            self.protected.union(&self.invalid).cloned().collect();
         let others: BTreeSet<PropertyName> = self.names.difference(&refused).cloned().collect();
         let status =
             if refused.is_empty() { StatusCode::OK } else { StatusCode::FAILED_DEPENDENCY };
@@ -92,13 +99,13 @@ impl Update {
             "{BEGIN}<D:response><D:href>{}</D:href>{}{}{}</D:response>{END}",
             xml::escaped(&href(path)),
             of(&self.protected, StatusCode::FORBIDDEN, PROTECTED),
-            of(&self.senseless, StatusCode::CONFLICT, ""),
+            of(&self.invalid, StatusCode::CONFLICT, ""),
             of(&others, status, "")
         )
     }
 }
 
-/// Answers a PROPPATCH.
+/// Handles a PROPPATCH request.
 pub(super) async fn proppatch(
     caller: &Caller,
     path: &UserPath,
@@ -108,23 +115,28 @@ pub(super) async fn proppatch(
     refuse_workspace(path)?;
     let proof = caller.at::<WriteTree>(path)?;
     let condition = conditions::for_change(headers)?;
-    let read = xml::read(xml, Update::of).await;
+    let read = xml::read(xml, PropertyUpdate::of).await;
     let possible = read
         .as_ref()
         .ok()
-        .filter(|update| update.protected.is_empty() && update.senseless.is_empty());
+        .filter(|update| update.protected.is_empty() && update.invalid.is_empty());
     if let Some(update) = possible {
         let patch = PropertyPatch { condition, ..update.patch.clone() };
         caller.service().patch_properties(proof, patch, &context(caller)).await?;
     } else {
-        // Nothing is changed, but a client that may change nothing here, or nothing now, is told that first.
+        // Nothing will be changed, but a missing entry, a lock or a failed precondition is reported
+        // in preference to errors in the body.
         caller
             .service()
             .stat(caller.at::<ReadTree>(path)?, StatRequest::default(), &context(caller))
             .await?;
         caller
             .service()
-            .states_hold(proof, Hold { condition, passes: Passes::Change }, &context(caller))
+            .check_conditions(
+                proof,
+                ConditionCheck { condition, access: LockAccess::Change },
+                &context(caller),
+            )
             .await?;
     }
     let update = read?;
@@ -136,19 +148,21 @@ pub(super) async fn proppatch(
 mod tests {
     use roxmltree::Document;
 
-    use super::Update;
+    use super::PropertyUpdate;
 
-    fn update(inner: &str) -> Option<Update> {
+    fn update(inner: &str) -> Option<PropertyUpdate> {
         let text = format!(
-            "<D:propertyupdate xmlns:D=\"DAV:\" xmlns:Z=\"urn:schemas-microsoft-com:\">{inner}</D:propertyupdate>"
+            "<D:propertyupdate xmlns:D=\"DAV:\" \
+             xmlns:Z=\"urn:schemas-microsoft-com:\">{inner}</D:propertyupdate>"
         );
-        Update::of(Document::parse(&text).expect("good XML").root_element()).ok()
+        PropertyUpdate::of(Document::parse(&text).expect("good XML").root_element()).ok()
     }
 
     #[test]
     fn instructions_keep_their_order() {
         let update = update(
-            "<D:remove><D:prop><a/></D:prop></D:remove><D:set><D:prop><a>1</a></D:prop><D:prop><b/></D:prop></D:set>",
+            "<D:remove><D:prop><a/></D:prop></D:remove><D:set><D:prop><a>1</a></D:prop><D:prop>\
+             <b/></D:prop></D:set>",
         );
         let changes = update.expect("an update").patch.changes;
         let shown: Vec<_> = changes
@@ -156,13 +170,16 @@ mod tests {
             .map(|change| (change.name.local.as_str(), change.element.is_some()))
             .collect();
         assert_eq!(shown, [("a", false), ("a", true), ("b", true)]);
-        assert!(Update::of(Document::parse("<a/>").expect("good XML").root_element()).is_err());
+        assert!(
+            PropertyUpdate::of(Document::parse("<a/>").expect("good XML").root_element()).is_err()
+        );
     }
 
     #[test]
-    fn what_is_refused_takes_the_rest_with_it() {
+    fn one_rejected_property_fails_the_others() {
         let update = update(
-            "<D:set><D:prop><a/><D:getetag>x</D:getetag><Z:Win32LastModifiedTime>now</Z:Win32LastModifiedTime></D:prop></D:set>",
+            "<D:set><D:prop><a/><D:getetag>x</D:getetag>\
+             <Z:Win32LastModifiedTime>now</Z:Win32LastModifiedTime></D:prop></D:set>",
         );
         let text = update.expect("an update").answer(&"ws/f".parse().expect("a path"));
         for (element, status) in
@@ -181,7 +198,8 @@ mod tests {
 
     #[test]
     fn windows_sets_the_modification_time() {
-        let set = "<D:set><D:prop><Z:Win32LastModifiedTime>Wed, 01 Jan 2020 00:00:00 GMT</Z:Win32LastModifiedTime></D:prop></D:set>";
+        let set = "<D:set><D:prop><Z:Win32LastModifiedTime>Wed, 01 Jan 2020 00:00:00 \
+            GMT</Z:Win32LastModifiedTime></D:prop></D:set>";
         let update = update(set).expect("an update");
         assert_eq!(
             (update.patch.mtime, update.patch.changes.len()),

@@ -1,4 +1,4 @@
-//! PUT: a file as a stream.
+//! PUT, which uploads a file as a stream.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -17,10 +17,10 @@ use crate::rest::body::{Leftover, streamed};
 use crate::service::content::PutRequest;
 use crate::service::user_path::UserPath;
 
-/// The time of change that some clients send, in seconds.
+/// The header in which some clients send the modification time, in seconds.
 const MTIME: &str = "x-oc-mtime";
 
-/// Makes a file or a new version of one.
+/// Creates a file, or a new version of an existing file.
 pub(super) async fn put(
     caller: &Caller,
     path: &UserPath,
@@ -59,10 +59,13 @@ pub(super) async fn put(
 
 fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
     if headers.contains_key(CONTENT_RANGE) {
-        return Err(Failure::new(ErrorCode::BadRequest, "Content-Range: a file is sent whole"));
+        return Err(Failure::new(
+            ErrorCode::BadRequest,
+            "Content-Range: partial uploads are not supported; send the whole file",
+        ));
     }
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
-    // Some clients send a body of unknown length and announce it apart.
+    // Some clients use chunked encoding and announce the length in a separate header.
     let announced = text(CONTENT_LENGTH.as_str()).or_else(|| text("x-expected-entity-length"));
     let expected_length = announced
         .map(str::parse)
@@ -72,10 +75,10 @@ fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
     let seconds: u64 = text(MTIME)
         .map(str::parse)
         .transpose()
-        .map_err(|_not_one| bad("X-OC-Mtime: these are not seconds"))?
+        .map_err(|_not_one| bad("X-OC-Mtime: expected seconds since the Unix epoch"))?
         .unwrap_or(0);
     let media_type =
-        text(CONTENT_TYPE.as_str()).filter(|kind| is_telling(kind)).unwrap_or_default().to_owned();
+        text(CONTENT_TYPE.as_str()).filter(|kind| is_specific(kind)).unwrap_or_default().to_owned();
     Ok(PutRequest {
         expected_length,
         expected_md5,
@@ -86,8 +89,9 @@ fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
     })
 }
 
-/// What many clients send for anything says nothing; the name says more.
-fn is_telling(media_type: &str) -> bool {
+/// Returns false for the generic media types that many clients send for every file. Guessing from
+/// the file name gives a better result.
+fn is_specific(media_type: &str) -> bool {
     let essence = media_type.split(';').next().unwrap_or_default().trim();
     !matches!(
         essence,
@@ -99,7 +103,7 @@ fn is_telling(media_type: &str) -> bool {
 
 fn md5(sent: &str) -> Result<[u8; 16], Failure> {
     let bytes = STANDARD.decode(sent).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
-    bytes.ok_or_else(|| bad("Content-MD5: this is not the base64 of 16 bytes"))
+    bytes.ok_or_else(|| bad("Content-MD5: expected 16 bytes in base64"))
 }
 
 fn bad(why: &str) -> Failure {
@@ -122,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_head_says_what_comes() {
+    fn upload_headers_are_parsed() {
         let read = request(&[
             ("content-length", "12"),
             ("content-type", "text/plain; charset=utf-8"),
@@ -130,7 +134,7 @@ mod tests {
             ("content-md5", "1B2M2Y8AsgTpgAmY7PhCfg=="),
             ("if-none-match", "*"),
         ])
-        .expect("a good head");
+        .expect("valid headers");
         assert_eq!((read.expected_length, read.mtime), (Some(12), 1_751_000_000_000_000));
         assert_eq!(read.expected_md5.map(|md5| md5[0]), Some(0xd4));
         assert_eq!(read.media_type, "text/plain; charset=utf-8");
@@ -138,12 +142,12 @@ mod tests {
     }
 
     #[test]
-    fn what_says_nothing_is_left_out_and_what_is_wrong_refused() {
+    fn generic_media_type_is_ignored_and_invalid_headers_are_rejected() {
         let read = request(&[
             ("content-type", "application/octet-stream"),
             ("x-expected-entity-length", "5"),
         ])
-        .expect("a good head");
+        .expect("valid headers");
         assert_eq!((read.media_type.as_str(), read.expected_length), ("", Some(5)));
         for (bad, named) in [
             (("content-range", "bytes 0-1/2"), "Content-Range"),

@@ -1,30 +1,33 @@
-//! The `Range` header. One range of bytes is served; several, or a unit not known, are answered with the whole. Source: RFC 9110, section 14.
+//! The `Range` header. Only a single byte range is supported. A request with several ranges or an
+//! unknown unit gets the whole file.
+//!
+//! Source: RFC 9110, section 14.
 
 use http::HeaderMap;
 use http::header::RANGE;
 
-/// One range as asked for.
+/// A byte range as the client requested it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Asked {
-    /// From a byte on, up to and with another or the end.
+pub(crate) enum RangeRequest {
+    /// From `first` to `last` inclusive, or to the end of the file.
     From { first: u64, last: Option<u64> },
-    /// The last so many bytes.
+    /// The given number of bytes at the end of the file.
     Last(u64),
 }
 
-/// What is served of a file.
+/// The part of a file to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Served {
-    /// All of it.
+pub(crate) enum ResolvedRange {
+    /// The whole file.
     Whole,
-    /// A part of it.
+    /// A non-empty range within the file.
     Part { offset: u64, length: u64 },
-    /// The range lies outside.
-    Outside,
+    /// The range is not satisfiable.
+    Unsatisfiable,
 }
 
-/// The one range of a head; none if there is none to be followed.
-pub(crate) fn asked(headers: &HeaderMap) -> Option<Asked> {
+/// Parses the `Range` header. Returns `None` if it is absent, invalid or unsupported.
+pub(crate) fn parse_range(headers: &HeaderMap) -> Option<RangeRequest> {
     let mut values = headers.get_all(RANGE).iter();
     let (Some(value), None) = (values.next(), values.next()) else { return None };
     let (unit, set) = value.to_str().ok()?.split_once('=')?;
@@ -34,43 +37,44 @@ pub(crate) fn asked(headers: &HeaderMap) -> Option<Asked> {
     let (first, last) = set.trim().split_once('-')?;
     let (first, last) = (first.trim(), last.trim());
     if first.is_empty() {
-        return number(last).map(Asked::Last);
+        return number(last).map(RangeRequest::Last);
     }
     let first = number(first)?;
     let last = if last.is_empty() { None } else { Some(number(last)?) };
-    last.is_none_or(|last| last >= first).then_some(Asked::From { first, last })
+    last.is_none_or(|last| last >= first).then_some(RangeRequest::From { first, last })
 }
 
-/// Digits only: no sign, no space.
+/// Parses a number that consists only of digits, without a sign or spaces.
 fn number(text: &str) -> Option<u64> {
     text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok())?
 }
 
-/// What a range is of a file of so many bytes.
-pub(crate) fn served(asked: Option<Asked>, size: u64) -> Served {
-    match asked {
-        None => Served::Whole,
-        Some(Asked::From { first, .. }) if first >= size => Served::Outside,
-        Some(Asked::From { first, last }) => {
+/// Resolves a range against a file of `size` bytes.
+pub(crate) fn resolve_range(range: Option<RangeRequest>, size: u64) -> ResolvedRange {
+    match range {
+        None => ResolvedRange::Whole,
+        Some(RangeRequest::From { first, .. }) if first >= size => ResolvedRange::Unsatisfiable,
+        Some(RangeRequest::From { first, last }) => {
             let last = last.unwrap_or(u64::MAX).min(size - 1);
-            Served::Part { offset: first, length: last - first + 1 }
+            ResolvedRange::Part { offset: first, length: last - first + 1 }
         }
-        Some(Asked::Last(0)) => Served::Outside,
-        Some(Asked::Last(_)) if size == 0 => Served::Outside,
-        Some(Asked::Last(bytes)) => {
+        Some(RangeRequest::Last(0)) => ResolvedRange::Unsatisfiable,
+        Some(RangeRequest::Last(_)) if size == 0 => ResolvedRange::Unsatisfiable,
+        Some(RangeRequest::Last(bytes)) => {
             let length = bytes.min(size);
-            Served::Part { offset: size - length, length }
+            ResolvedRange::Part { offset: size - length, length }
         }
     }
 }
 
-/// What to ask the metadata for before the size is known: (offset, length), 0 for all that follows.
-pub(crate) fn guess(asked: Option<Asked>) -> (u64, u64) {
-    match asked {
-        Some(Asked::From { first, last }) => {
+/// Returns the `(offset, length)` for which to fetch metadata before the file size is known. A
+/// length of 0 means up to the end of the file.
+pub(crate) fn prefetch_range(range: Option<RangeRequest>) -> (u64, u64) {
+    match range {
+        Some(RangeRequest::From { first, last }) => {
             (first, last.map_or(0, |last| (last - first).saturating_add(1)))
         }
-        Some(Asked::Last(_)) | None => (0, 0),
+        Some(RangeRequest::Last(_)) | None => (0, 0),
     }
 }
 
@@ -79,19 +83,19 @@ mod tests {
     use http::{HeaderMap, HeaderValue, header};
     use proptest::prelude::{prop_assert, proptest};
 
-    use super::{Asked, Served, asked, guess, served};
+    use super::{RangeRequest, ResolvedRange, parse_range, prefetch_range, resolve_range};
 
-    fn of(value: &str) -> Option<Asked> {
+    fn of(value: &str) -> Option<RangeRequest> {
         let mut headers = HeaderMap::new();
         headers.insert(header::RANGE, HeaderValue::from_str(value).expect("a value"));
-        asked(&headers)
+        parse_range(&headers)
     }
 
     #[test]
-    fn single_ranges_are_read_and_all_others_passed_over() {
-        assert_eq!(of("bytes=0-99"), Some(Asked::From { first: 0, last: Some(99) }));
-        assert_eq!(of("Bytes=5-"), Some(Asked::From { first: 5, last: None }));
-        assert_eq!(of("bytes=-7"), Some(Asked::Last(7)));
+    fn only_single_byte_ranges_are_parsed() {
+        assert_eq!(of("bytes=0-99"), Some(RangeRequest::From { first: 0, last: Some(99) }));
+        assert_eq!(of("Bytes=5-"), Some(RangeRequest::From { first: 5, last: None }));
+        assert_eq!(of("bytes=-7"), Some(RangeRequest::Last(7)));
         for other in [
             "bytes=0-1,3-4",
             "pages=1-2",
@@ -104,29 +108,33 @@ mod tests {
         ] {
             assert_eq!(of(other), None, "{other}");
         }
-        assert_eq!(asked(&HeaderMap::new()), None);
+        assert_eq!(parse_range(&HeaderMap::new()), None);
     }
 
     #[test]
     fn ranges_are_cut_at_the_end_and_refused_beyond_it() {
-        let of = |text| served(of(text), 10);
-        assert_eq!(of("bytes=0-0"), Served::Part { offset: 0, length: 1 });
-        assert_eq!(of("bytes=8-99"), Served::Part { offset: 8, length: 2 });
-        assert_eq!(of("bytes=-3"), Served::Part { offset: 7, length: 3 });
-        assert_eq!(of("bytes=-99"), Served::Part { offset: 0, length: 10 });
-        assert_eq!(of("bytes=10-"), Served::Outside);
-        assert_eq!(of("bytes=-0"), Served::Outside);
-        assert_eq!(served(None, 0), Served::Whole);
-        assert_eq!(served(Some(Asked::Last(1)), 0), Served::Outside);
+        let of = |text| resolve_range(of(text), 10);
+        assert_eq!(of("bytes=0-0"), ResolvedRange::Part { offset: 0, length: 1 });
+        assert_eq!(of("bytes=8-99"), ResolvedRange::Part { offset: 8, length: 2 });
+        assert_eq!(of("bytes=-3"), ResolvedRange::Part { offset: 7, length: 3 });
+        assert_eq!(of("bytes=-99"), ResolvedRange::Part { offset: 0, length: 10 });
+        assert_eq!(of("bytes=10-"), ResolvedRange::Unsatisfiable);
+        assert_eq!(of("bytes=-0"), ResolvedRange::Unsatisfiable);
+        assert_eq!(resolve_range(None, 0), ResolvedRange::Whole);
+        assert_eq!(resolve_range(Some(RangeRequest::Last(1)), 0), ResolvedRange::Unsatisfiable);
     }
 
     proptest! {
         #[test]
-        fn a_part_lies_in_the_file(first in 0_u64..2_000, last in proptest::option::of(0_u64..2_000), size in 0_u64..1_000) {
-            let range = Asked::From { first, last: last.map(|last| last.max(first)) };
-            if let Served::Part { offset, length } = served(Some(range), size) {
+        fn resolved_range_is_within_the_file(
+            first in 0_u64..2_000,
+            last in proptest::option::of(0_u64..2_000),
+            size in 0_u64..1_000,
+        ) {
+            let range = RangeRequest::From { first, last: last.map(|last| last.max(first)) };
+            if let ResolvedRange::Part { offset, length } = resolve_range(Some(range), size) {
                 prop_assert!(length > 0 && offset + length <= size);
-                let (at, most) = guess(Some(range));
+                let (at, most) = prefetch_range(Some(range));
                 prop_assert!(at == offset && (most == 0 || most >= length));
             }
         }

@@ -1,11 +1,13 @@
-//! DELETE, COPY and MOVE: each one call of a use case. What lies across datasources or is too large for one command becomes a job.
+//! DELETE, COPY and MOVE, each a single service call.
+//!
+//! A copy or move that crosses datasources, or is too large for one command, runs as a job.
 
 use axum::response::{IntoResponse, Response};
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 
-use super::transfer_job::{Kind, by_job};
+use super::transfer_job::{TransferMethod, transfer_as_job};
 use super::{conditions, context, href, path, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, WriteTree};
@@ -22,7 +24,7 @@ enum Depth {
     Infinity,
 }
 
-/// Deletes to the recycle bin of the workspace; for good if it lies there already.
+/// Moves an entry to the workspace's recycle bin, or deletes it permanently if it is already there.
 pub(super) async fn delete(
     caller: &Caller,
     path: &UserPath,
@@ -30,95 +32,93 @@ pub(super) async fn delete(
 ) -> Result<Response, Failure> {
     refuse_workspace(path)?;
     if depth(headers)? != Depth::Infinity {
-        return Err(Failure::new(
-            ErrorCode::BadRequest,
-            "Depth: a folder is deleted with all below it; the depth is infinity",
-        ));
+        return Err(Failure::new(ErrorCode::BadRequest, "Depth: must be infinity for DELETE"));
     }
     let request = DeleteRequest { permanently: false, condition: conditions::for_change(headers)? };
     caller.service().delete(caller.at::<WriteTree>(path)?, request, &context(caller)).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// What a COPY or a MOVE asks for.
-pub(super) struct Asked {
+/// The parsed headers of a COPY or MOVE request.
+pub(super) struct TransferHeaders {
     pub(super) to: UserPath,
     pub(super) request: TransferRequest,
 }
 
-/// Copies a file, a folder, or with `Depth: 0` a folder without its members.
+/// Copies a file or a folder. With `Depth: 0`, a folder is copied without its members.
 pub(super) async fn copy(
     caller: &Caller,
     from: &UserPath,
     parts: &Parts,
 ) -> Result<Response, Failure> {
-    let mut asked = asked(from, parts)?;
-    asked.request.shallow = match depth(&parts.headers)? {
+    let mut transfer = parse_headers(from, parts)?;
+    transfer.request.shallow = match depth(&parts.headers)? {
         Depth::Zero => true,
         Depth::Infinity => false,
         Depth::One => {
             return Err(Failure::new(
                 ErrorCode::BadRequest,
-                "Depth: a copy has the depth 0 or infinity",
+                "Depth: must be 0 or infinity for COPY",
             ));
         }
     };
-    let (source, target) = (caller.at::<ReadContent>(from)?, caller.at::<WriteTree>(&asked.to)?);
-    let done =
-        caller.service().copy_entry(source, target, asked.request.clone(), &context(caller)).await;
+    let (source, target) = (caller.at::<ReadContent>(from)?, caller.at::<WriteTree>(&transfer.to)?);
+    let done = caller
+        .service()
+        .copy_entry(source, target, transfer.request.clone(), &context(caller))
+        .await;
     match done {
-        Err(failure) if needs_job(&failure) && !asked.request.shallow => {
-            by_job(caller, Kind::Copy, (from, &asked), parts).await
+        Err(failure) if needs_job(&failure) && !transfer.request.shallow => {
+            transfer_as_job(caller, TransferMethod::Copy, from, &transfer, parts).await
         }
-        other => transferred(other, &asked.to),
+        other => transferred(other, &transfer.to),
     }
 }
 
-/// Moves or renames.
+/// Moves or renames an entry.
 pub(super) async fn rename(
     caller: &Caller,
     from: &UserPath,
     parts: &Parts,
 ) -> Result<Response, Failure> {
-    let asked = asked(from, parts)?;
+    let transfer = parse_headers(from, parts)?;
     if depth(&parts.headers)? != Depth::Infinity {
-        return Err(Failure::new(
-            ErrorCode::BadRequest,
-            "Depth: a folder is moved with all below it; the depth is infinity",
-        ));
+        return Err(Failure::new(ErrorCode::BadRequest, "Depth: must be infinity for MOVE"));
     }
-    let (source, target) = (caller.at::<WriteTree>(from)?, caller.at::<WriteTree>(&asked.to)?);
-    let done =
-        caller.service().move_entry(source, target, asked.request.clone(), &context(caller)).await;
+    let (source, target) = (caller.at::<WriteTree>(from)?, caller.at::<WriteTree>(&transfer.to)?);
+    let done = caller
+        .service()
+        .move_entry(source, target, transfer.request.clone(), &context(caller))
+        .await;
     match done {
         Err(failure) if needs_job(&failure) => {
-            by_job(caller, Kind::Move, (from, &asked), parts).await
+            transfer_as_job(caller, TransferMethod::Move, from, &transfer, parts).await
         }
-        other => transferred(other, &asked.to),
+        other => transferred(other, &transfer.to),
     }
 }
 
-fn asked(from: &UserPath, parts: &Parts) -> Result<Asked, Failure> {
+fn parse_headers(from: &UserPath, parts: &Parts) -> Result<TransferHeaders, Failure> {
     refuse_workspace(from)?;
     let to = path::destination(&parts.headers, path::own_host(&parts.headers, &parts.uri))?;
     refuse_workspace(&to)?;
     if from == &to || to.is_within(from) {
         return Err(Failure::new(
             ErrorCode::IntoItself,
-            format!("{from} cannot go to {to}: that is itself or lies in it"),
+            format!("cannot copy or move {from} onto or into itself ({to})"),
         ));
     }
     let overwrite = match parts.headers.get("overwrite").map(HeaderValue::as_bytes) {
         None | Some(b"T" | b"t") => true,
         Some(b"F" | b"f") => false,
-        Some(_) => return Err(Failure::new(ErrorCode::BadRequest, "Overwrite: it is T or F")),
+        Some(_) => return Err(Failure::new(ErrorCode::BadRequest, "Overwrite: must be T or F")),
     };
     let request = TransferRequest {
         overwrite,
         condition: conditions::for_change(&parts.headers)?,
         ..TransferRequest::default()
     };
-    Ok(Asked { to, request })
+    Ok(TransferHeaders { to, request })
 }
 
 fn depth(headers: &HeaderMap) -> Result<Depth, Failure> {
@@ -127,15 +127,15 @@ fn depth(headers: &HeaderMap) -> Result<Depth, Failure> {
         Some(b"0") => Ok(Depth::Zero),
         Some(b"1") => Ok(Depth::One),
         Some(value) if value.eq_ignore_ascii_case(b"infinity") => Ok(Depth::Infinity),
-        Some(_) => Err(Failure::new(ErrorCode::BadRequest, "Depth: it is 0, 1 or infinity")),
+        Some(_) => Err(Failure::new(ErrorCode::BadRequest, "Depth: must be 0, 1 or infinity")),
     }
 }
 
 fn transferred(done: Result<Transferred, Failure>, to: &UserPath) -> Result<Response, Failure> {
-    Ok(answered(done?.created, to))
+    Ok(success_response(done?.created, to))
 }
 
-pub(super) fn answered(created: bool, to: &UserPath) -> Response {
+pub(super) fn success_response(created: bool, to: &UserPath) -> Response {
     let mut response =
         if created { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response();
     if let (true, Ok(location)) = (created, HeaderValue::from_str(&href(to))) {
@@ -152,7 +152,7 @@ fn needs_job(failure: &Failure) -> bool {
 mod tests {
     use http::{HeaderMap, HeaderValue, Request};
 
-    use super::{Depth, asked, depth};
+    use super::{Depth, depth, parse_headers};
     use crate::error_code::ErrorCode;
 
     fn parts(destination: &'static str, overwrite: Option<&'static str>) -> http::request::Parts {
@@ -170,8 +170,8 @@ mod tests {
     fn overwriting_is_the_default() {
         let from = "ws/a".parse().expect("a path");
         let overwrite = |value| {
-            asked(&from, &parts("/dav/ws/b", value))
-                .map(|asked| asked.request.overwrite)
+            parse_headers(&from, &parts("/dav/ws/b", value))
+                .map(|transfer| transfer.request.overwrite)
                 .map_err(|failure| failure.code)
         };
         assert_eq!(overwrite(None), Ok(true));
@@ -181,9 +181,10 @@ mod tests {
     }
 
     #[test]
-    fn nothing_goes_into_itself_or_replaces_a_workspace() {
+    fn target_cannot_be_inside_the_source_or_a_workspace_root() {
         let from = "ws/a".parse().expect("a path");
-        let code = |to| asked(&from, &parts(to, None)).map(|_| ()).map_err(|failure| failure.code);
+        let code =
+            |to| parse_headers(&from, &parts(to, None)).map(|_| ()).map_err(|failure| failure.code);
         assert_eq!(code("/dav/ws/a"), Err(ErrorCode::IntoItself));
         assert_eq!(code("/dav/ws/a/b"), Err(ErrorCode::IntoItself));
         assert_eq!(code("/dav/other"), Err(ErrorCode::Forbidden));

@@ -1,7 +1,9 @@
-//! The XML of requests, read into a tree, and elements written so that they mean the same wherever they stand. Source: RFC 4918, section 17.
+//! Parses XML request bodies, and serializes elements so that they can be embedded in any response.
 //!
-//! Invariant: the work for a body is bounded. Its bytes, tags and attributes are limited, the worst that a tag costs is a look at all attributes, and it is read on
-//! a thread that nothing else waits for.
+//! Invariant: the work per body is bounded. The numbers of bytes, tags and attributes are limited,
+//! a tag costs at most one scan of all attributes, and parsing runs on a blocking thread.
+//!
+//! Source: RFC 4918, section 17.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +15,14 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::properties::PropertyName;
 
-/// The namespace of the protocol's own elements. Answers declare it with the prefix `D`.
+/// The WebDAV namespace. Responses bind it to the prefix `D`.
 pub(super) const DAV: &str = "DAV:";
 const XML: &str = "http://www.w3.org/XML/1998/namespace";
 
-/// Bodies that are read at once; the others wait.
+/// Limits the number of bodies that are parsed concurrently.
 static READERS: Semaphore = Semaphore::const_new(limits::XML_READERS);
 
-/// Reads a body: `read` gets its root element.
+/// Parses a body and calls `read` with its root element.
 pub(super) async fn read<T: Send + 'static>(
     xml: Bytes,
     read: impl FnOnce(Node<'_, '_>) -> Result<T, Failure> + Send + 'static,
@@ -31,7 +33,7 @@ pub(super) async fn read<T: Send + 'static>(
         let text = std::str::from_utf8(&xml).map_err(|_not_utf8| bad("it is not in UTF-8"))?;
         let document = Document::parse(text).map_err(|error| bad(&error.to_string()))?;
         if document.descendants().any(undeclares_prefix) {
-            return Err(bad("a prefix stands for no namespace"));
+            return Err(bad("a prefix is bound to an empty namespace"));
         }
         read(document.root_element())
     });
@@ -44,18 +46,16 @@ pub(super) async fn read<T: Send + 'static>(
 }
 
 pub(super) fn bad(why: &str) -> Failure {
-    Failure::new(
-        ErrorCode::BadRequest,
-        format!("the XML of the request is malformed or not that of its method: {why}"),
-    )
+    Failure::new(ErrorCode::BadRequest, format!("invalid XML request body: {why}"))
 }
 
-/// Refuses what would take long. Entities could also name files or grow without end; no client needs them.
+/// Rejects bodies that would be expensive to parse. This includes entities, which could refer to
+/// files or expand without limit, and which no client needs.
 fn refuse_costly(xml: &[u8]) -> Result<(), Failure> {
     let has = |word: &[u8]| xml.windows(word.len()).any(|window| window.eq_ignore_ascii_case(word));
     let count = |wanted: u8| xml.iter().filter(|byte| **byte == wanted).count();
     if has(b"<!DOCTYPE") || has(b"<!ENTITY") {
-        return Err(bad("it has a document type"));
+        return Err(bad("document type declarations are not allowed"));
     }
     if count(b'<') > limits::XML_TAGS {
         return Err(bad("it has too many tags"));
@@ -66,12 +66,13 @@ fn refuse_costly(xml: &[u8]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Only the default namespace can be taken back. Source: Namespaces in XML 1.0, section 5.
+/// Returns true if a prefix is bound to the empty URI, which is allowed only for the default
+/// namespace. Source: Namespaces in XML 1.0, section 5.
 fn undeclares_prefix(node: Node<'_, '_>) -> bool {
     node.namespaces().any(|declared| declared.name().is_some() && declared.uri().is_empty())
 }
 
-/// The name of an element.
+/// Returns the namespace and local name of an element.
 pub(super) fn name_of(node: Node<'_, '_>) -> PropertyName {
     let name = node.tag_name();
     PropertyName {
@@ -80,45 +81,48 @@ pub(super) fn name_of(node: Node<'_, '_>) -> PropertyName {
     }
 }
 
-/// Whether an element is one of the protocol.
+/// Returns true if `node` is the element `local` in the WebDAV namespace.
 pub(super) fn is_dav(node: Node<'_, '_>, local: &str) -> bool {
     node.is_element() && node.tag_name().name() == local && node.tag_name().namespace() == Some(DAV)
 }
 
-/// The elements directly in another one.
+/// Returns the child elements of `node`.
 pub(super) fn elements<'a, 'input>(
     node: Node<'a, 'input>,
 ) -> impl Iterator<Item = Node<'a, 'input>> {
     node.children().filter(Node::is_element)
 }
 
-/// Writes an element with all that is in it. It declares every namespace that it stood in, because texts may use prefixes too, and names its language.
+/// Serializes an element and its content as a self-contained fragment.
+///
+/// The fragment declares every namespace that was in scope, because text may use prefixes too. It
+/// also keeps an inherited `xml:lang`.
 pub(super) fn standalone(node: Node<'_, '_>) -> String {
     let mut text = String::new();
     let language = node.ancestors().find_map(|above| above.attribute((XML, "lang")));
     write_element(
         &mut text,
         node,
-        &Declared::new(),
+        &NamespaceBindings::new(),
         language.filter(|_| !node.has_attribute((XML, "lang"))),
     );
     text
 }
 
-/// Namespaces by their prefixes; the default one has none.
-type Declared<'a> = BTreeMap<Option<&'a str>, &'a str>;
+/// Namespace URIs by prefix. The default namespace has the key `None`.
+type NamespaceBindings<'a> = BTreeMap<Option<&'a str>, &'a str>;
 
 fn write_element(
     text: &mut String,
     node: Node<'_, '_>,
-    outside: &Declared<'_>,
+    outside: &NamespaceBindings<'_>,
     language: Option<&str>,
 ) {
     let prefix = prefix_of(node, node.tag_name().namespace(), true);
     let tag = format!("{prefix}{}", node.tag_name().name());
     text.push('<');
     text.push_str(&tag);
-    let declared: Declared<'_> =
+    let declared: NamespaceBindings<'_> =
         node.namespaces().map(|declared| (declared.name(), declared.uri())).collect();
     for (prefix, uri) in &declared {
         if *uri != XML && outside.get(prefix).copied().unwrap_or_default() != *uri {
@@ -151,7 +155,8 @@ fn write_element(
     text.push_str(&format!("</{tag}>"));
 }
 
-/// A prefix with its colon that stands for a namespace at an element; nothing for none, or where the default one does.
+/// Returns the prefix, with its colon, that is bound to `namespace` at `node`. The result is empty
+/// if there is no namespace or the default namespace applies.
 fn prefix_of(node: Node<'_, '_>, namespace: Option<&str>, may_be_default: bool) -> String {
     let Some(namespace) = namespace.filter(|namespace| !namespace.is_empty()) else {
         return String::new();
@@ -171,7 +176,7 @@ fn write_attribute(text: &mut String, name: &str, value: &str) {
     text.push_str(&format!(" {name}=\"{}\"", escaped(value)));
 }
 
-/// A text as it stands in an element or an attribute.
+/// Escapes text for use in element content or an attribute value.
 pub(super) fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
@@ -189,7 +194,8 @@ pub(super) fn escaped(text: &str) -> String {
     safe
 }
 
-/// An element with content that is XML already; where it stands `D` is the protocol's prefix.
+/// Wraps `content`, which must already be XML, in an element. The enclosing document must bind `D`
+/// to the WebDAV namespace.
 pub(super) fn element(name: &PropertyName, content: &str) -> String {
     let PropertyName { namespace, local } = name;
     let (tag, declared) = if namespace == DAV {
@@ -214,7 +220,7 @@ mod tests {
     use super::{elements, read, refuse_costly, standalone};
     use crate::limits;
 
-    /// Names, attributes and texts; not which prefixes are declared where.
+    /// Formats the names, attributes and text of an element, ignoring its prefix declarations.
     fn meaning(node: roxmltree::Node<'_, '_>) -> String {
         let attributes: Vec<String> = node
             .attributes()
@@ -237,11 +243,12 @@ mod tests {
     }
 
     #[test]
-    fn an_element_means_the_same_by_itself() {
+    fn standalone_element_keeps_its_meaning() {
         for document in [
             "<D:p xmlns:D=\"DAV:\"><D:x>a &amp; b &lt; &#13;</D:x></D:p>",
             "<p xmlns=\"DAV:\"><x xmlns=\"\">plain</x></p>",
-            "<p xmlns=\"DAV:\"><t:x xmlns:t=\"urn:t\"><foo xmlns=\"urn:o\" t:a=\"&quot;\"/><bar/></t:x></p>",
+            "<p xmlns=\"DAV:\"><t:x xmlns:t=\"urn:t\"><foo xmlns=\"urn:o\" t:a=\"&quot;\"/><bar/>\
+             </t:x></p>",
             "<p xmlns=\"urn:a\" xmlns:b=\"urn:a\"><x b:c=\"1\">b:qname</x></p>",
             "<p xmlns:a=\"urn:1\"><a:x><a:y xmlns:a=\"urn:2\"><a:z/></a:y><a:z/></a:x></p>",
             "<p><x><y xml:lang=\"de\">\u{10000}</y></x></p>",
@@ -249,7 +256,7 @@ mod tests {
             let parsed = Document::parse(document).expect("good XML");
             let first = elements(parsed.root_element()).next().expect("an element");
             let written = standalone(first);
-            // In an answer another default namespace may never be in force, but the prefix D is.
+            // A response binds the prefix `D`, but never declares a default namespace.
             let answer = format!("<D:answer xmlns:D=\"DAV:\">{written}</D:answer>");
             let again =
                 Document::parse(&answer).unwrap_or_else(|error| panic!("{error}: {written}"));
@@ -262,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_keeps_the_language_it_stood_in() {
+    fn standalone_element_keeps_its_inherited_language() {
         let parsed = Document::parse("<p xml:lang=\"fr\"><x>mot</x></p>").expect("good XML");
         assert_eq!(
             standalone(elements(parsed.root_element()).next().expect("an element")),
@@ -282,7 +289,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_xml_is_refused() {
+    async fn malformed_xml_is_rejected() {
         for bad in [
             &b"<a>"[..],
             b"",
@@ -295,9 +302,9 @@ mod tests {
         }
     }
 
-    /// The worst bodies within all limits: each tag looks through as many namespaces as there can be.
+    /// Uses the worst bodies within the limits: each tag scans the maximum number of namespaces.
     #[tokio::test]
-    async fn the_worst_body_is_read_in_a_moment() {
+    async fn worst_case_bodies_parse_quickly() {
         let many: String = (0..limits::XML_ATTRIBUTES - 260)
             .map(|number| format!(" xmlns:n{number}=\"u\""))
             .collect();
@@ -311,14 +318,14 @@ mod tests {
                 .collect::<String>()
         );
         for body in [heavy, wide] {
-            let begun = Instant::now();
+            let started = Instant::now();
             let written = read(Bytes::from(body), |root| Ok(standalone(root).len()))
                 .await
                 .expect("it is read");
             assert!(
-                begun.elapsed() < Duration::from_millis(500),
+                started.elapsed() < Duration::from_millis(500),
                 "{written} bytes took {:?}",
-                begun.elapsed()
+                started.elapsed()
             );
         }
     }

@@ -1,10 +1,10 @@
-//! What the metadata and the chunk I/O answer, as failures for clients.
+//! Converts metadata and chunk I/O errors into client-facing failures.
 
+use skep_metadata::store::StateError;
+use skep_metadata::wire::meta::v1::{Rejection, RejectionCode};
 use skep_raft::errors::{ProposeError, QueryError};
-use skep_raft::store::StateError;
-use skep_raft::wire::meta::v1::{Rejection, RejectionCode};
 
-use super::{ErrorCode, Failure, Heard};
+use super::{AuditRule, ErrorCode, Failure};
 use crate::ports::{BodyError, WriteError};
 
 impl From<QueryError> for Failure {
@@ -28,7 +28,7 @@ impl From<StateError> for Failure {
         tracing::error!(%error, "the metadata of this node cannot be read");
         Self::new(
             ErrorCode::Internal,
-            "the metadata of this node cannot be read; its log says more",
+            "the metadata of this node cannot be read; see the node's log for details",
         )
     }
 }
@@ -44,19 +44,21 @@ impl From<ProposeError> for Failure {
             ProposeError::Unknown { why } => Self::new(
                 ErrorCode::Unknown,
                 format!(
-                    "the outcome is unknown, the change may or may not have happened: {why}; look before trying again"
+                    "the outcome is unknown, the change may or may not have happened: {why}; \
+                     check before trying again"
                 ),
             ),
             ProposeError::TooBusy => Self::new(
                 ErrorCode::TooBusy,
-                "nothing was changed: too many changes wait; try again",
+                "nothing was changed: too many changes are queued; try again",
             ),
             ProposeError::TooLarge { bytes, limit } => Self::new(
                 ErrorCode::TooLarge,
                 format!("a change of {bytes} bytes is over the limit of {limit} bytes"),
             ),
             ProposeError::NoSpace => {
-                let sentence = "nothing was changed: the disks of the nodes' data folders are nearly full; an administrator must make room on them";
+                let sentence = "nothing was changed: the disks of the nodes' data folders are \
+                                nearly full; an administrator must make room on them";
                 Self::new(ErrorCode::NoSpace, sentence)
             }
             ProposeError::NoSuchGroup(group) => Self::new(
@@ -75,29 +77,29 @@ impl From<Rejection> for Failure {
         } else {
             format!("{sentence} ({})", rejection.detail)
         };
-        Self::new(code, detail).heard(Heard::Already)
+        Self::new(code, detail).audit(AuditRule::Already)
     }
 }
 
 fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
     use RejectionCode as R;
     match code {
-        R::NotFound => (ErrorCode::NotFound, "there is nothing of this name"),
+        R::NotFound => (ErrorCode::NotFound, "it does not exist"),
         R::ParentNotFound => {
-            (ErrorCode::ParentNotFound, "the folder to put it into does not exist; make it first")
+            (ErrorCode::ParentNotFound, "the parent folder does not exist; create it first")
         }
-        R::NotAFolder => (ErrorCode::NotAFolder, "a name on the way is a file, not a folder"),
+        R::NotAFolder => (ErrorCode::NotAFolder, "a component of the path is a file, not a folder"),
         R::IsAFolder => (ErrorCode::IsAFolder, "this is a folder, not a file"),
-        R::AlreadyExists => (ErrorCode::AlreadyExists, "something of this name exists already"),
+        R::AlreadyExists => (ErrorCode::AlreadyExists, "this name is already in use"),
         R::NameInvalid => (
             ErrorCode::NameInvalid,
-            "names have 1 to 255 bytes of UTF-8 without slash and NUL and are not . or ..",
+            "a name must be 1 to 255 bytes of UTF-8, contain no slash or NUL, and not be . or ..",
         ),
         R::PreconditionFailed => (
             ErrorCode::PreconditionFailed,
             "it has changed since, or another condition of the request does not hold",
         ),
-        R::IntoItself => (ErrorCode::IntoItself, "a folder cannot go into itself or below itself"),
+        R::IntoItself => (ErrorCode::IntoItself, "a folder cannot be moved or copied into itself"),
         R::NotEmpty => (ErrorCode::NotEmpty, "the folder is not empty"),
         R::TooManyEntries => (ErrorCode::TooLarge, "too many entries for one step; use a copy job"),
         R::LimitReached => (ErrorCode::LimitReached, "a limit of the cluster is reached"),
@@ -108,45 +110,51 @@ fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
         | R::UploadExpired
         | R::UploadOutOfOrder => (
             ErrorCode::Unavailable,
-            "the upload took too long or was collected meanwhile; nothing was changed, send the file again",
+            "the upload took too long or was collected meanwhile; nothing was changed, send the \
+             file again",
         ),
         R::InstanceKnown => (
             ErrorCode::Unknown,
-            "these bytes have a record already: look whether the file is there before you send it again",
+            "this content was already committed; check whether the file exists before you send \
+             it again",
         ),
         R::SizeMismatch => {
-            (ErrorCode::Internal, "the stored size is not that of the content; nothing was changed")
+            (ErrorCode::Internal, "the stored size does not match the content; nothing was changed")
         }
-        R::Stale => (ErrorCode::Conflict, "it has changed in between; look and try again"),
+        R::Stale => (ErrorCode::Conflict, "it was changed concurrently; reload it and try again"),
         R::RightsStale => (
             ErrorCode::TooBusy,
-            "rights change all the time just now; nothing was changed, try again",
+            "permissions kept changing during the request; nothing was changed, try again",
         ),
         R::Overlap => (
             ErrorCode::AlreadyExists,
-            "two workspaces would show the same files, so that a right on one opens the other; choose another folder, or allow the overlap",
+            "two workspaces would show the same files, so access to one would also expose the \
+             other; choose another folder, or allow the overlap",
         ),
         R::TokenUsed => (ErrorCode::Conflict, "the token was used already"),
         R::TokenExpired => (ErrorCode::Conflict, "the token has expired"),
         R::LeaseLost => (ErrorCode::Conflict, "another node works on this job now"),
-        R::Root => {
-            (ErrorCode::Forbidden, "the root of a workspace or datasource cannot be changed so")
-        }
+        R::Root => (
+            ErrorCode::Forbidden,
+            "the root of a workspace or datasource cannot be changed in this way",
+        ),
         R::Forbidden => (ErrorCode::Forbidden, "this is not allowed"),
-        R::Locked => (ErrorCode::Locked, "another holds a lock on it"),
-        R::LockLost => {
-            (ErrorCode::LockLost, "the lock is over or somebody else's now; nothing was changed")
-        }
+        R::Locked => (ErrorCode::Locked, "it is locked by someone else"),
+        R::LockLost => (
+            ErrorCode::LockLost,
+            "the lock has expired or now belongs to someone else; nothing was changed",
+        ),
         R::KeyReused => (ErrorCode::KeyReused, "nothing was changed"),
         R::HoldsWorkspace => (
             ErrorCode::Conflict,
-            "a workspace would lose its folder; delete the workspace first, or leave this folder where it is",
+            "a workspace would lose its folder; delete the workspace first, or leave this \
+             folder where it is",
         ),
         R::VersionNotFound => (ErrorCode::VersionNotFound, "the file has no such version"),
         R::Pruned => (ErrorCode::Gone, "this version is not kept any more"),
         R::Invalid => (ErrorCode::BadRequest, "the change is malformed"),
         R::WrongGroup | R::Unspecified => {
-            (ErrorCode::Internal, "the change was sent to the wrong place; nothing was changed")
+            (ErrorCode::Internal, "the change was sent to the wrong group; nothing was changed")
         }
     }
 }
@@ -170,7 +178,8 @@ impl From<WriteError> for Failure {
             WriteError::LengthMismatch { expected, got } => Self::new(
                 ErrorCode::BodyIncomplete,
                 format!(
-                    "nothing was stored: {expected} bytes were announced and {got} came; send the file again"
+                    "nothing was stored: {expected} bytes were announced but {got} were \
+                     received; send the file again"
                 ),
             ),
             WriteError::Unavailable { why, retry_after } => {
@@ -180,12 +189,13 @@ impl From<WriteError> for Failure {
             WriteError::NoSpace { why } => Self::new(
                 ErrorCode::NoSpace,
                 format!(
-                    "nothing was stored: {why}; add a disk, or delete files for good, which frees their space after the grace period"
+                    "nothing was stored: {why}; an administrator must add a disk, or shorten how \
+                     long deleted files are kept (history, versioning policy and grace period)"
                 ),
             ),
             WriteError::TooBusy => Self::new(
                 ErrorCode::TooBusy,
-                "nothing was stored: too many writes wait for memory; try again",
+                "nothing was stored: too many writes are waiting for memory; try again",
             ),
             WriteError::Metadata(error) => error.into(),
         }
@@ -196,14 +206,14 @@ impl From<WriteError> for Failure {
 mod tests {
     use std::time::Duration;
 
+    use skep_metadata::wire::meta::v1::{Rejection, RejectionCode};
     use skep_raft::errors::ProposeError;
-    use skep_raft::wire::meta::v1::{Rejection, RejectionCode};
 
     use crate::error_code::{ErrorCode, Failure};
     use crate::ports::WriteError;
 
     #[test]
-    fn an_unknown_outcome_says_so_in_that_word() {
+    fn an_unknown_outcome_is_reported_as_unknown() {
         let failure = Failure::from(ProposeError::Unknown { why: "no answer in time".to_owned() });
         assert_eq!(failure.code, ErrorCode::Unknown);
         assert!(failure.detail.contains("unknown"), "{failure}");
@@ -225,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_without_domains_name_a_time_to_come_back() {
+    fn unavailable_writes_report_a_retry_delay() {
         let failure = Failure::from(WriteError::Unavailable {
             why: "node n2 is down".to_owned(),
             retry_after: Duration::from_secs(3),

@@ -1,10 +1,10 @@
-//! `/a/tree/batch`: many changes of one datasource, all or none.
+//! `/a/tree/batch`: applies many changes to one datasource atomically.
 
 use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::Precondition;
 use skep_placement::ids::VersionId;
-use skep_raft::wire::meta::v1::Precondition;
 use utoipa::ToSchema;
 
 use super::messages::{RestError, TreeNode};
@@ -16,16 +16,16 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::batch::Step;
 use crate::service::user_path::UserPath;
 
-/// Many changes of one datasource.
+/// A batch of changes to one datasource.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepBatchRequest)]
 pub(crate) struct BatchRequest {
-    /// Carried out in their order; if one is refused nothing is changed.
+    /// The operations, which are applied in order. If one fails, nothing is changed.
     pub operations: Vec<BatchOperation>,
 }
 
-/// One change.
+/// One operation of a batch.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepBatchOperation)]
@@ -33,53 +33,61 @@ pub(crate) struct BatchOperation {
     /// CREATE_FOLDER, PUT_FILE, MOVE, DELETE or REVERT.
     #[serde(rename = "Type")]
     pub kind: String,
-    /// `slug/dir/file`.
+    /// The path, as `slug/dir/file`.
     pub path: String,
     /// MOVE: the new path.
     pub target: String,
     /// PUT_FILE: the text, at most 4 KiB.
     pub contents: String,
-    /// REVERT: the version to go back to.
+    /// REVERT: the version to restore.
     pub version_id: String,
-    /// CREATE_FOLDER, PUT_FILE: missing parents are made.
+    /// CREATE_FOLDER, PUT_FILE: creates missing parent folders.
     pub recursive: bool,
-    /// MOVE: what has the name goes to the recycle bin.
+    /// MOVE: moves an existing target to the recycle bin.
     pub overwrite: bool,
-    /// DELETE: not to the recycle bin.
+    /// DELETE: bypasses the recycle bin.
     pub remove_permanently: bool,
-    /// Seconds since the Unix epoch; 0: now.
+    /// The modification time in seconds since the Unix epoch, or 0 for the current time.
     #[serde(rename = "MTime", deserialize_with = "number")]
     pub mtime: i64,
-    /// The ETag that the node must have; `*`: any, but there must be one.
+    /// The ETag that the node must have, or `*` if it only has to exist.
     pub if_match: String,
-    /// The ETag that the node must not have; `*`: there must be none.
+    /// The ETag that the node must not have, or `*` if it must not exist.
     pub if_none_match: String,
 }
 
-/// What there is now.
+/// The result of a batch.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepBatchResponse)]
 pub(crate) struct BatchResponse {
-    /// Each operation's node as it was right after it; of a permanent deletion one without an id.
+    /// For each operation, its node right after it was applied. A permanently deleted node has no
+    /// id.
     pub nodes: Vec<TreeNode>,
 }
 
-/// Changes many nodes of one datasource at once, or none of them.
+/// Changes many nodes of one datasource atomically.
 #[utoipa::path(
-    post, path = "/a/tree/batch", tag = "tree", request_body = BatchRequest,
-    responses((status = 200, body = BatchResponse), (status = 400, body = RestError), (status = 412, body = RestError))
+    post,
+    path = "/a/tree/batch",
+    tag = "tree",
+    request_body = BatchRequest,
+    responses(
+        (status = 200, body = BatchResponse),
+        (status = 400, body = RestError),
+        (status = 412, body = RestError)
+    )
 )]
 pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: BatchRequest = request.json()?;
     let caller = request.caller().await?;
     let mut steps = Vec::with_capacity(message.operations.len());
     let mut places = Vec::with_capacity(message.operations.len());
-    let mut proofs = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
+    let (mut tree, mut content) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
     for (place, operation) in message.operations.iter().enumerate() {
-        let step = step_of(&mut proofs, operation)
+        let step = step_of(&mut tree, &mut content, operation)
             .map_err(|failure| failure.at(&format!("Operations[{place}]")))?;
-        places.push(step.leaves_at().clone());
+        places.push(step.final_place().clone());
         steps.push(step);
     }
     let entries = caller.service().batch(steps, &caller.context().continued()).await?;
@@ -88,7 +96,8 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
 }
 
 fn step_of(
-    (tree, content): &mut (Proofs<'_, WriteTree>, Proofs<'_, WriteContent>),
+    tree: &mut Proofs<'_, WriteTree>,
+    content: &mut Proofs<'_, WriteContent>,
     operation: &BatchOperation,
 ) -> Result<Step, Failure> {
     let path: UserPath = operation.path.parse()?;
@@ -122,17 +131,17 @@ fn step_of(
         }
         other => {
             let why = format!(
-                "Type: {other:?} is none of CREATE_FOLDER, PUT_FILE, MOVE, DELETE and REVERT"
+                "Type: {other:?} is not one of CREATE_FOLDER, PUT_FILE, MOVE, DELETE and REVERT"
             );
             Err(Failure::new(ErrorCode::BadRequest, why))
         }
     }
 }
 
-/// Reads a version's id.
+/// Parses a version id.
 pub(crate) fn version_id(text: &str) -> Result<VersionId, Failure> {
     let id = uuid::Uuid::parse_str(text).map_err(|_no_uuid| {
-        Failure::new(ErrorCode::BadRequest, format!("VersionId: {text:?} is no version's id"))
+        Failure::new(ErrorCode::BadRequest, format!("VersionId: {text:?} is not a version id"))
     })?;
     Ok(VersionId(id.into_bytes()))
 }
@@ -156,7 +165,7 @@ mod tests {
     use super::{BatchOperation, condition_of, version_id};
 
     #[test]
-    fn conditions_are_read_as_headers_are() {
+    fn conditions_are_parsed_like_http_headers() {
         let of = |if_match: &str, if_none_match: &str| {
             condition_of(&BatchOperation {
                 if_match: if_match.to_owned(),
@@ -177,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_version_is_refused_by_its_field() {
+    fn invalid_version_id_error_names_the_field() {
         assert!(version_id("soon").expect_err("refused").detail.starts_with("VersionId"));
         assert!(version_id("01234567-89ab-cdef-0123-456789abcdef").is_ok());
     }

@@ -1,6 +1,7 @@
-//! Request bodies: whole within a limit, or as a stream that ends when the client falls silent.
+//! Reads request bodies, either into memory up to a limit or as a stream with an idle timeout.
 //!
-//! Invariant: a body in memory holds a few KiB, or a part of the budget that its sender has signed in for, and never longer than a fixed time.
+//! Invariant: a buffered body either takes only a few KiB or is charged to the memory budget of an
+//! authenticated user. In both cases it must arrive within a fixed time.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,18 +13,19 @@ use futures_util::{Stream, StreamExt, stream};
 use skep_placement::ids::RecordId;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::budget::{Budget, Held};
+use crate::budget::{Budget, BudgetPermit};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{BodyError, ByteStream};
 
-/// The body's bytes as they come. A silence of [`limits::BODY_SILENCE`] or a broken connection ends it with an error.
+/// Streams a body. The stream ends with an error if the connection breaks or no data arrives for
+/// [`limits::BODY_SILENCE`].
 pub(crate) fn streamed(body: Body) -> ByteStream {
-    watched(body.into_data_stream(), limits::BODY_SILENCE)
+    with_idle_timeout(body.into_data_stream(), limits::BODY_SILENCE)
 }
 
-/// The same over any stream of bytes and for any silence.
-fn watched<S, E>(bytes: S, silence: Duration) -> ByteStream
+/// Adds an idle timeout to a byte stream, and ends the stream after its first error.
+fn with_idle_timeout<S, E>(bytes: S, silence: Duration) -> ByteStream
 where
     S: Stream<Item = Result<Bytes, E>> + Send + 'static,
     E: std::fmt::Display + Send + 'static,
@@ -40,11 +42,12 @@ where
     }))
 }
 
-/// What is left of a body that was refused before its end. A client that is still sending would otherwise see its connection reset instead of the answer.
+/// A handle for draining the unread rest of a rejected body. Without draining, a client that is
+/// still sending would see a connection reset instead of the error response.
 pub(crate) struct Leftover(Arc<Mutex<Fuse<ByteStream>>>);
 
 impl Leftover {
-    /// The body for reading, and the hand on what is left of it.
+    /// Returns the body for reading, and a handle to whatever is left unread.
     pub(crate) fn split(body: ByteStream) -> (ByteStream, Self) {
         let shared = Arc::new(Mutex::new(body.fuse()));
         let read = Arc::clone(&shared);
@@ -54,7 +57,7 @@ impl Leftover {
         (Box::pin(reading), Self(shared))
     }
 
-    /// Reads on for a moment and throws it away.
+    /// Reads and discards the rest of the body, within a size and a time limit.
     pub(crate) async fn discard(self) {
         let mut left = limits::LEFTOVER_BYTES;
         let mut rest = stream::poll_fn(|context| {
@@ -69,70 +72,74 @@ impl Leftover {
             }
         };
         if timeout(limits::LEFTOVER_WAIT, reading).await.is_err() {
-            tracing::debug!("a refused body was not read to its end");
+            tracing::debug!("timed out draining a rejected request body");
         }
     }
 }
 
-/// The whole of a small body, at most so many bytes.
-pub(crate) async fn read_whole(body: Body, most: usize) -> Result<Bytes, Failure> {
-    let mut gathered = Gathered::new(streamed(body));
-    match gathered.read(most).await? {
-        Read::ToItsEnd => Ok(gathered.bytes()),
-        Read::More => Err(too_large(most)),
+/// Reads a small body of at most `bytes_max` bytes into memory.
+pub(crate) async fn read_whole(body: Body, bytes_max: usize) -> Result<Bytes, Failure> {
+    let mut buffer = BodyBuffer::new(streamed(body));
+    match buffer.read(bytes_max).await? {
+        BodyProgress::Complete => Ok(buffer.bytes()),
+        BodyProgress::More => Err(too_large(bytes_max)),
     }
 }
 
-fn too_large(most: usize) -> Failure {
-    Failure::new(ErrorCode::TooLarge, format!("the body of this request has at most {most} bytes"))
+fn too_large(bytes_max: usize) -> Failure {
+    Failure::new(
+        ErrorCode::TooLarge,
+        format!("the request body may have at most {bytes_max} bytes"),
+    )
 }
 
 /// How far a body was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Read {
-    /// All of it is here.
-    ToItsEnd,
-    /// It is longer than was to be read.
+pub(crate) enum BodyProgress {
+    /// The whole body has been read.
+    Complete,
+    /// The body is longer than the limit.
     More,
 }
 
-/// A body that is gathered in memory.
-pub(crate) struct Gathered {
+/// A body that is being read into memory.
+pub(crate) struct BodyBuffer {
     pieces: ByteStream,
     whole: BytesMut,
 }
 
-impl Gathered {
+impl BodyBuffer {
     pub(crate) fn new(pieces: ByteStream) -> Self {
         Self { pieces, whole: BytesMut::new() }
     }
 
-    /// Reads on until the end, or until there are more than `most` bytes, by one piece.
-    pub(crate) async fn read(&mut self, most: usize) -> Result<Read, Failure> {
+    /// Reads until the body ends or exceeds `bytes_max` bytes. It may overshoot by one piece.
+    pub(crate) async fn read(&mut self, bytes_max: usize) -> Result<BodyProgress, Failure> {
         let ends_at = Instant::now() + limits::SMALL_BODY_WAIT;
-        while self.whole.len() <= most {
+        while self.whole.len() <= bytes_max {
             match self.next(ends_at, limits::SMALL_BODY_WAIT).await? {
                 Some(piece) => self.whole.extend_from_slice(&piece),
-                None => return Ok(Read::ToItsEnd),
+                None => return Ok(BodyProgress::Complete),
             }
         }
-        Ok(Read::More)
+        Ok(BodyProgress::More)
     }
 
-    /// Reads on to the end, at most so many bytes in all. Their memory is the user's part of the budget, taken as they come.
-    pub(crate) async fn read_for(
+    /// Reads the rest of the body, up to `bytes_max` bytes in total. Each piece is charged to the
+    /// user's memory budget as it arrives.
+    pub(crate) async fn read_within_budget(
         &mut self,
         user: RecordId,
         budget: &Budget<RecordId>,
-        most: usize,
-    ) -> Result<Held<RecordId>, Failure> {
-        if self.whole.len() > most {
-            return Err(too_large(most));
+        bytes_max: usize,
+    ) -> Result<BudgetPermit<RecordId>, Failure> {
+        if self.whole.len() > bytes_max {
+            return Err(too_large(bytes_max));
         }
         let busy = || {
             Failure::new(
                 ErrorCode::TooBusy,
-                "too many requests with large bodies are open; try again",
+                "too many requests with large bodies are in progress; try again",
             )
         };
         let ends_at = Instant::now() + limits::BODY_WAIT;
@@ -141,8 +148,8 @@ impl Gathered {
             .await
             .ok_or_else(busy)?;
         while let Some(piece) = self.next(ends_at, limits::BODY_WAIT).await? {
-            if self.whole.len() + piece.len() > most {
-                return Err(too_large(most));
+            if self.whole.len() + piece.len() > bytes_max {
+                return Err(too_large(bytes_max));
             }
             held.join(
                 budget.take(&user, piece.len(), limits::BODY_MEMORY_WAIT).await.ok_or_else(busy)?,
@@ -152,7 +159,7 @@ impl Gathered {
         Ok(held)
     }
 
-    /// What was read.
+    /// Returns the bytes read so far.
     pub(crate) fn bytes(self) -> Bytes {
         self.whole.freeze()
     }
@@ -162,7 +169,7 @@ impl Gathered {
             Ok(piece) => Ok(piece.transpose()?),
             Err(_elapsed) => Err(Failure::new(
                 ErrorCode::BodyTooSlow,
-                format!("the body did not come within {} s", wait.as_secs()),
+                format!("the body did not arrive within {} s", wait.as_secs()),
             )),
         }
     }
@@ -177,7 +184,7 @@ mod tests {
     use futures_util::{StreamExt, stream};
     use tokio::time::{Instant, sleep};
 
-    use super::{Gathered, Leftover, read_whole, watched};
+    use super::{BodyBuffer, Leftover, read_whole, with_idle_timeout};
     use crate::error_code::ErrorCode;
     use crate::ports::BodyError;
 
@@ -191,12 +198,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_body_that_trickles_ends_at_a_fixed_time() {
+    async fn trickling_body_hits_the_deadline() {
         let trickle = stream::unfold((), |()| async {
             sleep(Duration::from_millis(1)).await;
             Some((Ok::<_, String>(Bytes::from_static(b"a")), ()))
         });
-        let mut body = Gathered::new(watched(trickle, Duration::from_secs(60)));
+        let mut body = BodyBuffer::new(with_idle_timeout(trickle, Duration::from_secs(60)));
         let wait = Duration::from_millis(50);
         let ends_at = Instant::now() + wait;
         let failure = loop {
@@ -211,15 +218,16 @@ mod tests {
     #[tokio::test]
     async fn a_broken_body_ends_with_an_error_and_nothing_after_it() {
         let pieces = vec![Ok(Bytes::from_static(b"a")), Err("reset"), Ok(Bytes::from_static(b"b"))];
-        let got: Vec<_> = watched(stream::iter(pieces), Duration::from_secs(60)).collect().await;
+        let got: Vec<_> =
+            with_idle_timeout(stream::iter(pieces), Duration::from_secs(60)).collect().await;
         assert_eq!(got, [Ok(Bytes::from_static(b"a")), Err(BodyError::Broken("reset".to_owned()))]);
     }
 
     #[tokio::test]
-    async fn what_is_left_of_a_refused_body_is_read_away() {
+    async fn rejected_body_is_drained() {
         let pieces = (0..10).map(|_| Ok::<_, String>(Bytes::from_static(b"piece")));
         let (mut reading, leftover) =
-            Leftover::split(watched(stream::iter(pieces), Duration::from_secs(60)));
+            Leftover::split(with_idle_timeout(stream::iter(pieces), Duration::from_secs(60)));
         assert!(reading.next().await.is_some());
         drop(reading);
         let shared = std::sync::Arc::clone(&leftover.0);
@@ -232,9 +240,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_client_is_cut() {
+    async fn idle_body_times_out() {
         let got: Vec<_> =
-            watched(stream::pending::<Result<Bytes, String>>(), Duration::from_millis(1))
+            with_idle_timeout(stream::pending::<Result<Bytes, String>>(), Duration::from_millis(1))
                 .collect()
                 .await;
         assert!(matches!(got.as_slice(), [Err(BodyError::TooSlow(_))]), "{got:?}");

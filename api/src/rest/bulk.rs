@@ -1,7 +1,8 @@
-//! `/a/tree/stats` and `/a/meta/bulk/get`: many nodes, listings and versions in one answer.
+//! `/a/tree/stats` and `/a/meta/bulk/get`: many nodes, listings and versions in one response.
 //!
-//! A path stands for its node, `p/*` for what lies in the folder `p`. The first pages are read before the answer begins, so that failures have their status;
-//! more pages are streamed, and a failure in between cuts the connection: a listing never ends short in silence.
+//! A path selects its node, and `p/*` selects the members of the folder `p`. The first pages are
+//! read before the response starts, so that failures get the right status code. Further pages are
+//! streamed, and a failure then aborts the connection, so a listing is never silently truncated.
 
 use std::collections::VecDeque;
 
@@ -12,7 +13,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http::HeaderValue;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use skep_raft::wire::meta::v1::{Entry, EntryKind};
+use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
 use super::messages::{BulkRequest, BulkResponse, Pagination, RestError, TreeNode};
 use super::node::{NodeFolder, root_node, version_node, workspace_node};
@@ -25,20 +26,21 @@ use crate::limits;
 use crate::ports::BodyError;
 use crate::service::listing::{FolderReader, ListRequest};
 use crate::service::metadata::VisibleNotes;
-use crate::service::tree::is_folder;
+use crate::service::required;
+use crate::service::tree::{StatRequest, is_folder};
 use crate::service::user_path::UserPath;
 
-/// A file's node as JSON is about so long.
+/// The typical size of a file node in JSON, used to preallocate buffers.
 const NODE_BYTES_USUAL: usize = 1_024;
 
-/// What one sent path asks for.
+/// The nodes that one path of the request selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Asked {
+enum NodeSelector {
     Node(UserPath),
     Members(UserPath),
 }
 
-impl std::str::FromStr for Asked {
+impl std::str::FromStr for NodeSelector {
     type Err = Failure;
 
     fn from_str(sent: &str) -> Result<Self, Failure> {
@@ -51,9 +53,9 @@ impl std::str::FromStr for Asked {
     }
 }
 
-/// An order other than by names ascending, which needs all members at once.
+/// A sort order. Any order but ascending by name requires all members in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Order {
+struct SortOrder {
     by: OrderBy,
     descending: bool,
 }
@@ -67,7 +69,7 @@ enum OrderBy {
     Kind,
 }
 
-/// Nodes, listings and versions.
+/// Returns nodes, folder listings or file versions.
 #[utoipa::path(
     post, path = "/a/tree/stats", tag = "tree", request_body = BulkRequest,
     responses((status = 200, body = BulkResponse), (status = 404, body = RestError))
@@ -76,43 +78,47 @@ pub(crate) async fn bulk(State(_app): State<App>, request: RestRequest) -> RestR
     let message: BulkRequest = request.json()?;
     let caller = request.caller().await?;
     if message.node_paths.is_empty() || message.node_paths.len() > limits::PATHS_PER_REQUEST {
-        let why = format!("NodePaths: name 1 to {} paths", limits::PATHS_PER_REQUEST);
+        let why = format!("NodePaths: send 1 to {} paths", limits::PATHS_PER_REQUEST);
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
     }
-    let page = Page::of(&message)?;
-    let asked = message
+    let page = PageOptions::of(&message)?;
+    let selectors = message
         .node_paths
         .iter()
         .map(|sent| sent.parse())
-        .collect::<Result<Vec<Asked>, Failure>>()?;
-    let mut gathered = Gathered::of(&caller);
-    for one in &asked {
+        .collect::<Result<Vec<NodeSelector>, Failure>>()?;
+    let mut results = BulkResults::of(&caller);
+    for one in &selectors {
         match one {
-            Asked::Node(path) if message.versions => {
-                gathered.versions(&caller, path, &page).await?
+            NodeSelector::Node(path) if message.versions => {
+                results.versions(&caller, path, &page).await?;
             }
-            Asked::Node(path) => gathered.node(&caller, path, &page, asked.len() > 1).await?,
-            Asked::Members(path) if path.slug().is_none() => gathered.workspaces(&caller, &page)?,
-            Asked::Members(path) => gathered.members(&caller, path, &page).await?,
+            NodeSelector::Node(path) => {
+                results.node(&caller, path, &page, selectors.len() > 1).await?;
+            }
+            NodeSelector::Members(path) if path.slug().is_none() => {
+                results.workspaces(&caller, &page)?;
+            }
+            NodeSelector::Members(path) => results.members(&caller, path, &page).await?,
         }
     }
-    gathered.check()?;
-    gathered.answer(&page).await.map_err(Into::into)
+    results.check()?;
+    results.answer(&page).await.map_err(Into::into)
 }
 
-/// Which members are wanted.
+/// The paging, filter and sort options of a request.
 #[derive(Clone, Debug)]
-struct Page {
+struct PageOptions {
     offset: u64,
     limit: u64,
     kind: Option<EntryKind>,
-    order: Option<Order>,
+    order: Option<SortOrder>,
     with_meta: bool,
-    /// The instant asked about; empty: now.
+    /// The instant to read at, or empty for the current state.
     at: String,
 }
 
-impl Page {
+impl PageOptions {
     fn of(message: &BulkRequest) -> Result<Self, Failure> {
         let bad =
             |field: &str, why: &str| Failure::new(ErrorCode::BadRequest, format!("{field}: {why}"));
@@ -120,7 +126,7 @@ impl Page {
             None | Some("") => None,
             Some("LEAF") => Some(EntryKind::File),
             Some("COLLECTION") => Some(EntryKind::Folder),
-            Some(_) => return Err(bad("Filters", "type is LEAF or COLLECTION")),
+            Some(_) => return Err(bad("Filters", "type must be LEAF or COLLECTION")),
         };
         let by = match message.sort_field.as_str() {
             "" | "name" => OrderBy::Name,
@@ -129,23 +135,23 @@ impl Page {
             "size" => OrderBy::Size,
             "type" => OrderBy::Kind,
             _ => {
-                return Err(bad("SortField", "the order is by name, natural, mtime, size or type"));
+                return Err(bad("SortField", "must be name, natural, mtime, size or type"));
             }
         };
-        let order = Order { by, descending: message.sort_dir_desc };
+        let order = SortOrder { by, descending: message.sort_dir_desc };
         Ok(Self {
             offset: u64::try_from(message.offset)
-                .map_err(|_negative| bad("Offset", "it cannot be negative"))?,
+                .map_err(|_negative| bad("Offset", "must not be negative"))?,
             limit: u64::try_from(message.limit)
-                .map_err(|_negative| bad("Limit", "it cannot be negative"))?,
+                .map_err(|_negative| bad("Limit", "must not be negative"))?,
             kind,
-            order: (order != Order { by: OrderBy::Name, descending: false }).then_some(order),
+            order: (order != SortOrder { by: OrderBy::Name, descending: false }).then_some(order),
             with_meta: message.all_meta_providers,
             at: message.at.clone(),
         })
     }
 
-    /// The part of all members that is wanted.
+    /// Applies the offset and the limit to a complete list.
     fn cut<T>(&self, all: Vec<T>) -> Vec<T> {
         let skip = usize::try_from(self.offset).unwrap_or(usize::MAX);
         let take = if self.limit == 0 {
@@ -157,25 +163,25 @@ impl Page {
     }
 }
 
-/// What has been read for an answer.
+/// The nodes and open folders that have been collected for a response.
 #[derive(Debug)]
-struct Gathered {
+struct BulkResults {
     visible: VisibleNotes,
     nodes: Vec<TreeNode>,
-    readers: VecDeque<Reader>,
+    readers: VecDeque<MemberReader>,
     total: u64,
     listed: bool,
     missing: Vec<Failure>,
 }
 
-/// A folder whose members are still coming.
+/// A folder whose members are still to be streamed.
 #[derive(Debug)]
-struct Reader {
+struct MemberReader {
     folder: FolderReader,
     nodes: NodeFolder,
 }
 
-impl Gathered {
+impl BulkResults {
     fn of(caller: &Caller) -> Self {
         let visible = caller.visible_notes();
         Self {
@@ -192,25 +198,25 @@ impl Gathered {
         &mut self,
         caller: &Caller,
         path: &UserPath,
-        page: &Page,
+        page: &PageOptions,
         others: bool,
     ) -> Result<(), Failure> {
         if path.slug().is_none() {
             self.nodes.push(root_node());
             return Ok(());
         }
-        match stat_node(caller, path, (page.with_meta, &page.at)).await {
+        match stat_node(caller, path, &page.at, StatRequest { with_meta: page.with_meta }).await {
             Ok(node) => self.nodes.push(node),
-            // Of many paths those that are not there are left out; if none is there, that is said.
+            // With several paths, missing ones are skipped. `check` fails if all are missing.
             Err(failure) if failure.code == ErrorCode::NotFound && others => {
-                self.missing.push(failure)
+                self.missing.push(failure);
             }
             Err(failure) => return Err(failure),
         }
         Ok(())
     }
 
-    fn workspaces(&mut self, caller: &Caller, page: &Page) -> Result<(), Failure> {
+    fn workspaces(&mut self, caller: &Caller, page: &PageOptions) -> Result<(), Failure> {
         let all = caller.service().workspaces_of(caller.own()?, caller.view())?;
         self.count(all.len());
         let all = if page.kind == Some(EntryKind::File) { Vec::new() } else { all };
@@ -222,7 +228,7 @@ impl Gathered {
         &mut self,
         caller: &Caller,
         path: &UserPath,
-        page: &Page,
+        page: &PageOptions,
     ) -> Result<(), Failure> {
         let proof = caller.at_instant::<ReadTree>(path, &page.at)?;
         let writable = is_writable(caller, proof.subject());
@@ -242,7 +248,7 @@ impl Gathered {
         let nodes = NodeFolder::of(folder.place(), writable);
         self.count(usize::try_from(folder.total).unwrap_or(usize::MAX));
         match sorted {
-            None => self.readers.push_back(Reader { folder, nodes }),
+            None => self.readers.push_back(MemberReader { folder, nodes }),
             Some(order) => {
                 let mut all = folder.rest(limits::SORTED_ENTRIES).await?;
                 all.sort_by(|a, b| order.compare(a, b));
@@ -259,7 +265,7 @@ impl Gathered {
         &mut self,
         caller: &Caller,
         path: &UserPath,
-        page: &Page,
+        page: &PageOptions,
     ) -> Result<(), Failure> {
         let mut all = Vec::new();
         let mut before = 0;
@@ -269,7 +275,7 @@ impl Gathered {
             let writable = is_writable(caller, &place);
             let versions =
                 caller.service().versions(proof, before, &caller.context().continued()).await?;
-            let entry = versions.entry.unwrap_or_default();
+            let entry = required(versions.entry, "entry")?;
             before = versions.versions.last().map_or(0, |version| version.number);
             all.extend(
                 versions
@@ -298,7 +304,7 @@ impl Gathered {
         Ok(())
     }
 
-    async fn answer(mut self, page: &Page) -> Result<Response, Failure> {
+    async fn answer(mut self, page: &PageOptions) -> Result<Response, Failure> {
         let total = if self.listed {
             self.total
         } else {
@@ -313,8 +319,8 @@ impl Gathered {
         let head = Bytes::from([&br#"{"Nodes":["#[..], &joined(&first)?].concat());
         let written = !first.is_empty();
         let open =
-            Streaming { gathered: self, written, tail: Some(format!("],\"Pagination\":{tail}}}")) };
-        let rest = stream::try_unfold(open, Streaming::next);
+            BulkStream { results: self, written, tail: Some(format!("],\"Pagination\":{tail}}}")) };
+        let rest = stream::try_unfold(open, BulkStream::next);
         let whole =
             futures_util::StreamExt::chain(stream::iter([Ok::<Bytes, BodyError>(head)]), rest);
         let headers = [
@@ -324,7 +330,7 @@ impl Gathered {
         Ok((headers, Body::from_stream(whole)).into_response())
     }
 
-    /// What was gathered at once, then page after page; nothing at the end.
+    /// Returns the nodes collected so far and the next folder page. The result is empty at the end.
     async fn next(&mut self) -> Result<Vec<TreeNode>, Failure> {
         let mut nodes = std::mem::take(&mut self.nodes);
         while let Some(reader) = self.readers.front_mut() {
@@ -347,15 +353,15 @@ impl Gathered {
     }
 }
 
-struct Streaming {
-    gathered: Gathered,
+struct BulkStream {
+    results: BulkResults,
     written: bool,
     tail: Option<String>,
 }
 
-impl Streaming {
+impl BulkStream {
     async fn next(mut self) -> Result<Option<(Bytes, Self)>, BodyError> {
-        let nodes = self.gathered.next().await.and_then(|nodes| Ok((joined(&nodes)?, nodes.len())));
+        let nodes = self.results.next().await.and_then(|nodes| Ok((joined(&nodes)?, nodes.len())));
         let (text, count) = nodes.map_err(|failure| {
             super::wire::log(&failure);
             BodyError::Broken(failure.to_string())
@@ -369,7 +375,7 @@ impl Streaming {
     }
 }
 
-/// Nodes as JSON with commas between them.
+/// Serializes nodes as comma-separated JSON objects.
 fn joined(nodes: &[TreeNode]) -> Result<Vec<u8>, Failure> {
     let mut text = Vec::with_capacity(nodes.len() * NODE_BYTES_USUAL);
     for (number, node) in nodes.iter().enumerate() {
@@ -382,10 +388,10 @@ fn joined(nodes: &[TreeNode]) -> Result<Vec<u8>, Failure> {
 }
 
 fn internal() -> Failure {
-    Failure::new(ErrorCode::Internal, "the answer could not be written as JSON")
+    Failure::new(ErrorCode::Internal, "the response could not be encoded as JSON")
 }
 
-impl Order {
+impl SortOrder {
     fn compare(self, a: &Entry, b: &Entry) -> std::cmp::Ordering {
         let natural = |entry: &Entry| entry.name.to_lowercase();
         let ordering = match self.by {
@@ -402,27 +408,28 @@ impl Order {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{Entry, EntryKind};
+    use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{Asked, Order, OrderBy, Page};
+    use super::{NodeSelector, OrderBy, PageOptions, SortOrder};
     use crate::rest::messages::BulkRequest;
 
     #[test]
-    fn a_star_at_the_end_asks_for_members() {
-        let asked = |text: &str| text.parse::<Asked>().expect("a path");
-        assert_eq!(asked("a/b"), Asked::Node("a/b".parse().expect("a path")));
-        assert_eq!(asked("a/b/*"), Asked::Members("a/b".parse().expect("a path")));
+    fn trailing_star_selects_members() {
+        let selectors = |text: &str| text.parse::<NodeSelector>().expect("a path");
+        assert_eq!(selectors("a/b"), NodeSelector::Node("a/b".parse().expect("a path")));
+        assert_eq!(selectors("a/b/*"), NodeSelector::Members("a/b".parse().expect("a path")));
         for root in ["*", "/*"] {
-            assert_eq!(asked(root), Asked::Members("".parse().expect("a path")));
+            assert_eq!(selectors(root), NodeSelector::Members("".parse().expect("a path")));
         }
-        assert_eq!(asked("a/b*"), Asked::Node("a/b*".parse().expect("a path")));
-        assert_eq!(asked(""), Asked::Node("".parse().expect("a path")));
+        assert_eq!(selectors("a/b*"), NodeSelector::Node("a/b*".parse().expect("a path")));
+        assert_eq!(selectors(""), NodeSelector::Node("".parse().expect("a path")));
     }
 
     #[test]
-    fn pages_are_cut_and_bad_fields_named() {
-        let page =
-            |offset, limit| Page::of(&BulkRequest { offset, limit, ..BulkRequest::default() });
+    fn paging_is_applied_and_errors_name_the_field() {
+        let page = |offset, limit| {
+            PageOptions::of(&BulkRequest { offset, limit, ..BulkRequest::default() })
+        };
         let cut =
             |offset, limit| page(offset, limit).expect("a page").cut((0..5).collect::<Vec<_>>());
         assert_eq!(cut(0, 2), [0, 1]);
@@ -430,8 +437,10 @@ mod tests {
         assert!(cut(5, 2).is_empty());
         assert_eq!(cut(3, 0), [3, 4]);
         assert!(page(-1, 0).expect_err("refused").detail.starts_with("Offset"));
-        let sorted =
-            Page::of(&BulkRequest { sort_field: "colour".to_owned(), ..BulkRequest::default() });
+        let sorted = PageOptions::of(&BulkRequest {
+            sort_field: "colour".to_owned(),
+            ..BulkRequest::default()
+        });
         assert!(sorted.expect_err("refused").detail.starts_with("SortField"));
     }
 
@@ -449,11 +458,11 @@ mod tests {
             entry("C", 9, EntryKind::File),
         ];
         let names = |all: &[Entry]| all.iter().map(|entry| entry.name.clone()).collect::<String>();
-        all.sort_by(|a, b| Order { by: OrderBy::Size, descending: true }.compare(a, b));
+        all.sort_by(|a, b| SortOrder { by: OrderBy::Size, descending: true }.compare(a, b));
         assert_eq!(names(&all), "Cba");
-        all.sort_by(|a, b| Order { by: OrderBy::Natural, descending: false }.compare(a, b));
+        all.sort_by(|a, b| SortOrder { by: OrderBy::Natural, descending: false }.compare(a, b));
         assert_eq!(names(&all), "abC");
-        all.sort_by(|a, b| Order { by: OrderBy::Kind, descending: false }.compare(a, b));
+        all.sort_by(|a, b| SortOrder { by: OrderBy::Kind, descending: false }.compare(a, b));
         assert_eq!(names(&all), "aCb");
     }
 }

@@ -1,6 +1,8 @@
-//! `/a/changes`: the change feed of a workspace, asked for page by page or as server-sent events.
+//! `/a/changes`: the change feed of a workspace, as pages or as server-sent events.
 //!
-//! A stream ends when the node stops; its client goes on at another one by `Last-Event-ID`.
+//! A stream closes when the node shuts down. The client resumes on another node by sending
+//! `Last-Event-ID`.
+//!
 //! Source: WHATWG HTML, "Server-sent events".
 
 use std::collections::BTreeMap;
@@ -22,27 +24,27 @@ use super::messages::{ChangeMessage, ChangedNode, ChangesResponse, RestError};
 use super::wire::{Context, RestResult, answer, log, seconds};
 use crate::app::App;
 use crate::auth::rights::ReadTree;
-use crate::budget::Held;
+use crate::budget::BudgetPermit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::feed::{FeedPosition, Followed, Follower, Told, ToldKind};
+use crate::service::feed::{FeedEvent, FeedEventKind, FeedPoll, FeedPosition, Follower};
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
 
-/// The header by which a client of a stream says what it got last.
+/// The header in which a reconnecting client sends the id of the last event it received.
 const LAST_EVENT_ID: &str = "last-event-id";
 
-/// What a client asks of the feed.
+/// The query parameters of a feed request.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Asked {
+pub(crate) struct FeedQuery {
     workspace: String,
     position: String,
     limit: String,
     wait: String,
 }
 
-impl Asked {
+impl FeedQuery {
     fn limit(&self) -> Result<u32, Failure> {
         let limit = number(
             &self.limit,
@@ -66,45 +68,64 @@ fn number(text: &str, what: &str, default: u64, most: u64) -> Result<u64, Failur
     read.ok_or_else(|| {
         Failure::new(
             ErrorCode::BadRequest,
-            format!("{what}: {text:?} is no whole number up to {most}"),
+            format!("{what}: {text:?} is not a whole number up to {most}"),
         )
     })
 }
 
-/// Tells what changed in a workspace behind a position; without one, where the feed stands now.
+/// Returns the changes in a workspace after a position. Without a position, returns only the
+/// current position.
 #[utoipa::path(
-    get, path = "/a/changes", tag = "tree",
+    get,
+    path = "/a/changes",
+    tag = "tree",
     params(
-        ("workspace" = String, Query, description = "its slug"),
-        ("position" = Option<String>, Query, description = "as answered before; none: only the position of now is answered"),
-        ("limit" = Option<u32>, Query, description = "changes, 1 to 1000; 100 if absent"),
-        ("wait" = Option<u32>, Query, description = "seconds to wait for the first change, at most 60"),
-        ("Accept" = Option<String>, Header, description = "text/event-stream: a stream of events, which goes on by Last-Event-ID")
+        ("workspace" = String, Query, description = "the workspace slug"),
+        (
+            "position" = Option<String>,
+            Query,
+            description = "from an earlier response; omit it to get the current position"
+        ),
+        ("limit" = Option<u32>, Query, description = "the page size, 1 to 1000; default 100"),
+        (
+            "wait" = Option<u32>,
+            Query,
+            description = "seconds to wait for the first change, at most 60"
+        ),
+        (
+            "Accept" = Option<String>,
+            Header,
+            description = "text/event-stream for a stream; resume it with Last-Event-ID"
+        )
     ),
     responses(
         (status = 200, body = ChangesResponse),
-        (status = 410, body = RestError, description = "the feed does not reach back so far: list anew, then go on from Meta.position")
+        (
+            status = 410,
+            body = RestError,
+            description = "the position has expired: list again, then resume from Meta.position"
+        )
     )
 )]
 pub(crate) async fn changes(
     State(app): State<App>,
     context: Context,
     headers: HeaderMap,
-    Query(asked): Query<Asked>,
+    Query(query): Query<FeedQuery>,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let path: UserPath =
-        asked.workspace.parse().map_err(|failure: Failure| failure.at("workspace"))?;
+        query.workspace.parse().map_err(|failure: Failure| failure.at("workspace"))?;
     let is_stream = headers
         .get(ACCEPT)
         .and_then(|accept| accept.to_str().ok())
         .is_some_and(|accept| accept.contains("text/event-stream"));
-    let told_last =
+    let last_event_id =
         headers.get(LAST_EVENT_ID).filter(|_| is_stream).and_then(|id| id.to_str().ok());
     let position =
-        Some(told_last.unwrap_or(&asked.position)).filter(|position| !position.is_empty());
+        Some(last_event_id.unwrap_or(&query.position)).filter(|position| !position.is_empty());
     let position = position.map(str::parse::<FeedPosition>).transpose()?;
-    let (limit, wait) = (asked.limit()?, asked.wait()?);
+    let (limit, wait) = (query.limit()?, query.wait()?);
     let follower =
         caller.service().follow(caller.at::<ReadTree>(&path)?, position, caller.context()).await?;
     if is_stream {
@@ -117,32 +138,35 @@ pub(crate) async fn changes(
         }));
     }
     let _open = if wait.is_zero() { None } else { Some(app.open_feed(caller.user())?) };
-    page(follower, (limit, wait), app.draining()).await
+    page(follower, limit, wait, app.draining()).await
 }
 
-/// One answer, after a wait if nothing has changed yet; a node that stops does not let its clients wait.
+/// Returns one page, waiting up to `wait` for the first change. A shutdown cuts the wait short.
 async fn page(
     mut follower: Follower,
-    (limit, wait): (u32, Duration),
+    limit: u32,
+    wait: Duration,
     draining: &CancellationToken,
 ) -> RestResult {
     let followed = tokio::select! {
         followed = follower.next(limit, wait) => followed?,
-        () = draining.cancelled(), if !wait.is_zero() => Followed::Changes { changes: Vec::new(), more: false },
+        () = draining.cancelled(), if !wait.is_zero() => {
+            FeedPoll::Changes { changes: Vec::new(), more: false }
+        }
     };
     let position = follower.position().to_string();
     let (changes, more) = match followed {
-        Followed::Changes { changes, more } => (changes, more),
-        Followed::Anew => return Ok(anew(&position)),
+        FeedPoll::Changes { changes, more } => (changes, more),
+        FeedPoll::ResyncRequired => return Ok(gone_response(&position)),
     };
     let place = follower.place();
-    let changes = changes.iter().map(|told| message(place, told, Ids::Once)).collect();
+    let changes = changes.iter().map(|change| message(place, change, IdPlacement::Once)).collect();
     Ok(answer(ChangesResponse { position, changes: Some(changes), more: Some(more) }))
 }
 
-fn out_of_reach(position: &str) -> (Failure, RestError) {
+fn retention_error(position: &str) -> (Failure, RestError) {
     let why = format!(
-        "the feed does not reach back to this position: list the workspace anew, then go on from {position}"
+        "this feed position has expired: list the workspace again, then resume from {position}"
     );
     let failure = Failure::new(ErrorCode::OutsideRetention, why);
     let mut error = RestError::of(&failure);
@@ -150,29 +174,33 @@ fn out_of_reach(position: &str) -> (Failure, RestError) {
     (failure, error)
 }
 
-fn anew(position: &str) -> Response {
-    let (failure, error) = out_of_reach(position);
+fn gone_response(position: &str) -> Response {
+    let (failure, error) = retention_error(position);
     log(&failure);
     let mut response = (failure.code.rest_status(), Json(error)).into_response();
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
 }
 
-/// An open stream: it counts as open until it is dropped.
-struct Open {
+/// The state of an event stream. It occupies one of the user's feed slots until it is dropped.
+struct EventStream {
     follower: Follower,
     draining: CancellationToken,
-    begun: bool,
-    _slot: Held<RecordId>,
+    started: bool,
+    _slot: BudgetPermit<RecordId>,
 }
 
-/// Events without an end but that of the node, the rights or the connection.
-fn streamed(follower: Follower, slot: Held<RecordId>, draining: CancellationToken) -> Response {
-    let open = Open { follower, draining, begun: false, _slot: slot };
+/// Streams events until the node shuts down, the user loses access or the connection closes.
+fn streamed(
+    follower: Follower,
+    slot: BudgetPermit<RecordId>,
+    draining: CancellationToken,
+) -> Response {
+    let open = EventStream { follower, draining, started: false, _slot: slot };
     let events = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
-        let (events, goes_on) = next_events(&mut open).await;
-        Some((events, goes_on.then_some(open)))
+        let (events, continues) = next_events(&mut open).await;
+        Some((events, continues.then_some(open)))
     });
     Sse::new(one_by_one(events)).into_response()
 }
@@ -183,39 +211,41 @@ fn one_by_one(
     events.flat_map(|events| stream::iter(events.into_iter().map(Ok)))
 }
 
-/// What is sent next, and whether anything follows. A sign of life says where the stream stands.
-async fn next_events(open: &mut Open) -> (Vec<Event>, bool) {
-    if !open.begun {
-        open.begun = true;
-        return (vec![standing(&open.follower)], true);
+/// Returns the next events, and whether the stream continues. If nothing has changed, the only
+/// event is a heartbeat with the current position.
+async fn next_events(open: &mut EventStream) -> (Vec<Event>, bool) {
+    if !open.started {
+        open.started = true;
+        return (vec![position_event(&open.follower)], true);
     }
+    let next = open.follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_HEARTBEAT);
     let followed = tokio::select! {
-        followed = open.follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_SIGN_OF_LIFE) => followed,
+        followed = next => followed,
         () = open.draining.cancelled() => return (Vec::new(), false),
     };
     match followed {
-        Ok(Followed::Changes { changes, .. }) if changes.is_empty() => {
-            (vec![standing(&open.follower)], true)
+        Ok(FeedPoll::Changes { changes, .. }) if changes.is_empty() => {
+            (vec![position_event(&open.follower)], true)
         }
-        Ok(Followed::Changes { changes, .. }) => {
+        Ok(FeedPoll::Changes { changes, .. }) => {
             let place = open.follower.place();
             (
                 changes
                     .iter()
-                    .map(|told| {
+                    .map(|change| {
                         event(
                             "change",
-                            &told.position.to_string(),
-                            &message(place, told, Ids::Once),
+                            &change.position.to_string(),
+                            &message(place, change, IdPlacement::Once),
                         )
                     })
                     .collect(),
                 true,
             )
         }
-        Ok(Followed::Anew) => {
+        Ok(FeedPoll::ResyncRequired) => {
             let position = open.follower.position().to_string();
-            (vec![event("anew", &position, &out_of_reach(&position).1)], true)
+            (vec![event("anew", &position, &retention_error(&position).1)], true)
         }
         Err(failure) => {
             log(&failure);
@@ -231,7 +261,7 @@ async fn next_events(open: &mut Open) -> (Vec<Event>, bool) {
     }
 }
 
-fn standing(follower: &Follower) -> Event {
+fn position_event(follower: &Follower) -> Event {
     let position = follower.position().to_string();
     event(
         "position",
@@ -241,55 +271,55 @@ fn standing(follower: &Follower) -> Event {
 }
 
 fn event(name: &str, position: &str, data: &impl serde::Serialize) -> Event {
-    let data = serde_json::to_string(data).expect("messages of strings have a JSON form");
+    let data = serde_json::to_string(data).expect("the message is serializable");
     Event::default().event(name).id(position).data(data)
 }
 
-/// Where a message names the node's id.
+/// The placement of the node id in a change message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ids {
-    /// Once for each change, and its position beside it.
+pub(crate) enum IdPlacement {
+    /// Once per change, together with the feed position. Used by the feed.
     Once,
-    /// In source and target, as events do.
+    /// In both source and target. Used by WebSocket events.
     Each,
 }
 
-/// A change as clients read it.
-pub(crate) fn message(place: &Place, told: &Told, ids: Ids) -> ChangeMessage {
-    let uuid = Some(told.entry.to_string());
-    let kind = if told.is_folder { "COLLECTION" } else { "LEAF" };
-    let target = told.path.as_ref().map(|path| ChangedNode {
+/// Converts a change to its wire format.
+pub(crate) fn message(place: &Place, change: &FeedEvent, ids: IdPlacement) -> ChangeMessage {
+    let uuid = Some(change.entry.to_string());
+    let kind = if change.is_folder { "COLLECTION" } else { "LEAF" };
+    let target = change.path.as_ref().map(|path| ChangedNode {
         uuid: uuid.clone(),
         path: path.clone(),
-        parent_uuid: told.parent.map(|folder| folder.to_string()),
+        parent_uuid: change.parent.map(|folder| folder.to_string()),
         kind,
-        size: (!told.is_folder).then(|| told.size.to_string()),
-        mtime: Some(seconds(told.mtime).to_string()),
-        etag: told.version.map(|version| version.to_string()),
+        size: (!change.is_folder).then(|| change.size.to_string()),
+        mtime: Some(seconds(change.mtime).to_string()),
+        etag: change.version.map(|version| version.to_string()),
     });
-    let names_source = ids == Ids::Each || target.is_none();
-    let source = told
+    let names_source = ids == IdPlacement::Each || target.is_none();
+    let source = change
         .path_was
         .as_ref()
-        .filter(|_| matches!(told.kind, ToldKind::UpdatePath | ToldKind::Delete));
+        .filter(|_| matches!(change.kind, FeedEventKind::UpdatePath | FeedEventKind::Delete));
     let source = source.map(|path| ChangedNode {
         uuid: uuid.filter(|_| names_source),
         path: path.clone(),
-        parent_uuid: told.parent_was.map(|folder| folder.to_string()),
+        parent_uuid: change.parent_was.map(|folder| folder.to_string()),
         kind,
         ..ChangedNode::default()
     });
     let mut metadata = BTreeMap::from([
         ("EventWorkspaceId".to_owned(), place.id().to_string()),
-        ("skep:login".to_owned(), told.login.clone()),
-        ("skep:time".to_owned(), seconds(told.stamp).to_string()),
+        ("skep:login".to_owned(), change.login.clone()),
+        ("skep:time".to_owned(), seconds(change.stamp).to_string()),
     ]);
-    if !told.namespace.is_empty() {
-        metadata.insert("skep:namespace".to_owned(), told.namespace.clone());
+    if !change.namespace.is_empty() {
+        metadata.insert("skep:namespace".to_owned(), change.namespace.clone());
     }
-    if told.list_anew {
+    if change.needs_listing {
         metadata.insert("skep:list".to_owned(), "true".to_owned());
     }
-    let position = (ids == Ids::Once).then(|| told.position.to_string());
-    ChangeMessage { kind: told.kind.name(), source, target, metadata, position }
+    let position = (ids == IdPlacement::Once).then(|| change.position.to_string());
+    ChangeMessage { kind: change.kind.name(), source, target, metadata, position }
 }

@@ -1,21 +1,23 @@
-//! `/a/config/datasource`: datasources and what is set of them. For administrators.
+//! `/a/config/datasource`: datasources and their settings, for administrators.
 //!
-//! What Cells has no field for stands in `StorageConfiguration` under names that begin with `skep:`, as numbers in strings.
+//! Settings that Cells has no field for are in `StorageConfiguration`, as numeric strings under
+//! keys that start with `skep:`.
 
 use std::collections::BTreeMap;
 
 use axum::extract::{Path, State};
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::DatasourceRecord;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::DatasourceRecord;
 use utoipa::ToSchema;
 
 use super::messages::RestError;
 use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::datasources::{DatasourceChange, datasource_named};
+use crate::service::datasources::DatasourceChange;
+use crate::service::lookup::datasource_named;
 use crate::service::policies::uuid_of_policy;
 
 const QUOTA_BYTES: &str = "skep:quota_bytes";
@@ -24,46 +26,49 @@ const HISTORY_SECONDS: &str = "skep:history_seconds";
 const RECYCLE_SECONDS: &str = "skep:recycle_seconds";
 const RECYCLE_BYTES: &str = "skep:recycle_bytes";
 
-/// `objectDataSource`
+/// A datasource and its settings.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = objectDataSource)]
 pub(crate) struct DatasourceMessage {
-    /// Its name.
+    /// The name of the datasource.
     pub name: String,
-    /// Always LOCAL: the devices of the cluster.
+    /// Always LOCAL, because data is stored on the cluster's own devices.
     pub storage_type: &'static str,
     /// MASTER if its contents are encrypted, else CLEAR.
     pub encryption_mode: &'static str,
-    /// The Uuid of its versioning policy; empty: none.
+    /// The Uuid of the versioning policy, or empty if there is none.
     pub versioning_policy_name: String,
-    /// Seconds since the Unix epoch.
+    /// The creation time, in seconds since the Unix epoch.
     pub creation_date: i32,
-    /// Always true: contents do not lie as files.
+    /// Always true, because contents are not stored as a tree of files.
     pub flat_storage: bool,
-    /// `skep:quota_bytes`, `skep:quota_entries`, `skep:history_seconds` (0: a week), `skep:recycle_seconds`, `skep:recycle_bytes`; 0: none.
+    /// The limits `skep:quota_bytes`, `skep:quota_entries`, `skep:recycle_seconds` and
+    /// `skep:recycle_bytes` (0 means unlimited), and `skep:history_seconds` (0 means one week).
     pub storage_configuration: BTreeMap<String, String>,
 }
 
-/// `restDataSourceCollection`
+/// A list of datasources.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restDataSourceCollection)]
 pub(crate) struct DatasourcesResponse {
-    /// All of them.
+    /// All datasources of the cluster.
     pub data_sources: Vec<DatasourceMessage>,
-    /// How many.
+    /// The number of datasources.
     pub total: i32,
 }
 
-/// The body of `POST /config/datasource/{Name}`; what is left out stays.
+/// The body of `POST /config/datasource/{Name}`. Omitted fields are left unchanged.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepChangeDataSourceRequest)]
 pub(crate) struct ChangeRequest {
-    /// The Uuid of a versioning policy; empty: the policy is taken away, and of each file the current version alone is kept.
+    /// The Uuid of a versioning policy. An empty string removes the policy, so that only the
+    /// current version of each file is kept.
     pub versioning_policy_name: Option<String>,
-    /// `skep:quota_bytes`, `skep:quota_entries`, `skep:history_seconds`, `skep:recycle_seconds`, `skep:recycle_bytes`.
+    /// `skep:quota_bytes`, `skep:quota_entries`, `skep:history_seconds`, `skep:recycle_seconds`,
+    /// `skep:recycle_bytes`.
     pub storage_configuration: BTreeMap<String, String>,
 }
 
@@ -87,9 +92,12 @@ pub(crate) async fn list(
     Ok(answer(DatasourcesResponse { data_sources, total }))
 }
 
-/// Looks at a datasource.
+/// Returns a datasource.
 #[utoipa::path(
-    get, path = "/a/config/datasource/{Name}", tag = "config", params(("Name" = String, Path, description = "of the datasource")),
+    get,
+    path = "/a/config/datasource/{Name}",
+    tag = "config",
+    params(("Name" = String, Path, description = "the datasource name")),
     responses((status = 200, body = DatasourceMessage), (status = 404, body = RestError))
 )]
 pub(crate) async fn get(
@@ -103,11 +111,18 @@ pub(crate) async fn get(
     Ok(answer(message(caller.view(), &record)?))
 }
 
-/// Changes a datasource: its versioning policy, quota, history, and how long recycle bins keep.
+/// Changes the versioning policy, quota, history retention or recycle bin limits of a datasource.
 #[utoipa::path(
-    post, path = "/a/config/datasource/{Name}", tag = "config", request_body = ChangeRequest,
-    params(("Name" = String, Path, description = "of the datasource")),
-    responses((status = 200, body = DatasourceMessage), (status = 400, body = RestError), (status = 404, body = RestError))
+    post,
+    path = "/a/config/datasource/{Name}",
+    tag = "config",
+    request_body = ChangeRequest,
+    params(("Name" = String, Path, description = "the datasource name")),
+    responses(
+        (status = 200, body = DatasourceMessage),
+        (status = 400, body = RestError),
+        (status = 404, body = RestError)
+    )
 )]
 pub(crate) async fn change(
     State(_app): State<App>,
@@ -120,13 +135,13 @@ pub(crate) async fn change(
     let view = caller.view();
     if view.datasource_by_name(&name).map_err(Failure::from)?.is_none() {
         let why = format!(
-            "there is no datasource named {name}; `skep datasource create {name}` on a node makes one"
+            "there is no datasource named {name}; run `skep datasource create {name}` on a node"
         );
         return Err(Failure::new(ErrorCode::NotFound, why).into());
     }
     caller
         .service()
-        .change_datasource(proof, view, (&name, wanted(&sent)?), caller.context())
+        .change_datasource(proof, view, &name, parse_change(&sent)?, caller.context())
         .await?;
     let context = caller.context().continued();
     let view =
@@ -134,7 +149,7 @@ pub(crate) async fn change(
     Ok(answer(message(&view, &datasource_named(&view, &name)?)?))
 }
 
-fn wanted(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
+fn parse_change(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
     let known = [QUOTA_BYTES, QUOTA_ENTRIES, HISTORY_SECONDS, RECYCLE_SECONDS, RECYCLE_BYTES];
     if let Some(unknown) = sent
         .storage_configuration
@@ -142,7 +157,7 @@ fn wanted(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
         .find(|name| name.starts_with("skep:") && !known.contains(&name.as_str()))
     {
         let why =
-            format!("StorageConfiguration: there is no {unknown}; known are {}", known.join(", "));
+            format!("StorageConfiguration: unknown key {unknown}; use one of {}", known.join(", "));
         return Err(Failure::new(ErrorCode::BadRequest, why));
     }
     let number = |name: &str| match sent.storage_configuration.get(name) {
@@ -150,7 +165,7 @@ fn wanted(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
         Some(text) => text.parse::<u64>().map(Some).map_err(|_no_number| {
             Failure::new(
                 ErrorCode::BadRequest,
-                format!("StorageConfiguration.{name}: {text:?} is no whole number"),
+                format!("StorageConfiguration.{name}: {text:?} is not a whole number"),
             )
         }),
     };
@@ -158,7 +173,7 @@ fn wanted(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
         policy: sent.versioning_policy_name.clone(),
         quota_bytes: number(QUOTA_BYTES)?,
         quota_entries: number(QUOTA_ENTRIES)?,
-        // As it is shown: 0 is the default.
+        // Responses show the default as 0, so a client that sends 0 back changes nothing.
         history_seconds: number(HISTORY_SECONDS)?.filter(|seconds| *seconds != 0),
         recycle_seconds: number(RECYCLE_SECONDS)?,
         recycle_bytes: number(RECYCLE_BYTES)?,
@@ -179,7 +194,7 @@ fn message(view: &SystemView, record: &DatasourceRecord) -> Result<DatasourceMes
         storage_type: "LOCAL",
         encryption_mode: if record.encrypted { "MASTER" } else { "CLEAR" },
         versioning_policy_name: if record.policy.is_empty() && !record.current_only {
-            // What has kept everything since it was made does so by this policy.
+            // A datasource that never had a policy keeps everything, just as this policy does.
             "keep-all".to_owned()
         } else {
             uuid_of_policy(view, &record.policy)?
@@ -195,21 +210,25 @@ fn message(view: &SystemView, record: &DatasourceRecord) -> Result<DatasourceMes
 
 #[cfg(test)]
 mod tests {
-    use super::{ChangeRequest, wanted};
+    use super::{ChangeRequest, parse_change};
     use crate::error_code::ErrorCode;
     use crate::service::datasources::DatasourceChange;
 
     fn read(json: &str) -> Result<DatasourceChange, crate::error_code::Failure> {
-        wanted(&serde_json::from_str::<ChangeRequest>(json).expect("read"))
+        parse_change(&serde_json::from_str::<ChangeRequest>(json).expect("read"))
     }
 
     #[test]
-    fn what_is_left_out_stays_and_an_empty_policy_is_none() {
+    fn omitted_fields_are_unchanged_and_empty_policy_is_passed_on() {
         assert_eq!(
             read(r#"{"Name":"pydiods1","StorageType":"LOCAL"}"#).expect("good"),
             DatasourceChange::default()
         );
-        let change = read(r#"{"VersioningPolicyName":"","StorageConfiguration":{"skep:quota_bytes":"7","folder":"/x"}}"#).expect("good");
+        let change = read(
+            r#"{"VersioningPolicyName":"",
+                "StorageConfiguration":{"skep:quota_bytes":"7","folder":"/x"}}"#,
+        )
+        .expect("good");
         assert_eq!(
             (change.policy.as_deref(), change.quota_bytes, change.quota_entries),
             (Some(""), Some(7), None)
@@ -217,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_or_not_known_is_refused_by_its_name() {
+    fn invalid_or_unknown_settings_are_named_in_the_error() {
         for bad in [
             r#"{"StorageConfiguration":{"skep:quota_bytes":"lots"}}"#,
             r#"{"StorageConfiguration":{"skep:quota":"1"}}"#,

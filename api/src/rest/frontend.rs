@@ -1,4 +1,5 @@
-//! What clients ask before and after signing in: discovery, and the XML registry that names the user.
+//! The endpoints that clients call around sign-in: discovery, and the XML registry that describes
+//! the user.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -14,30 +15,35 @@ use utoipa::ToSchema;
 use super::wire::{Context, RestResult, answer};
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
-use crate::server::Transport;
+use crate::request_context::Transport;
 use crate::service::workspaces::SeenWorkspace;
 
-/// `restDiscoveryResponse`
+/// The server's identity and endpoints.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restDiscoveryResponse)]
 pub(crate) struct Discovery {
-    /// PydioHome: what clients of the API expect.
+    /// Always `PydioHome`, which Cells clients expect.
     pub package_type: &'static str,
-    /// Skep.
+    /// Always `Skep`.
     pub package_label: &'static str,
-    /// Of this server.
+    /// The server version.
     pub version: String,
     /// Always 0.
     pub build_stamp: i32,
-    /// Of this server.
+    /// The same value as `Version`.
     pub build_revision: String,
-    /// URLs by what they serve.
+    /// The URL of each service, by name.
     pub endpoints: BTreeMap<&'static str, String>,
 }
 
-/// Says what this server is and where it serves what; without signing in.
-#[utoipa::path(get, path = "/a/config/discovery", tag = "session", responses((status = 200, body = Discovery)))]
+/// Returns the server's version and endpoints. Needs no authentication.
+#[utoipa::path(
+    get,
+    path = "/a/config/discovery",
+    tag = "session",
+    responses((status = 200, body = Discovery))
+)]
 pub(crate) async fn discovery(
     State(app): State<App>,
     transport: Option<Extension<Transport>>,
@@ -61,8 +67,13 @@ pub(crate) async fn discovery(
     }))
 }
 
-/// The registry with the user, if the request is signed in; without one else.
-#[utoipa::path(get, path = "/a/frontend/state", tag = "session", responses((status = 200, content_type = "application/xml", body = String)))]
+/// Returns the XML registry. It includes the user only if the request is authenticated.
+#[utoipa::path(
+    get,
+    path = "/a/frontend/state",
+    tag = "session",
+    responses((status = 200, content_type = "application/xml", body = String))
+)]
 pub(crate) async fn state(
     State(app): State<App>,
     context: Context,
@@ -74,7 +85,8 @@ pub(crate) async fn state(
         Err(failure) => return Err(failure.into()),
     };
     let xml = format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<pydio_registry>{user}<plugins/><actions/><client_configs/></pydio_registry>\n"
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<pydio_registry>{user}<plugins/><actions/>\
+         <client_configs/></pydio_registry>\n"
     );
     Ok(([(CONTENT_TYPE, "application/xml; charset=utf-8"), (CACHE_CONTROL, "no-store")], xml)
         .into_response())
@@ -85,7 +97,8 @@ fn user_element(caller: &Caller) -> Result<String, Failure> {
     Ok(user_xml(caller.login(), caller.is_admin(), &workspaces))
 }
 
-/// The first attribute of `user` must be its id: clients read it by its place.
+/// Renders the `user` element. `id` must be its first attribute, because clients read it by
+/// position.
 fn user_xml(login: &str, admin: bool, workspaces: &[SeenWorkspace]) -> String {
     let mut repositories = String::new();
     for seen in workspaces {
@@ -99,20 +112,22 @@ fn user_xml(login: &str, admin: bool, workspaces: &[SeenWorkspace]) -> String {
         // Writing to a String cannot fail.
         let _infallible = write!(
             repositories,
-            "<repo id=\"{id}\" repositorySlug=\"{slug}\" acl=\"{acl}\" access_type=\"gateway\" repository_type=\"{kind}\" \
-             allowCrossRepositoryCopy=\"true\"><label>{label}</label><description>{description}</description><client_settings/></repo>"
+            "<repo id=\"{id}\" repositorySlug=\"{slug}\" acl=\"{acl}\" access_type=\"gateway\" \
+             repository_type=\"{kind}\" allowCrossRepositoryCopy=\"true\"><label>{label}</label>\
+             <description>{description}</description><client_settings/></repo>"
         );
     }
     let active = workspaces.first().map(SeenWorkspace::uuid).unwrap_or_default();
     format!(
-        "<user id=\"{}\"><active_repo id=\"{active}\"/><repositories>{repositories}</repositories><preferences/>\
+        "<user id=\"{}\"><active_repo id=\"{active}\"/>\
+         <repositories>{repositories}</repositories><preferences/>\
          <special_rights is_admin=\"{}\"/></user>",
         escaped(login),
         u8::from(admin)
     )
 }
 
-/// A text inside XML, in content or attributes. Control characters that XML cannot hold are left out.
+/// Escapes text for XML content or attributes, and drops control characters that XML forbids.
 pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -130,7 +145,7 @@ pub(crate) fn escaped(text: &str) -> String {
     out
 }
 
-/// The URL that a request was sent to, as far as its head says.
+/// Reconstructs the server's base URL from the `Host` header.
 fn url_of(headers: &HeaderMap, secure: bool) -> String {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     format!("{}://{host}", if secure { "https" } else { "http" })
@@ -148,14 +163,17 @@ mod tests {
         let xml = user_xml("al<ice", true, &seen);
         assert!(xml.starts_with("<user id=\"al&lt;ice\">"), "{xml}");
         assert!(
-            xml.contains("repositorySlug=\"files\" acl=\"rw\" access_type=\"gateway\" repository_type=\"workspace-personal\""),
+            xml.contains(
+                "repositorySlug=\"files\" acl=\"rw\" access_type=\"gateway\" \
+                repository_type=\"workspace-personal\""
+            ),
             "{xml}"
         );
         assert!(xml.contains("is_admin=\"1\""), "{xml}");
     }
 
     #[test]
-    fn text_cannot_leave_its_place_in_xml() {
+    fn xml_text_is_escaped() {
         assert_eq!(escaped("a\"b'<c>&\u{1}"), "a&quot;b&apos;&lt;c&gt;&amp;");
     }
 }

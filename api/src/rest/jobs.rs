@@ -1,8 +1,8 @@
-//! `/a/jobs/user`: begin, watch and stop jobs.
+//! `/a/jobs/user`: starts, lists and stops jobs.
 
 use axum::extract::{Path, State};
 use serde::Deserialize;
-use skep_raft::wire::meta::v1::{JobRecord, JobState};
+use skep_metadata::wire::meta::v1::{JobRecord, JobState};
 
 use super::messages::{
     ControlJobRequest, ControlJobResponse, JobMessage, JobsCollection, ListJobsRequest, RestError,
@@ -18,10 +18,20 @@ use crate::service::jobs::{
 };
 use crate::service::user_path::UserPath;
 
-/// Begins a copy or a move.
+/// Starts a copy, move or restore job.
 #[utoipa::path(
-    put, path = "/a/jobs/user/{JobName}", tag = "jobs", request_body = StartJobRequest,
-    params(("JobName" = String, Path, description = "copy or move; JsonParameters: {nodes, target, targetParent}. restore-instant; {node, at}")),
+    put,
+    path = "/a/jobs/user/{JobName}",
+    tag = "jobs",
+    request_body = StartJobRequest,
+    params(
+        (
+            "JobName" = String,
+            Path,
+            description = "copy or move, with JsonParameters {nodes, target, targetParent}; \
+                or restore-instant, with {node, at}"
+        )
+    ),
     responses((status = 200, body = StartJobResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn start(
@@ -56,9 +66,7 @@ pub(crate) async fn start(
         other => {
             return Err(Failure::new(
                 ErrorCode::Unsupported,
-                format!(
-                    "JobName: this server has no job {other}; it has copy, move and restore-instant"
-                ),
+                format!("JobName: unknown job {other}; use copy, move or restore-instant"),
             )
             .into());
         }
@@ -71,9 +79,9 @@ pub(crate) async fn start(
     Ok(answer(StartJobResponse { job_uuid: job_name(&job) }))
 }
 
-/// What a restoration to an instant is asked by.
+/// The JSON parameters of a `restore-instant` job.
 #[derive(Deserialize)]
-struct RestoreAsked {
+struct RestoreJobRequest {
     node: String,
     at: String,
 }
@@ -85,9 +93,9 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
             format!("JsonParameters: {error}; send {{\"node\": path, \"at\": instant}}"),
         )
     };
-    let asked: RestoreAsked = serde_json::from_str(parameters).map_err(bad)?;
-    let at = crate::service::instant::parse(&asked.at)?;
-    let proof = caller.at::<WriteTree>(&asked.node.parse()?)?;
+    let request: RestoreJobRequest = serde_json::from_str(parameters).map_err(bad)?;
+    let at = crate::service::instant::parse(&request.at)?;
+    let proof = caller.at::<WriteTree>(&request.node.parse()?)?;
     let job = caller.service().queue_restore(proof, at, caller.context()).await?;
     Ok(answer(StartJobResponse { job_uuid: job_name(&job) }))
 }
@@ -115,7 +123,7 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
     Ok(answer(JobsCollection { jobs }))
 }
 
-/// Everybody's for administrators who ask for them, else the caller's own.
+/// Returns the jobs of `owner`. Only administrators can list the jobs of other users.
 fn listed(caller: &Caller, owner: &str) -> Result<Vec<JobRecord>, Failure> {
     if owner.is_empty() || owner == caller.login() || (owner == "*" && !caller.is_admin()) {
         return caller.service().jobs_of(caller.own()?, caller.view(), limits::JOBS_LISTED);
@@ -125,18 +133,19 @@ fn listed(caller: &Caller, owner: &str) -> Result<Vec<JobRecord>, Failure> {
     Ok(all.into_iter().filter(|job| owner == "*" || job.login == owner).collect())
 }
 
-/// Those of the names that the caller may see; one that is not kept any more is left out, which clients take for done.
+/// Returns those of the named jobs that the caller may see. Jobs that are no longer stored are
+/// omitted, which clients interpret as finished.
 fn named(caller: &Caller, names: &[String]) -> Result<Vec<JobRecord>, Failure> {
     if names.len() > limits::JOBS_LISTED {
         return Err(Failure::new(
             ErrorCode::BadRequest,
-            format!("JobIDs: name at most {}", limits::JOBS_LISTED),
+            format!("JobIDs: send at most {} ids", limits::JOBS_LISTED),
         ));
     }
     let mut found = Vec::new();
     for name in names {
         let id = parse_job_name(name).ok_or_else(|| {
-            Failure::new(ErrorCode::BadRequest, format!("JobIDs: {name} is no job's id"))
+            Failure::new(ErrorCode::BadRequest, format!("JobIDs: {name} is not a job id"))
         })?;
         let job = caller.job(id).and_then(|proof| caller.service().job(proof, caller.view()));
         match job {
@@ -156,19 +165,20 @@ fn named(caller: &Caller, names: &[String]) -> Result<Vec<JobRecord>, Failure> {
 pub(crate) async fn control(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: ControlJobRequest = request.json()?;
     let caller = request.caller().await?;
-    let bad_id =
-        || Failure::new(ErrorCode::BadRequest, format!("JobId: {} is no job's id", message.job_id));
+    let bad_id = || {
+        Failure::new(ErrorCode::BadRequest, format!("JobId: {} is not a job id", message.job_id))
+    };
     let id = parse_job_name(&message.job_id).ok_or_else(bad_id)?;
     match message.cmd.as_str() {
         "Stop" | "Delete" => {
             caller.service().cancel_job(caller.job(id)?, caller.context()).await?;
             Ok(answer(ControlJobResponse {
-                msg: "the job is stopped; what it has done stays done".to_owned(),
+                msg: "the job was stopped; completed steps are not undone".to_owned(),
             }))
         }
         other => Err(Failure::new(
             ErrorCode::Unsupported,
-            format!("Cmd: this server cannot {other} a job; it can Stop one"),
+            format!("Cmd: {other} is not supported; use Stop"),
         )
         .into()),
     }
@@ -202,7 +212,7 @@ fn job_message(job: &JobRecord) -> JobMessage {
     }
 }
 
-/// Never Idle: clients take that for the end.
+/// Maps a job state to a Cells task status. Never returns `Idle`, which clients treat as finished.
 fn status(state: JobState) -> &'static str {
     match state {
         JobState::Queued => "Queued",
@@ -221,7 +231,7 @@ fn time(micros: u64) -> i32 {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use skep_raft::wire::meta::v1::{JobRecord, JobState};
+    use skep_metadata::wire::meta::v1::{JobRecord, JobState};
 
     use super::job_message;
 

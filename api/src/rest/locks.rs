@@ -1,69 +1,69 @@
-//! `/a/skep/locks/{path}`: the locks over an entry, and breaking those taken on it.
+//! `/a/skep/locks/{path}`: lists and breaks the locks on an entry.
 
 use axum::extract::{Path, Query, State};
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
-use skep_raft::wire::meta::v1::LockKind;
+use skep_metadata::wire::meta::v1::LockKind;
 use utoipa::ToSchema;
 
 use super::messages::RestError;
 use super::wire::{Context, RestResult, answer, seconds};
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteTree};
+use crate::request_conditions::shown;
 use crate::service::locks::SeenLock;
 use crate::service::user_path::UserPath;
-use crate::stated::shown;
 
-/// Which locks are wanted.
+/// The query parameters of a lock listing.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Asked {
-    /// Also those on what lies below.
+pub(crate) struct LockListQuery {
+    /// Includes the locks on the entry's descendants.
     pub below: bool,
 }
 
-/// Locks.
+/// A list of locks.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepLocks)]
 pub(crate) struct LocksResponse {
-    /// In the order of the folders they are in the scope of.
+    /// The locks, ordered by the folder whose scope they are in.
     pub locks: Vec<LockMessage>,
 }
 
-/// A lock.
+/// A lock on a file or folder.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepLock)]
 pub(crate) struct LockMessage {
-    /// What it was taken on; the workspace, if that lies above.
+    /// The path of the locked entry, or the workspace root if that entry is above it.
     pub path: String,
-    /// Who holds it.
+    /// The login of the lock holder.
     pub owner: String,
     /// `webdav` or `content`.
     pub kind: String,
-    /// Beside other shared ones.
+    /// True for a shared lock, false for an exclusive one.
     pub shared: bool,
-    /// Also of all that lies below.
+    /// True if the lock also covers all descendants.
     pub deep: bool,
-    /// Seconds since the Unix epoch at which it was taken.
+    /// The acquisition time, in seconds since the Unix epoch.
     pub taken_at: String,
-    /// Seconds since the Unix epoch at which it ends.
+    /// The expiry time, in seconds since the Unix epoch.
     pub expires_at: String,
-    /// Its token; of the caller's own locks only.
+    /// The lock token. Present only for the caller's own locks.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub token: String,
-    /// Its fencing number; of the caller's own locks only.
+    /// The fencing number. Present only for the caller's own locks.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub fence: String,
 }
 
-/// What was broken.
+/// The result of breaking locks.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepLocksBroken)]
 pub(crate) struct BrokenResponse {
-    /// How many locks.
+    /// The number of locks that were broken.
     pub broken: String,
 }
 
@@ -71,8 +71,8 @@ pub(crate) struct BrokenResponse {
 #[utoipa::path(
     get, path = "/a/skep/locks/{path}", tag = "locks",
     params(
-        ("path" = String, Path, description = "slug/dir/file; slashes as they are or as %2F"),
-        ("below" = Option<bool>, Query, description = "also locks on what lies below")
+        ("path" = String, Path, description = "slug/dir/file; slashes may be escaped as %2F"),
+        ("below" = Option<bool>, Query, description = "include locks on descendants")
     ),
     responses((status = 200, body = LocksResponse), (status = 404, body = RestError))
 )]
@@ -81,22 +81,34 @@ pub(crate) async fn list(
     context: Context,
     headers: HeaderMap,
     Path(path): Path<String>,
-    Query(asked): Query<Asked>,
+    Query(query): Query<LockListQuery>,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let path: UserPath = path.parse()?;
     let seen = caller
         .service()
-        .locks_of(caller.at::<ReadTree>(&path)?, asked.below, caller.context())
+        .locks_of(caller.at::<ReadTree>(&path)?, query.below, caller.context())
         .await?;
     Ok(answer(LocksResponse { locks: seen.iter().map(message_of).collect() }))
 }
 
-/// Breaks all locks taken on an entry, whoever holds them; for administrators.
+/// Breaks all locks on an entry, regardless of their holder. For administrators only.
 #[utoipa::path(
-    delete, path = "/a/skep/locks/{path}", tag = "locks",
-    params(("path" = String, Path, description = "slug/dir/file that the locks were taken on; slashes as they are or as %2F")),
-    responses((status = 200, body = BrokenResponse), (status = 403, body = RestError), (status = 404, body = RestError))
+    delete,
+    path = "/a/skep/locks/{path}",
+    tag = "locks",
+    params(
+        (
+            "path" = String,
+            Path,
+            description = "the locked slug/dir/file; slashes may be escaped as %2F"
+        )
+    ),
+    responses(
+        (status = 200, body = BrokenResponse),
+        (status = 403, body = RestError),
+        (status = 404, body = RestError)
+    )
 )]
 pub(crate) async fn delete(
     State(app): State<App>,

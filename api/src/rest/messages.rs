@@ -1,4 +1,6 @@
-//! The messages of the REST face with the field names clients expect. 64-bit numbers are strings, enums are names.
+//! The messages of the REST API, with the field names that Cells clients expect.
+//!
+//! 64-bit numbers are encoded as strings, and enum values by name.
 
 use std::collections::BTreeMap;
 
@@ -32,20 +34,20 @@ pub(crate) use user_meta::{
     UserMetaMessage,
 };
 
-/// An error.
+/// The body of an error response.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restError)]
 pub(crate) struct RestError {
     /// The HTTP status.
     pub code: String,
-    /// What went wrong, short.
+    /// A short summary of the error.
     pub title: String,
-    /// Where, why, and what to do.
+    /// The location and cause of the error, and how to fix it.
     pub detail: String,
-    /// Who says it.
+    /// The service that reports the error. Always `skep`.
     pub source: String,
-    /// `code`: the name of the failure, for programs.
+    /// Additional fields. `code` is the machine-readable name of the error.
     pub meta: BTreeMap<String, String>,
 }
 
@@ -61,74 +63,74 @@ impl RestError {
     }
 }
 
-/// A node as a client names it.
+/// A node in a request.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct SentNode {
-    /// `slug/dir/file`.
+    /// The path, as `slug/dir/file`.
     pub path: String,
     /// LEAF or COLLECTION.
     #[serde(rename = "Type")]
     pub kind: Option<String>,
-    /// Its id; a path is needed.
+    /// The node id. It cannot be used in place of the path.
     pub uuid: String,
-    /// JSON texts by key; `Contents` of a new file.
+    /// JSON values by key. `Contents` holds the text of a new file.
     pub meta_store: BTreeMap<String, String>,
-    /// Seconds since the Unix epoch; 0: now.
+    /// The modification time in seconds since the Unix epoch, or 0 for the current time.
     #[serde(rename = "MTime", deserialize_with = "number")]
     pub mtime: i64,
 }
 
-/// `restGetBulkMetaRequest`
+/// A request for nodes, folder listings or file versions.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restGetBulkMetaRequest)]
 pub(crate) struct BulkRequest {
-    /// Paths; `p/*` is what lies in the folder `p`.
+    /// The paths to look up. `p/*` selects the members of the folder `p`.
     pub node_paths: Vec<String>,
-    /// Also what is noted on nodes.
+    /// Includes the notes (user metadata) of each node.
     pub all_meta_providers: bool,
-    /// Instead of the file its versions, newest first.
+    /// Returns the versions of a file, newest first, instead of the file.
     pub versions: bool,
-    /// Members to pass over.
+    /// The number of members to skip.
     #[serde(deserialize_with = "number")]
     pub offset: i64,
-    /// Members wanted; 0: all.
+    /// The maximum number of members, or 0 for all.
     #[serde(deserialize_with = "number")]
     pub limit: i64,
-    /// `type`: LEAF or COLLECTION.
+    /// Filters by name. The only filter is `type`: LEAF or COLLECTION.
     pub filters: BTreeMap<String, String>,
-    /// name, mtime, size or type.
+    /// The sort key: name, natural, mtime, size or type.
     pub sort_field: String,
-    /// Largest first.
+    /// Sorts in descending order.
     pub sort_dir_desc: bool,
-    /// As it was at this instant: RFC 3339 or Unix time; empty: now.
+    /// The instant to read at, as RFC 3339 or Unix time, or empty for the current state.
     pub at: String,
 }
 
-/// `restPagination`
+/// The position of a page within a listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restPagination)]
 pub(crate) struct Pagination {
-    /// As asked for.
+    /// The requested limit.
     pub limit: i32,
-    /// As asked for.
+    /// The requested offset.
     pub current_offset: i32,
-    /// Members in all.
+    /// The total number of members.
     pub total: i32,
-    /// From 1.
+    /// The page number, starting at 1.
     pub current_page: i32,
-    /// At least 1.
+    /// The number of pages, at least 1.
     pub total_pages: i32,
-    /// Of the page before; 0 on the first.
+    /// The offset of the previous page, or 0 on the first page.
     pub prev_offset: i32,
-    /// Of the page after; 0 on the last.
+    /// The offset of the next page, or 0 on the last page.
     pub next_offset: i32,
 }
 
 impl Pagination {
-    /// Of a page, also an empty one and one past the end.
+    /// Computes the pagination of a page, which may be empty or past the end.
     pub(crate) fn of(limit: u64, offset: u64, total: u64) -> Self {
         let page = if limit == 0 { total.max(1) } else { limit };
         let next = offset.saturating_add(page);
@@ -145,99 +147,99 @@ impl Pagination {
     }
 }
 
-/// `restBulkMetaResponse`
+/// A page of nodes.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restBulkMetaResponse)]
 pub(crate) struct BulkResponse {
-    /// What was asked for, in its order.
+    /// The requested nodes, in order.
     pub nodes: Vec<TreeNode>,
-    /// Always there.
+    /// The position of this page. Always present.
     pub pagination: Pagination,
 }
 
-/// `restHeadNodeResponse`
+/// The response to a stat request.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restHeadNodeResponse)]
 pub(crate) struct HeadNodeResponse {
-    /// The node.
+    /// The requested node.
     pub node: TreeNode,
 }
 
-/// `restCreateNodesRequest`
+/// A request to create files and folders.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restCreateNodesRequest)]
 pub(crate) struct CreateNodesRequest {
-    /// What to make.
+    /// The nodes to create.
     pub nodes: Vec<SentNode>,
-    /// Missing parents are made; an existing folder is no failure.
+    /// Creates missing parent folders, and accepts folders that already exist.
     pub recursive: bool,
     /// Not supported.
     #[serde(rename = "TemplateUUID")]
     pub template_uuid: String,
 }
 
-/// `restNodesCollection`
+/// The response to a create request.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restNodesCollection)]
 pub(crate) struct NodesCollection {
-    /// What was made.
+    /// The created nodes.
     pub children: Vec<TreeNode>,
 }
 
-/// `restDeleteNodesRequest`
+/// A request to delete nodes.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restDeleteNodesRequest)]
 pub(crate) struct DeleteNodesRequest {
-    /// What to delete.
+    /// The nodes to delete.
     pub nodes: Vec<SentNode>,
-    /// Not to the recycle bin.
+    /// Bypasses the recycle bin.
     pub remove_permanently: bool,
-    /// Folders always go with all below them.
+    /// Ignored, because folders are always deleted recursively.
     pub recursive: bool,
 }
 
-/// `restDeleteNodesResponse`
+/// The response to a delete request.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restDeleteNodesResponse)]
 pub(crate) struct DeleteNodesResponse {
-    /// The deletion has taken effect; these only note it.
+    /// The jobs that record the deletion, which has already taken effect.
     pub delete_jobs: Vec<BackgroundJob>,
 }
 
-/// `restRestoreNodesRequest`
+/// A request to restore nodes from the recycle bin.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restRestoreNodesRequest)]
 pub(crate) struct RestoreNodesRequest {
-    /// What to take out of the recycle bin.
+    /// The nodes to restore, by their paths in the recycle bin.
     pub nodes: Vec<SentNode>,
 }
 
-/// `restRestoreNodesResponse`
+/// The response to a restore request.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restRestoreNodesResponse)]
 pub(crate) struct RestoreNodesResponse {
-    /// The nodes are back; these only note it.
+    /// The jobs that record the restore, which has already taken effect.
     pub restore_jobs: Vec<BackgroundJob>,
 }
 
-/// `restBackgroundJobResult`
+/// A reference to a job.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restBackgroundJobResult)]
 pub(crate) struct BackgroundJob {
     /// The job's id.
     pub uuid: String,
-    /// For people.
+    /// A human-readable label.
     pub label: String,
-    /// The first node it is about.
+    /// The id of the first affected node.
     pub node_uuid: String,
 }
 

@@ -1,8 +1,9 @@
-//! `/a/user-meta/namespace` and `/a/user-meta/tags`: the kinds of metadata that administrators define, and the tags that are known.
+//! `/a/user-meta/namespace` and `/a/user-meta/tags`: the metadata namespaces that administrators
+//! define, and their tag lists.
 
 use axum::extract::{Path, State};
 use http::HeaderMap;
-use skep_raft::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
+use skep_metadata::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
 
 use super::messages::{
     NamespaceCollection, NamespaceMessage, PolicyMessage, PutTagRequest, RestError,
@@ -16,7 +17,12 @@ use crate::limits;
 use crate::service::metadata::SeenNamespace;
 
 /// Lists the namespaces that the caller may read.
-#[utoipa::path(get, path = "/a/user-meta/namespace", tag = "user-meta", responses((status = 200, body = NamespaceCollection)))]
+#[utoipa::path(
+    get,
+    path = "/a/user-meta/namespace",
+    tag = "user-meta",
+    responses((status = 200, body = NamespaceCollection))
+)]
 pub(crate) async fn list(
     State(app): State<App>,
     context: Context,
@@ -27,17 +33,25 @@ pub(crate) async fn list(
     Ok(answer(NamespaceCollection { namespaces: namespaces.iter().map(message_of).collect() }))
 }
 
-/// Defines, changes or deletes namespaces one after the other, for administrators. What was noted before a namespace was Indexable is found once it is noted
-/// again.
+/// Creates, updates or deletes namespaces, one at a time. For administrators only.
+///
+/// When a namespace becomes `Indexable`, its existing values are indexed in the background.
 #[utoipa::path(
-    put, path = "/a/user-meta/namespace", tag = "user-meta", request_body = UpdateNamespacesRequest,
-    responses((status = 200, body = NamespaceCollection), (status = 400, body = RestError), (status = 403, body = RestError))
+    put,
+    path = "/a/user-meta/namespace",
+    tag = "user-meta",
+    request_body = UpdateNamespacesRequest,
+    responses(
+        (status = 200, body = NamespaceCollection),
+        (status = 400, body = RestError),
+        (status = 403, body = RestError)
+    )
 )]
 pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: UpdateNamespacesRequest = request.json()?;
     let caller = request.caller().await?;
     if message.namespaces.is_empty() || message.namespaces.len() > limits::PATHS_PER_REQUEST {
-        let why = format!("Namespaces: name 1 to {}", limits::PATHS_PER_REQUEST);
+        let why = format!("Namespaces: send 1 to {}", limits::PATHS_PER_REQUEST);
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
     }
     let mut done = Vec::with_capacity(message.namespaces.len());
@@ -65,7 +79,7 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
     Ok(answer(NamespaceCollection { namespaces: done }))
 }
 
-/// Lists the tags that a namespace knows.
+/// Lists the tags of a namespace.
 #[utoipa::path(
     get, path = "/a/user-meta/tags/{Namespace}", tag = "user-meta",
     params(("Namespace" = String, Path, description = "a namespace of tags")),
@@ -82,7 +96,7 @@ pub(crate) async fn tags(
     Ok(answer(TagsResponse { tags }))
 }
 
-/// Adds a tag.
+/// Adds a tag to a namespace's list.
 #[utoipa::path(
     post, path = "/a/user-meta/tags/{Namespace}", tag = "user-meta", request_body = PutTagRequest,
     params(("Namespace" = String, Path, description = "a namespace of tags")),
@@ -102,12 +116,12 @@ pub(crate) async fn add_tag(
     Ok(answer(TagsChangedResponse { success: true }))
 }
 
-/// Forgets tags, for administrators. What is noted at entries stays.
+/// Removes tags from a namespace's list, but not from entries. For administrators only.
 #[utoipa::path(
     delete, path = "/a/user-meta/tags/{Namespace}/{Tags}", tag = "user-meta",
     params(
         ("Namespace" = String, Path, description = "a namespace of tags"),
-        ("Tags" = String, Path, description = "tags with commas between them; *: all")
+        ("Tags" = String, Path, description = "comma-separated tags, or * for all")
     ),
     responses((status = 200, body = TagsChangedResponse), (status = 403, body = RestError))
 )]
@@ -124,7 +138,7 @@ pub(crate) async fn remove_tags(
         "*" => Vec::new(),
         some => some.split(',').filter(|tag| !tag.is_empty()).map(str::to_owned).collect(),
     };
-    caller.service().remove_tags(proof, (namespace.subject(), tags), caller.context()).await?;
+    caller.service().remove_tags(proof, namespace.subject(), tags, caller.context()).await?;
     Ok(answer(TagsChangedResponse { success: true }))
 }
 
@@ -156,7 +170,7 @@ fn record_of(sent: &NamespaceMessage) -> Result<NamespaceRecord, Failure> {
         name: sent.namespace.clone(),
         label: sent.label.clone(),
         order: u32::try_from(sent.order).map_err(|_negative| {
-            Failure::new(ErrorCode::BadRequest, "Order: it cannot be negative")
+            Failure::new(ErrorCode::BadRequest, "Order: must not be negative")
         })?,
         indexable: sent.indexable,
         json_definition: sent.json_definition.clone(),
@@ -174,7 +188,7 @@ fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure> {
     };
     if !matches!(sent.action.as_str(), "READ" | "WRITE" | "OWNER" | "ANY") {
         return Err(bad(format!(
-            "the Action {:?} is none of READ, WRITE, OWNER and ANY",
+            "the Action {:?} is not one of READ, WRITE, OWNER and ANY",
             sent.action
         )));
     }
@@ -183,7 +197,7 @@ fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure> {
         .any(|kind| sent.subject.strip_prefix(kind).is_some_and(|name| !name.is_empty()));
     if sent.subject != "*" && !known {
         return Err(bad(format!(
-            "the Subject {:?} is none of *, profile:…, user:… and role:…",
+            "the Subject {:?} is not one of *, profile:…, user:… and role:…",
             sent.subject
         )));
     }
@@ -195,7 +209,7 @@ mod tests {
     use super::{PolicyMessage, policy_of};
 
     #[test]
-    fn a_policy_that_would_mean_nothing_is_refused() {
+    fn invalid_policies_are_rejected() {
         let policy = |action: &str, subject: &str, effect: &str| {
             policy_of(&PolicyMessage {
                 action: action.to_owned(),

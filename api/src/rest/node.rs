@@ -1,10 +1,10 @@
-//! Entries, workspaces and versions as the nodes of the REST face.
+//! Converts entries, workspaces and versions to the tree nodes of the REST API.
 
 use std::borrow::Cow;
 
 use serde_json::Value;
+use skep_metadata::wire::meta::v1::{Entry, VersionRecord};
 use skep_placement::ids::{EntryId, VersionId};
-use skep_raft::wire::meta::v1::{Entry, VersionRecord};
 
 use super::messages::{AppearsIn, MetaStore, Text, TreeNode};
 use super::wire::seconds;
@@ -19,10 +19,10 @@ const LEAF: &str = "LEAF";
 const COLLECTION: &str = "COLLECTION";
 const FILE_MODE: i32 = 0o644;
 const FOLDER_MODE: i32 = 0o755;
-/// Keys that a file has when nothing is noted on it.
+/// The number of `MetaStore` keys of a file without notes.
 const KEYS_USUAL: usize = 8;
 
-/// The node above all workspaces.
+/// Returns the virtual root node, whose members are the workspaces.
 pub(crate) fn root_node() -> TreeNode {
     TreeNode {
         uuid: "ROOT".into(),
@@ -34,15 +34,15 @@ pub(crate) fn root_node() -> TreeNode {
     }
 }
 
-/// A workspace as a node of the root.
+/// Converts a workspace to a member of the virtual root.
 pub(crate) fn workspace_node(seen: &SeenWorkspace) -> TreeNode {
-    let common = Common::of(seen);
+    let fields = WorkspaceFields::of(seen);
     let mut meta = MetaStore::default();
-    common.write(&mut meta);
-    write_workspace(seen, &common, &mut meta);
+    fields.write(&mut meta);
+    write_workspace(seen, &fields, &mut meta);
     meta.insert("name", text(&seen.record.slug));
     TreeNode {
-        uuid: common.uuid,
+        uuid: fields.uuid,
         path: seen.record.slug.clone(),
         kind: COLLECTION,
         size: "0".to_owned(),
@@ -54,48 +54,53 @@ pub(crate) fn workspace_node(seen: &SeenWorkspace) -> TreeNode {
     }
 }
 
-/// An entry at a place. The root of a workspace also says what the workspace is.
+/// Converts an entry to a node. A workspace root also carries the workspace's attributes.
 pub(crate) fn entry_node(entry: &Entry, place: &Place, writable: bool) -> TreeNode {
     let seen = SeenWorkspace { record: place.workspace().clone(), writable };
-    node_in(&seen, &Common::of(&seen), entry, place)
+    node_in(&seen, &WorkspaceFields::of(&seen), entry, place)
 }
 
-/// Entries at their places, as [`entry_node`] shows each.
+/// Converts many entries like [`entry_node`], sharing the workspace fields between them.
 pub(crate) fn entry_nodes<'a>(
     entries: impl Iterator<Item = (&'a Entry, &'a Place)>,
     writable: bool,
 ) -> Vec<TreeNode> {
-    let mut known: Option<(&Place, SeenWorkspace, Common)> = None;
+    let mut known: Option<(&Place, SeenWorkspace, WorkspaceFields)> = None;
     let node = |(entry, place): (&Entry, &'a Place)| {
-        let (_, seen, common) = match known.take() {
+        let (_, seen, fields) = match known.take() {
             Some(known @ (of, ..)) if place.shares_workspace(of) => known,
             _ => {
                 let seen = SeenWorkspace { record: place.workspace().clone(), writable };
-                let common = Common::of(&seen);
-                (place, seen, common)
+                let fields = WorkspaceFields::of(&seen);
+                (place, seen, fields)
             }
         };
-        let node = node_in(&seen, &common, entry, place);
-        known = Some((place, seen, common));
+        let node = node_in(&seen, &fields, entry, place);
+        known = Some((place, seen, fields));
         node
     };
     entries.map(node).collect()
 }
 
-fn node_in(seen: &SeenWorkspace, common: &Common, entry: &Entry, place: &Place) -> TreeNode {
+fn node_in(
+    seen: &SeenWorkspace,
+    fields: &WorkspaceFields,
+    entry: &Entry,
+    place: &Place,
+) -> TreeNode {
     let name = place.path().last().unwrap_or_default();
-    let mut node = common.node(entry, name, (place.path().to_string(), below(place.path())));
+    let mut node = fields.node(entry, name, place.path().to_string(), below(place.path()));
     if place.is_workspace_root() {
-        write_workspace(seen, common, &mut node.meta_store);
+        write_workspace(seen, fields, &mut node.meta_store);
         if let Some(sums) = &entry.sums {
             node.meta_store.insert("ws_quota_usage", sums.bytes.to_string());
         }
-        node.uuid = common.uuid.clone();
+        node.uuid = fields.uuid.clone();
     }
     node
 }
 
-/// A version of a file.
+/// Converts a version of a file to a node.
 pub(crate) fn version_node(
     entry: &Entry,
     version: &VersionRecord,
@@ -120,11 +125,12 @@ pub(crate) fn version_node(
     node
 }
 
-/// A folder whose members become nodes.
+/// Converts the members of one folder to nodes.
 #[derive(Debug)]
 pub(crate) struct NodeFolder {
-    common: Common,
-    /// Both end with a slash, or are empty.
+    fields: WorkspaceFields,
+    /// The folder's full path. Like `below`, its path within the workspace, it is empty or ends
+    /// with a slash.
     path: String,
     below: String,
 }
@@ -133,38 +139,41 @@ impl NodeFolder {
     pub(crate) fn of(place: &Place, writable: bool) -> Self {
         let with_slash = |path: String| if path.is_empty() { path } else { path + "/" };
         Self {
-            common: Common::of(&SeenWorkspace { record: place.workspace().clone(), writable }),
+            fields: WorkspaceFields::of(&SeenWorkspace {
+                record: place.workspace().clone(),
+                writable,
+            }),
             path: with_slash(place.path().to_string()),
             below: with_slash(below(place.path())),
         }
     }
 
-    /// A member as a node.
+    /// Converts a member of the folder to a node.
     ///
     /// # Errors
-    /// [`ErrorCode::NameInvalid`](crate::error_code::ErrorCode::NameInvalid) for a name that cannot be.
+    /// [`ErrorCode::NameInvalid`](crate::error_code::ErrorCode::NameInvalid) for an invalid name.
     pub(crate) fn member(&self, entry: &Entry) -> Result<TreeNode, Failure> {
         check_name(&entry.name)?;
         let joined = |folder: &str| [folder, &entry.name].concat();
-        Ok(self.common.node(entry, &entry.name, (joined(&self.path), joined(&self.below))))
+        Ok(self.fields.node(entry, &entry.name, joined(&self.path), joined(&self.below)))
     }
 }
 
-/// What all nodes of a workspace share.
+/// The fields that all nodes of a workspace share.
 #[derive(Debug)]
-struct Common {
+struct WorkspaceFields {
     uuid: Text,
     label: Text,
     slug: Text,
     scope: &'static str,
-    /// The same as JSON.
+    /// The JSON-encoded values for `MetaStore` start here.
     uuid_json: Text,
     label_json: Text,
     slug_json: Text,
     permissions_json: &'static str,
 }
 
-impl Common {
+impl WorkspaceFields {
     fn of(seen: &SeenWorkspace) -> Self {
         let record = &seen.record;
         let uuid = seen.uuid();
@@ -187,10 +196,11 @@ impl Common {
         meta.insert("ws_slug", self.slug_json.clone());
     }
 
-    /// An entry, its name, and its path from the root and in the workspace.
-    fn node(&self, entry: &Entry, name: &str, (path, below): (String, String)) -> TreeNode {
+    /// Builds the node for an entry. `path` is its full path, and `below` its path within the
+    /// workspace.
+    fn node(&self, entry: &Entry, name: &str, path: String, below: String) -> TreeNode {
         let mut meta = MetaStore::with_capacity(KEYS_USUAL + entry.meta.len());
-        // What is noted comes first: it never stands for what the server itself says.
+        // Insert notes first, so that they can never override the server's own keys.
         for noted in &entry.meta {
             meta.insert(Cow::Owned(noted.namespace.clone()), noted.json.clone());
         }
@@ -227,10 +237,10 @@ impl Common {
     }
 }
 
-/// What the workspace's root says more.
-fn write_workspace(seen: &SeenWorkspace, common: &Common, meta: &mut MetaStore) {
-    meta.insert("ws_uuid", common.uuid_json.clone());
-    meta.insert("ws_label", common.label_json.clone());
+/// Adds the keys that only a workspace root has.
+fn write_workspace(seen: &SeenWorkspace, fields: &WorkspaceFields, meta: &mut MetaStore) {
+    meta.insert("ws_uuid", fields.uuid_json.clone());
+    meta.insert("ws_label", fields.label_json.clone());
     meta.insert("ws_description", text(&seen.record.description));
     meta.insert("ws_scope", quoted(seen.scope()));
     meta.insert("ws_root", "true");
@@ -246,7 +256,7 @@ fn below(path: &UserPath) -> String {
     path.below().join("/")
 }
 
-/// The media type as sent, or guessed from the name.
+/// Returns the media type that the client sent, or guesses it from the file name.
 pub(crate) fn media_type(sent: &str, name: &str) -> String {
     if sent.is_empty() { guessed(name).to_owned() } else { sent.to_owned() }
 }
@@ -255,12 +265,12 @@ fn guessed(name: &str) -> &'static str {
     mime_guess::from_path(name).first_raw().unwrap_or("application/octet-stream")
 }
 
-/// A text as JSON.
+/// Encodes a string as JSON.
 fn text(value: &str) -> String {
     Value::String(value.to_owned()).to_string()
 }
 
-/// A text that needs no escapes as JSON.
+/// Encodes a string that needs no escaping as JSON.
 fn quoted(plain: &str) -> String {
     ["\"", plain, "\""].concat()
 }
@@ -279,7 +289,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use skep_raft::wire::meta::v1::{Entry, EntryKind};
+    use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
     use super::{entry_node, entry_nodes, media_type, root_node, workspace_node};
     use crate::auth::authenticator::SignedIn;
@@ -296,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_says_what_clients_show() {
+    fn file_node_has_the_fields_that_clients_display() {
         let entry = Entry {
             entry: Bytes::copy_from_slice(&[1; 16]),
             kind: EntryKind::File.into(),
@@ -311,9 +321,9 @@ mod tests {
             ("LEAF", "48211", "1751000000")
         );
         assert_eq!(node.uuid, "01010101-0101-0101-0101-010101010101");
-        assert_eq!(node.meta_store.get("name").expect("it is said"), r#""a \"b\".pdf""#);
-        assert_eq!(node.meta_store.get("mime").expect("it is said"), "\"application/pdf\"");
-        assert_eq!(node.meta_store.get("ws_permissions").expect("it is said"), "\"rw\"");
+        assert_eq!(node.meta_store.get("name").expect("the key is set"), r#""a \"b\".pdf""#);
+        assert_eq!(node.meta_store.get("mime").expect("the key is set"), "\"application/pdf\"");
+        assert_eq!(node.meta_store.get("ws_permissions").expect("the key is set"), "\"rw\"");
         assert_eq!(node.appears_in[0].path, "a \"b\".pdf");
         for value in node.meta_store.values() {
             serde_json::from_str::<serde_json::Value>(value).expect("every value is a JSON text");
@@ -321,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn many_nodes_are_shown_as_each_by_itself() {
+    fn bulk_conversion_matches_single_conversion() {
         let entry = |byte: u8| Entry {
             entry: Bytes::copy_from_slice(&[byte; 16]),
             kind: EntryKind::File.into(),
@@ -348,14 +358,14 @@ mod tests {
         let node =
             workspace_node(&SeenWorkspace { record: workspace("files", false), writable: false });
         assert_eq!((node.path.as_str(), node.kind), ("files", "COLLECTION"));
-        assert_eq!(node.meta_store.get("ws_scope").expect("it is said"), "\"ADMIN\"");
-        assert_eq!(node.meta_store.get("ws_permissions").expect("it is said"), "\"r\"");
+        assert_eq!(node.meta_store.get("ws_scope").expect("the key is set"), "\"ADMIN\"");
+        assert_eq!(node.meta_store.get("ws_permissions").expect("the key is set"), "\"r\"");
         let root = entry_node(
             &Entry { kind: EntryKind::Folder.into(), ..Entry::default() },
             &place("files"),
             true,
         );
-        assert_eq!(root.uuid, node.uuid, "a workspace has one id, listed or looked at");
+        assert_eq!(root.uuid, node.uuid, "listing and stat return the same workspace id");
         assert_eq!((root_node().path.as_str(), root_node().kind), ("", "COLLECTION"));
     }
 

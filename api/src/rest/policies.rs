@@ -1,62 +1,64 @@
-//! `/a/config/versioning`: versioning policies, and what one would prune. For administrators.
+//! `/a/config/versioning`: versioning policies and pruning previews, for administrators.
 //!
-//! The messages are those of Cells, 64-bit numbers as strings; `KeepAllSeconds` is Skep's own.
+//! The messages follow Cells, with 64-bit numbers as strings. `KeepAllSeconds` is a Skep extension.
 
 use axum::extract::{Path, State};
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
-use skep_raft::wire::meta::v1::{DeletedStrategy, KeepPeriod, VersioningPolicyRecord};
+use skep_metadata::wire::meta::v1::{DeletedStrategy, KeepPeriod, VersioningPolicyRecord};
 use utoipa::ToSchema;
 
 use super::messages::{DoneResponse, RestError};
 use super::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::policies::policy_named;
+use crate::service::lookup::policy_named;
 
-/// A limit that is none.
+/// The value that disables a limit.
 const UNLIMITED: i64 = -1;
 
-/// `treeVersioningPolicy`
+/// A versioning policy.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = treeVersioningPolicy)]
-pub(crate) struct PolicyMessage {
-    /// What it is named by; never changes.
+pub(crate) struct VersioningPolicyMessage {
+    /// The immutable identifier of the policy.
     pub uuid: String,
-    /// For people.
+    /// The display name.
     pub name: String,
-    /// For people.
+    /// A human-readable description.
     pub description: String,
-    /// Kept for clients; versions lie with their file.
+    /// Stored only for clients. Versions are always kept in the datasource of their file.
     pub versions_data_source_name: String,
     /// Not used.
     pub versions_data_source_bucket: String,
-    /// Bytes of all versions of a file, the current one with them: beyond it the oldest go; -1: no limit.
+    /// The maximum size in bytes of all versions of a file, including the current one, or -1 for no
+    /// limit. The oldest versions are pruned first.
     #[serde(deserialize_with = "number", serialize_with = "text")]
     #[schema(value_type = String)]
     pub max_total_size: i64,
-    /// Bytes of the old versions of a file, without the current one: beyond it the oldest go; -1: no limit.
+    /// The maximum size in bytes of the old versions of a file, excluding the current one, or -1
+    /// for no limit. The oldest versions are pruned first.
     #[serde(deserialize_with = "number", serialize_with = "text")]
     #[schema(value_type = String)]
     pub max_size_per_file: i64,
-    /// Bytes; of larger files old versions are not kept; -1: no limit.
+    /// The file size in bytes above which no old versions are kept, or -1 for no limit.
     #[serde(deserialize_with = "number", serialize_with = "text")]
     #[schema(value_type = String)]
     pub ignore_files_greater_than: i64,
-    /// By rising age.
+    /// The retention periods, in order of increasing age.
     pub keep_periods: Vec<KeepPeriodMessage>,
-    /// KeepAll, KeepLast or KeepNone: the versions of a file that was deleted for good.
+    /// The versions to keep of a permanently deleted file: KeepAll, KeepLast or KeepNone.
     pub node_deleted_strategy: String,
-    /// What was current within so many seconds is never pruned; 0: a day.
+    /// A version that was current within this many seconds is never pruned. 0 means one day.
     #[serde(deserialize_with = "number", serialize_with = "text")]
     #[schema(value_type = String)]
     pub keep_all_seconds: i64,
-    /// Every cluster has it, and nobody can change it.
+    /// True for the read-only policies that every cluster has.
     pub built_in: bool,
 }
 
-impl Default for PolicyMessage {
+impl Default for VersioningPolicyMessage {
     fn default() -> Self {
         Self {
             uuid: String::new(),
@@ -75,24 +77,24 @@ impl Default for PolicyMessage {
     }
 }
 
-/// `treeVersioningKeepPeriod`
+/// A retention period of a versioning policy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = treeVersioningKeepPeriod)]
 pub(crate) struct KeepPeriodMessage {
-    /// The age from which on: `0`, `10m`, `3h`, `1d`.
+    /// The age at which the period starts, such as `0`, `10m`, `3h` or `1d`.
     pub interval_start: String,
-    /// So many are kept of that age; -1: all, 0: none.
+    /// The number of versions to keep in this period, or -1 for all.
     pub max_number: i32,
 }
 
-/// `restVersioningPolicyCollection`
+/// A list of versioning policies.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restVersioningPolicyCollection)]
 pub(crate) struct PoliciesResponse {
-    /// Those that every cluster has first.
-    pub policies: Vec<PolicyMessage>,
+    /// The policies, built-in ones first.
+    pub policies: Vec<VersioningPolicyMessage>,
 }
 
 /// The body of `POST /config/versioning/{Uuid}/preview`.
@@ -100,24 +102,25 @@ pub(crate) struct PoliciesResponse {
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepPreviewPolicyRequest)]
 pub(crate) struct PreviewRequest {
-    /// The name of the datasource whose files are looked at.
+    /// The name of the datasource to examine.
     pub datasource: String,
-    /// Rules that are not stored yet; left out: the policy of the Uuid as it is.
-    pub policy: Option<PolicyMessage>,
+    /// An unsaved policy to try out. If omitted, the stored policy with this Uuid is used.
+    pub policy: Option<VersioningPolicyMessage>,
 }
 
-/// What a policy would prune now.
+/// The amount of data that a policy would prune now.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepPreviewPolicyResponse)]
 pub(crate) struct PreviewResponse {
-    /// Files looked at.
+    /// The number of files examined.
     pub files: String,
-    /// Versions that would go.
+    /// The number of versions that would be pruned.
     pub versions: String,
-    /// Bytes of them.
+    /// The total size of those versions, in bytes.
     pub bytes: String,
-    /// Bytes of contents that no version would name any more; chunks that other files share with them stay.
+    /// The size in bytes of the contents that would become unreferenced. Chunks that they share
+    /// with other files are kept.
     pub bytes_freed: String,
 }
 
@@ -136,10 +139,13 @@ pub(crate) async fn list(
     Ok(answer(PoliciesResponse { policies: policies.iter().map(message).collect() }))
 }
 
-/// Looks at a policy.
+/// Returns a policy.
 #[utoipa::path(
-    get, path = "/a/config/versioning/{Uuid}", tag = "config", params(("Uuid" = String, Path, description = "of the policy")),
-    responses((status = 200, body = PolicyMessage), (status = 404, body = RestError))
+    get,
+    path = "/a/config/versioning/{Uuid}",
+    tag = "config",
+    params(("Uuid" = String, Path, description = "the policy id")),
+    responses((status = 200, body = VersioningPolicyMessage), (status = 404, body = RestError))
 )]
 pub(crate) async fn get(
     State(app): State<App>,
@@ -152,22 +158,30 @@ pub(crate) async fn get(
     Ok(answer(message(&policy_named(caller.view(), &uuid)?)))
 }
 
-/// Makes a policy or changes it; files of datasources that have it are looked at anew, and what it no longer keeps is freed.
+/// Creates or updates a policy. The datasources that use it are rescanned, and versions that it no
+/// longer keeps are pruned.
 #[utoipa::path(
-    post, path = "/a/config/versioning/{Uuid}", tag = "config", request_body = PolicyMessage,
-    params(("Uuid" = String, Path, description = "of the policy")),
-    responses((status = 200, body = PolicyMessage), (status = 400, body = RestError), (status = 403, body = RestError))
+    post,
+    path = "/a/config/versioning/{Uuid}",
+    tag = "config",
+    request_body = VersioningPolicyMessage,
+    params(("Uuid" = String, Path, description = "the policy id")),
+    responses(
+        (status = 200, body = VersioningPolicyMessage),
+        (status = 400, body = RestError),
+        (status = 403, body = RestError)
+    )
 )]
 pub(crate) async fn put(
     State(_app): State<App>,
     Path(uuid): Path<String>,
     request: RestRequest,
 ) -> RestResult {
-    let sent: PolicyMessage = request.json()?;
+    let sent: VersioningPolicyMessage = request.json()?;
     let caller = request.caller().await?;
     if !sent.uuid.is_empty() && sent.uuid != uuid {
         let why = format!(
-            "Uuid: {} in the body is not {uuid} of the path; a Uuid does not change",
+            "Uuid: {} in the body differs from {uuid} in the path; a Uuid cannot be changed",
             sent.uuid
         );
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
@@ -177,10 +191,17 @@ pub(crate) async fn put(
     Ok(answer(message(&policy)))
 }
 
-/// Deletes a policy that no datasource has.
+/// Deletes a policy that no datasource uses.
 #[utoipa::path(
-    delete, path = "/a/config/versioning/{Uuid}", tag = "config", params(("Uuid" = String, Path, description = "of the policy")),
-    responses((status = 200, body = DoneResponse), (status = 404, body = RestError), (status = 409, body = RestError))
+    delete,
+    path = "/a/config/versioning/{Uuid}",
+    tag = "config",
+    params(("Uuid" = String, Path, description = "the policy id")),
+    responses(
+        (status = 200, body = DoneResponse),
+        (status = 404, body = RestError),
+        (status = 409, body = RestError)
+    )
 )]
 pub(crate) async fn delete(
     State(app): State<App>,
@@ -193,14 +214,21 @@ pub(crate) async fn delete(
         .service()
         .delete_policy(caller.administer()?, caller.view(), &uuid, caller.context())
         .await?;
-    Ok(answer(DoneResponse { success: true, message: format!("the policy {uuid} is deleted") }))
+    Ok(answer(DoneResponse { success: true, message: format!("the policy {uuid} was deleted") }))
 }
 
-/// Counts what a policy would prune of a datasource now, were it in force; changes nothing.
+/// Counts what a policy would prune from a datasource now, without changing anything.
 #[utoipa::path(
-    post, path = "/a/config/versioning/{Uuid}/preview", tag = "config", request_body = PreviewRequest,
-    params(("Uuid" = String, Path, description = "of the policy")),
-    responses((status = 200, body = PreviewResponse), (status = 400, body = RestError), (status = 404, body = RestError))
+    post,
+    path = "/a/config/versioning/{Uuid}/preview",
+    tag = "config",
+    request_body = PreviewRequest,
+    params(("Uuid" = String, Path, description = "the policy id")),
+    responses(
+        (status = 200, body = PreviewResponse),
+        (status = 400, body = RestError),
+        (status = 404, body = RestError)
+    )
 )]
 pub(crate) async fn preview(
     State(_app): State<App>,
@@ -214,9 +242,10 @@ pub(crate) async fn preview(
         Some(policy) => record(policy, &uuid)?,
         None => policy_named(caller.view(), &uuid)?,
     };
-    let wanted = (policy, sent.datasource.as_str());
-    let preview =
-        caller.service().preview_policy(proof, caller.view(), wanted, caller.context()).await?;
+    let preview = caller
+        .service()
+        .preview_policy(proof, caller.view(), policy, &sent.datasource, caller.context())
+        .await?;
     Ok(answer(PreviewResponse {
         files: preview.files.to_string(),
         versions: preview.versions.to_string(),
@@ -225,12 +254,12 @@ pub(crate) async fn preview(
     }))
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands a reference")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn text<S: serde::Serializer>(number: &i64, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(number)
 }
 
-fn message(record: &VersioningPolicyRecord) -> PolicyMessage {
+fn message(record: &VersioningPolicyRecord) -> VersioningPolicyMessage {
     let strategy = match record.node_deleted() {
         DeletedStrategy::Unspecified | DeletedStrategy::KeepAll => "KeepAll",
         DeletedStrategy::KeepLast => "KeepLast",
@@ -240,7 +269,7 @@ fn message(record: &VersioningPolicyRecord) -> PolicyMessage {
         interval_start: period.interval_start.clone(),
         max_number: period.max_number,
     };
-    PolicyMessage {
+    VersioningPolicyMessage {
         uuid: record.uuid.clone(),
         name: record.name.clone(),
         description: record.description.clone(),
@@ -256,7 +285,7 @@ fn message(record: &VersioningPolicyRecord) -> PolicyMessage {
     }
 }
 
-fn record(message: PolicyMessage, uuid: &str) -> Result<VersioningPolicyRecord, Failure> {
+fn record(message: VersioningPolicyMessage, uuid: &str) -> Result<VersioningPolicyRecord, Failure> {
     let bad = |why: String| Failure::new(ErrorCode::BadRequest, why);
     let strategy = match message.node_deleted_strategy.as_str() {
         "" | "KeepAll" => DeletedStrategy::KeepAll,
@@ -269,7 +298,7 @@ fn record(message: PolicyMessage, uuid: &str) -> Result<VersioningPolicyRecord, 
         }
     };
     let keep_all_seconds = u64::try_from(message.keep_all_seconds).map_err(|_negative| {
-        bad(format!("KeepAllSeconds: {} is no time", message.keep_all_seconds))
+        bad(format!("KeepAllSeconds: {} must not be negative", message.keep_all_seconds))
     })?;
     let period = |period: KeepPeriodMessage| KeepPeriod {
         interval_start: period.interval_start,
@@ -292,10 +321,10 @@ fn record(message: PolicyMessage, uuid: &str) -> Result<VersioningPolicyRecord, 
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::state::policy::built_in;
-    use skep_raft::wire::meta::v1::VersioningPolicyRecord;
+    use skep_metadata::state::policy::built_in;
+    use skep_metadata::wire::meta::v1::VersioningPolicyRecord;
 
-    use super::{PolicyMessage, message, record};
+    use super::{VersioningPolicyMessage, message, record};
 
     #[test]
     fn a_policy_has_the_fields_and_forms_of_cells() {
@@ -316,10 +345,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_is_read_as_the_same() {
+    fn policies_round_trip_through_json() {
         for policy in built_in() {
             let text = serde_json::to_string(&message(&policy)).expect("plain fields");
-            let sent: PolicyMessage = serde_json::from_str(&text).expect("read");
+            let sent: VersioningPolicyMessage = serde_json::from_str(&text).expect("read");
             let read = record(sent, &policy.uuid).expect("a policy");
             assert_eq!(
                 read,
@@ -329,9 +358,9 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_named() {
+    fn errors_name_the_invalid_field() {
         let refused = |json: &str| {
-            let sent: PolicyMessage = serde_json::from_str(json).expect("read");
+            let sent: VersioningPolicyMessage = serde_json::from_str(json).expect("read");
             record(sent, "mine").expect_err("refused").detail
         };
         assert!(

@@ -1,4 +1,4 @@
-//! `POST /a/frontend/session`: sign in by login and password, sign out.
+//! `POST /a/frontend/session`: signs in with a login and password, or signs out.
 
 use axum::extract::State;
 
@@ -9,7 +9,7 @@ use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-/// Opens or ends a session. The token in `JWT` is opaque; it is sent as `Authorization: Bearer`.
+/// Opens or closes a session. The token in `JWT` is opaque. Send it as `Authorization: Bearer`.
 #[utoipa::path(
     post, path = "/a/frontend/session", tag = "session", request_body = SessionRequest,
     responses((status = 200, body = SessionResponse), (status = 401, body = RestError))
@@ -24,13 +24,13 @@ pub(crate) async fn session(State(app): State<App>, request: RestRequest) -> Res
     let info = |key: &str| message.auth_info.get(key).cloned().unwrap_or_default();
     let kind = info("type");
     if kind != "credentials" {
-        let why = format!("AuthInfo.type: {kind} is not served here; use credentials");
+        let why = format!("AuthInfo.type: {kind} is not supported; use credentials");
         return Err(Failure::new(ErrorCode::Unsupported, why).into());
     }
     if !info("challenge").is_empty() {
         return Err(Failure::new(
             ErrorCode::Unsupported,
-            "AuthInfo.challenge: this server has no login page of another client",
+            "AuthInfo.challenge: signing in on behalf of another client is not supported",
         )
         .into());
     }

@@ -8,7 +8,8 @@ use super::wire::{Context, RestResult, answer};
 use crate::app::App;
 use crate::ports::ClusterStatus;
 
-/// Nodes, devices, groups, placement, queues and jobs; for administrators.
+/// Returns the state of nodes, devices, groups, placement, queues and jobs. For administrators
+/// only.
 #[utoipa::path(
     get, path = "/a/skep/status", tag = "cluster",
     responses((status = 200, body = ClusterStatus), (status = 403, body = RestError))

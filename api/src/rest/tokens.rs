@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use axum::extract::{Path, State};
 use http::HeaderMap;
+use skep_metadata::wire::meta::v1::TokenRecord;
 use skep_placement::ids::RecordId;
-use skep_raft::wire::meta::v1::TokenRecord;
 
 use super::messages::{
     DoneResponse, PersonalTokenRequest, PersonalTokenResponse, RestError, TokenMessage,
@@ -17,7 +17,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::identity::{by_login, record_id};
 use crate::service::sessions::TokenRequest;
 
-/// Makes a personal access token; the answer shows it this once.
+/// Creates a personal access token. Its secret is returned only in this response.
 #[utoipa::path(
     post, path = "/a/auth/token/personal", tag = "tokens", request_body = PersonalTokenRequest,
     responses((status = 200, body = PersonalTokenResponse), (status = 401, body = RestError))
@@ -43,7 +43,7 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
         let user = record_id(&by_login(caller.view(), &message.user_login)?.id);
         caller
             .service()
-            .create_token_for(proof, caller.view(), (user, wanted), caller.context())
+            .create_token_for(proof, caller.view(), user, wanted, caller.context())
             .await?
     };
     Ok(answer(PersonalTokenResponse {
@@ -52,7 +52,7 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
     }))
 }
 
-/// Lists personal access tokens, without their secrets, which nobody has.
+/// Lists personal access tokens without their secrets, which the server does not store.
 #[utoipa::path(
     post, path = "/a/auth/tokens", tag = "tokens", request_body = TokensRequest,
     responses((status = 200, body = TokensResponse))
@@ -73,9 +73,12 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
     }))
 }
 
-/// Takes a token back.
+/// Revokes a token.
 #[utoipa::path(
-    delete, path = "/a/auth/tokens/{TokenId}", tag = "tokens", params(("TokenId" = String, Path, description = "its UUID")),
+    delete,
+    path = "/a/auth/tokens/{TokenId}",
+    tag = "tokens",
+    params(("TokenId" = String, Path, description = "the token id")),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn delete(
@@ -86,14 +89,14 @@ pub(crate) async fn delete(
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let token: RecordId = id.parse().map_err(|_no_uuid| {
-        Failure::new(ErrorCode::BadRequest, format!("TokenId: {id} is no UUID"))
+        Failure::new(ErrorCode::BadRequest, format!("TokenId: {id} is not a UUID"))
     })?;
     if caller.is_admin() {
         caller.service().delete_any_token(caller.administer()?, token, caller.context()).await?;
     } else {
         caller.service().delete_token(caller.own()?, token, caller.context()).await?;
     }
-    Ok(answer(DoneResponse { success: true, message: "the token is taken back".to_owned() }))
+    Ok(answer(DoneResponse { success: true, message: "the token was revoked".to_owned() }))
 }
 
 fn token_message(record: &TokenRecord, login: &str) -> TokenMessage {
@@ -112,17 +115,18 @@ fn token_message(record: &TokenRecord, login: &str) -> TokenMessage {
 
 fn positive(sent: i64, field: &str) -> Result<Option<Duration>, Failure> {
     let sent = u64::try_from(sent).map_err(|_negative| {
-        Failure::new(ErrorCode::BadRequest, format!("{field}: it cannot be negative"))
+        Failure::new(ErrorCode::BadRequest, format!("{field}: must not be negative"))
     })?;
     Ok((sent > 0).then(|| Duration::from_secs(sent)))
 }
 
-/// How long a token lives that ends at a time in seconds; 0: for ever.
+/// Converts an expiry time in Unix seconds to a lifetime. Returns `None` for 0, which means that
+/// the token never expires.
 fn lifetime(expires_at: i64, now: u64) -> Result<Option<Duration>, Failure> {
     let Some(ends) = positive(expires_at, "ExpiresAt")? else { return Ok(None) };
     let left = ends.checked_sub(Duration::from_secs(now)).filter(|left| !left.is_zero());
     left.map(Some)
-        .ok_or_else(|| Failure::new(ErrorCode::BadRequest, "ExpiresAt: this time is past"))
+        .ok_or_else(|| Failure::new(ErrorCode::BadRequest, "ExpiresAt: must be in the future"))
 }
 
 #[cfg(test)]
@@ -132,7 +136,7 @@ mod tests {
     use super::lifetime;
 
     #[test]
-    fn lifetimes_are_what_is_left() {
+    fn lifetime_is_the_time_until_expiry() {
         assert_eq!(lifetime(0, 100), Ok(None));
         assert_eq!(lifetime(160, 100), Ok(Some(Duration::from_secs(60))));
         assert!(lifetime(100, 100).is_err());

@@ -1,4 +1,4 @@
-//! `/a/tree`: stat, create, delete.
+//! `/a/tree`: looks up, creates, deletes and restores nodes.
 
 use axum::extract::{Path, Query, State};
 use bytes::Bytes;
@@ -6,7 +6,8 @@ use futures_util::stream;
 use http::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
-use skep_raft::wire::meta::v1::Precondition;
+use skep_metadata::wire::meta::v1::Precondition;
+use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
 use super::messages::{
     BackgroundJob, CreateNodesRequest, DeleteNodesRequest, DeleteNodesResponse, HeadNodeResponse,
@@ -26,8 +27,13 @@ use crate::service::place::Place;
 use crate::service::tree::{DeleteRequest, FolderRequest, StatRequest};
 use crate::service::user_path::UserPath;
 
-/// Looks at the root above all workspaces.
-#[utoipa::path(get, path = "/a/tree/stat/", tag = "tree", responses((status = 200, body = HeadNodeResponse)))]
+/// Returns the virtual root, whose members are the workspaces.
+#[utoipa::path(
+    get,
+    path = "/a/tree/stat/",
+    tag = "tree",
+    responses((status = 200, body = HeadNodeResponse))
+)]
 pub(crate) async fn stat_root(
     State(app): State<App>,
     context: Context,
@@ -37,60 +43,70 @@ pub(crate) async fn stat_root(
     Ok(answer(HeadNodeResponse { node: root_node() }))
 }
 
-/// Looks at one node. Slashes in the path may be escaped or not.
+/// Returns one node. Slashes in the path may be literal or escaped.
 #[utoipa::path(
-    get, path = "/a/tree/stat/{path}", tag = "tree",
+    get,
+    path = "/a/tree/stat/{path}",
+    tag = "tree",
     params(
-        ("path" = String, Path, description = "slug/dir/file; slashes as they are or as %2F"),
-        ("at" = Option<String>, Query, description = "as it was at this instant: RFC 3339 or Unix time")
+        ("path" = String, Path, description = "slug/dir/file; slashes may be escaped as %2F"),
+        (
+            "at" = Option<String>,
+            Query,
+            description = "the instant to read at: RFC 3339 or Unix time"
+        )
     ),
-    responses((status = 200, body = HeadNodeResponse), (status = 404, body = RestError), (status = 410, body = RestError))
+    responses(
+        (status = 200, body = HeadNodeResponse),
+        (status = 404, body = RestError),
+        (status = 410, body = RestError)
+    )
 )]
 pub(crate) async fn stat(
     State(app): State<App>,
     context: Context,
     headers: HeaderMap,
     Path(path): Path<String>,
-    Query(asked): Query<Instant>,
+    Query(query): Query<InstantQuery>,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let path: UserPath = path.parse()?;
     let node = if path.slug().is_none() {
         root_node()
     } else {
-        stat_node(&caller, &path, (true, &asked.at)).await?
+        stat_node(&caller, &path, &query.at, StatRequest { with_meta: true }).await?
     };
     Ok(answer(HeadNodeResponse { node }))
 }
 
-/// The instant that a request asks about.
+/// The query parameters of a stat request.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Instant {
-    /// RFC 3339 or Unix time; empty: now.
+pub(crate) struct InstantQuery {
+    /// The instant to read at, as RFC 3339 or Unix time, or empty for the current state.
     pub at: String,
 }
 
-/// The node of a path in a workspace, as it is or was.
+/// Returns the node at `path` as of the instant `at`, or its current state if `at` is empty.
 pub(crate) async fn stat_node(
     caller: &Caller,
     path: &UserPath,
-    (with_meta, at): (bool, &str),
+    at: &str,
+    request: StatRequest,
 ) -> Result<TreeNode, Failure> {
     let proof = caller.at_instant::<ReadTree>(path, at)?;
     let place = proof.subject().clone();
-    let mut entry =
-        caller.service().stat(proof, StatRequest { with_meta }, caller.context()).await?;
+    let mut entry = caller.service().stat(proof, request, caller.context()).await?;
     caller.visible_notes().only(&mut entry)?;
     Ok(entry_node(&entry, &place, is_writable(caller, &place)))
 }
 
-/// True if the caller may also write there.
+/// Returns true if the caller may write at `place`.
 pub(crate) fn is_writable(caller: &Caller, place: &Place) -> bool {
     caller.authorize::<WriteTree, Place>(place.clone()).is_ok()
 }
 
-/// Makes folders, or files that are empty or have the text of `Contents`.
+/// Creates folders and files. A file is empty unless `Contents` provides its text.
 #[utoipa::path(
     post, path = "/a/tree/create", tag = "tree", request_body = CreateNodesRequest,
     responses((status = 200, body = NodesCollection), (status = 409, body = RestError))
@@ -106,7 +122,7 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
         .into());
     }
     check_count(message.nodes.len())?;
-    if let Some(children) = create_at_once(&caller, &message).await? {
+    if let Some(children) = create_in_one_batch(&caller, &message).await? {
         return Ok(answer(NodesCollection { children }));
     }
     let mut children = Vec::with_capacity(message.nodes.len());
@@ -128,8 +144,9 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
     Ok(answer(NodesCollection { children }))
 }
 
-/// Several nodes of one datasource by one command; nothing for those that take more.
-async fn create_at_once(
+/// Creates several nodes with a single command. Returns `None` if they must be created one by one,
+/// for example because they span datasources or a file is too large to inline.
+async fn create_in_one_batch(
     caller: &Caller,
     message: &CreateNodesRequest,
 ) -> Result<Option<Vec<TreeNode>>, Failure> {
@@ -171,7 +188,8 @@ async fn create_at_once(
             }
             _ => return Ok(None),
         };
-        let is_large = matches!(&step, Step::PutFile { bytes, .. } if bytes.len() > skep_placement::limits::INLINE_LENGTH_BYTES_MAX);
+        let is_large =
+            matches!(&step, Step::PutFile { bytes, .. } if bytes.len() > INLINE_LENGTH_BYTES_MAX);
         if is_large || places.first().is_some_and(|first| first.datasource() != place.datasource())
         {
             return Ok(None);
@@ -182,7 +200,7 @@ async fn create_at_once(
     let entries =
         caller.service().batch(steps, &caller.context().continued()).await.map_err(|failure| {
             match failure.code {
-                // The only condition is that nothing has the name.
+                // The only precondition is that the name is free.
                 ErrorCode::PreconditionFailed => {
                     Failure { code: ErrorCode::AlreadyExists, ..failure }
                 }
@@ -192,7 +210,7 @@ async fn create_at_once(
     Ok(Some(entry_nodes(entries.iter().zip(&places), true)))
 }
 
-/// The text of a new file. The value is a JSON text; some clients send the plain text.
+/// Returns the text of a new file. It should be a JSON string, but some clients send it unquoted.
 fn contents_of(sent: &SentNode) -> String {
     let Some(text) = sent.meta_store.get("Contents") else { return String::new() };
     serde_json::from_str::<Value>(text)
@@ -240,14 +258,14 @@ async fn create_file(
         .map_err(|failure| match failure.code {
             ErrorCode::PreconditionFailed => Failure::new(
                 ErrorCode::AlreadyExists,
-                format!("{path}: something of this name exists already"),
+                format!("{path}: an entry with this name exists already"),
             ),
             _ => failure,
         })?;
     Ok(entry_node(&put.entry, &place, true))
 }
 
-/// Deletes nodes, to the recycle bin unless told otherwise. The effect is visible before the reply.
+/// Deletes nodes, by default to the recycle bin. The change is visible before the response is sent.
 #[utoipa::path(
     post, path = "/a/tree/delete", tag = "tree", request_body = DeleteNodesRequest,
     responses((status = 200, body = DeleteNodesResponse), (status = 404, body = RestError))
@@ -261,7 +279,7 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
         .iter()
         .map(|sent| sent.path.parse())
         .collect::<Result<Vec<UserPath>, Failure>>()?;
-    // All rights first: a list with one forbidden path changes nothing.
+    // Authorize all paths first, so that nothing is deleted if one of them is forbidden.
     let proofs = paths
         .iter()
         .map(|path| caller.at::<WriteTree>(path))
@@ -277,16 +295,26 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
         }
     }
     let delete_jobs = match first {
-        Some(place) => noted(&caller, (place, JobKind::Delete), &paths, node_uuid).await,
+        Some(place) => {
+            record_finished_job(&caller, place, JobKind::Delete, &paths, node_uuid).await
+        }
         None => Vec::new(),
     };
     Ok(answer(DeleteNodesResponse { delete_jobs }))
 }
 
-/// Takes nodes out of the recycle bin, to where they came from. The effect is visible before the reply.
+/// Moves nodes from the recycle bin back to their original paths. The change is visible before the
+/// response is sent.
 #[utoipa::path(
-    post, path = "/a/tree/restore", tag = "tree", request_body = RestoreNodesRequest,
-    responses((status = 200, body = RestoreNodesResponse), (status = 404, body = RestError), (status = 409, body = RestError))
+    post,
+    path = "/a/tree/restore",
+    tag = "tree",
+    request_body = RestoreNodesRequest,
+    responses(
+        (status = 200, body = RestoreNodesResponse),
+        (status = 404, body = RestError),
+        (status = 409, body = RestError)
+    )
 )]
 pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: RestoreNodesRequest = request.json()?;
@@ -309,27 +337,30 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
     };
     let node_uuid = crate::service::tree::entry_id(entry).to_string();
     let paths: Vec<UserPath> = restored.iter().map(|(place, _)| place.path().clone()).collect();
-    let restore_jobs = noted(&caller, (place.clone(), JobKind::Recycled), &paths, node_uuid).await;
+    let restore_jobs =
+        record_finished_job(&caller, place.clone(), JobKind::Recycled, &paths, node_uuid).await;
     Ok(answer(RestoreNodesResponse { restore_jobs }))
 }
 
-/// The job that notes a deletion or a restoration. It has taken effect, so that without one there is nothing to wait for.
-async fn noted(
+/// Records a completed delete or restore as a finished job. If that fails, returns no job: the
+/// change has already taken effect, so the client has nothing to wait for.
+async fn record_finished_job(
     caller: &Caller,
-    (place, kind): (Place, JobKind),
+    place: Place,
+    kind: JobKind,
     paths: &[UserPath],
     node_uuid: String,
 ) -> Vec<BackgroundJob> {
     let paths = paths.iter().map(UserPath::to_string).collect();
     let context = caller.context().continued();
     let job = match caller.authorize::<WriteTree, Place>(place) {
-        Ok(proof) => caller.service().note_done(proof, (kind, paths), &context).await,
+        Ok(proof) => caller.service().record_finished_job(proof, kind, paths, &context).await,
         Err(failure) => Err(failure),
     };
     match job {
         Ok(job) => vec![BackgroundJob { uuid: job_name(&job), label: job.label, node_uuid }],
         Err(failure) => {
-            tracing::warn!(%failure, "a change that took effect could not be noted as a job");
+            tracing::warn!(%failure, "could not record a completed change as a job");
             Vec::new()
         }
     }
@@ -337,7 +368,7 @@ async fn noted(
 
 fn check_count(nodes: usize) -> Result<(), Failure> {
     if nodes == 0 || nodes > limits::PATHS_PER_REQUEST {
-        let why = format!("Nodes: name 1 to {} nodes, not {nodes}", limits::PATHS_PER_REQUEST);
+        let why = format!("Nodes: send 1 to {} nodes, not {nodes}", limits::PATHS_PER_REQUEST);
         return Err(Failure::new(ErrorCode::BadRequest, why));
     }
     Ok(())

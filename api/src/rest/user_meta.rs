@@ -1,11 +1,13 @@
-//! `/a/user-meta` and `/a/meta`: what people and programs note at nodes: values, bookmarks, locks; and finding them.
+//! `/a/user-meta` and `/a/meta`: reads, writes and searches the notes (user metadata) on nodes,
+//! including bookmarks and content locks.
 //!
-//! Invariant: the values of one request are noted all or none; locks, which are commands of their own, are taken and given back before them.
+//! Invariant: the values of one request are written atomically. Content locks need separate
+//! commands, and are acquired or released before the values are written.
 
 use axum::extract::{Path, State};
+use skep_metadata::state::namespace::BOOKMARK;
+use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
 use skep_placement::ids::EntryId;
-use skep_raft::state::namespace::BOOKMARK;
-use skep_raft::wire::meta::v1::{Entry, EntryMeta};
 
 use super::messages::{
     BookmarksRequest, BulkResponse, MetaNamesRequest, MetaValuesRequest, Pagination, RestError,
@@ -21,23 +23,31 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::batch::Step;
 use crate::service::by_id::{place_of_text, readable_roots};
-use crate::service::metadata::{Noted, each_once};
+use crate::service::metadata::{FoundNote, dedup_by_entry};
 use crate::service::place::Place;
 use crate::service::tree::StatRequest;
 use crate::service::user_path::UserPath;
 
-/// A value that is to be noted.
-struct Change {
+/// A note to set or remove.
+struct NoteUpdate {
     place: Place,
     namespace: String,
-    /// Empty: taken away.
+    /// The new value, or empty to remove the note.
     json: String,
 }
 
-/// Notes values at nodes of one datasource, or takes them away, all or none. Under `content_lock` the caller's lock is taken or given back.
+/// Atomically sets or removes values on nodes of one datasource. The namespace `content_lock`
+/// acquires or releases the caller's lock instead.
 #[utoipa::path(
-    put, path = "/a/user-meta/update", tag = "user-meta", request_body = UpdateUserMetaRequest,
-    responses((status = 200, body = UpdateUserMetaResponse), (status = 403, body = RestError), (status = 423, body = RestError))
+    put,
+    path = "/a/user-meta/update",
+    tag = "user-meta",
+    request_body = UpdateUserMetaRequest,
+    responses(
+        (status = 200, body = UpdateUserMetaResponse),
+        (status = 403, body = RestError),
+        (status = 423, body = RestError)
+    )
 )]
 pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: UpdateUserMetaRequest = request.json()?;
@@ -67,14 +77,17 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
             json_value: json.clone(),
             ..UserMetaMessage::default()
         });
-        changes.push(Change { place, namespace: sent.namespace, json });
+        changes.push(NoteUpdate { place, namespace: sent.namespace, json });
     }
     apply(&caller, changes).await?;
     Ok(answer(UpdateUserMetaResponse { meta_datas }))
 }
 
-/// Finds values: of nodes that are named, or of a searchable namespace in all workspaces of the caller, also by one exact value. Values noted before their
-/// namespace was Indexable are not found.
+/// Finds the values on the given nodes, or those of a searchable namespace in all of the caller's
+/// workspaces, optionally filtered by an exact value.
+///
+/// Values that were set before their namespace became `Indexable` are found once they have been
+/// indexed in the background.
 #[utoipa::path(
     post, path = "/a/user-meta/search", tag = "user-meta", request_body = SearchUserMetaRequest,
     responses((status = 200, body = UserMetaCollection), (status = 400, body = RestError))
@@ -84,7 +97,7 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
     let caller = request.caller().await?;
     let owner = message.resource_subject_owner.as_str();
     if !owner.is_empty() && owner != caller.login() && owner != caller.user().to_string() {
-        let why = "ResourceSubjectOwner: this server finds values by their nodes and namespaces, and bookmarks of the caller alone";
+        let why = "ResourceSubjectOwner: must be empty or the caller; search by node or namespace";
         return Err(Failure::new(ErrorCode::Unsupported, why).into());
     }
     let mut asked: Vec<(String, String)> =
@@ -94,11 +107,11 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
     }
     let found = if !asked.is_empty() {
         check_count("NodeUuids and MetaUuids", asked.len())?;
-        of_nodes(&caller, asked).await?
+        notes_of_nodes(&caller, asked).await?
     } else if message.namespace.is_empty() {
         return Err(Failure::new(
             ErrorCode::BadRequest,
-            "name NodeUuids, MetaUuids or a Namespace",
+            "specify NodeUuids, MetaUuids or a Namespace",
         )
         .into());
     } else {
@@ -112,7 +125,7 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
     }))
 }
 
-/// The nodes that the caller has marked.
+/// Lists the nodes that the caller has bookmarked.
 #[utoipa::path(
     post, path = "/a/user-meta/bookmarks", tag = "user-meta", request_body = BookmarksRequest,
     responses((status = 200, body = BulkResponse))
@@ -129,7 +142,7 @@ pub(crate) async fn bookmarks(State(_app): State<App>, request: RestRequest) -> 
     Ok(answer(BulkResponse { nodes, pagination }))
 }
 
-/// Looks at what is noted at a node.
+/// Returns a node with its notes.
 #[utoipa::path(
     post, path = "/a/meta/get/{NodePath}", tag = "meta", request_body = MetaNamesRequest,
     params(("NodePath" = String, Path, description = "slug/dir/file")),
@@ -142,7 +155,8 @@ pub(crate) async fn get(
 ) -> RestResult {
     let message: MetaNamesRequest = request.json()?;
     let caller = request.caller().await?;
-    let (place, mut entry) = seen(&caller, caller.place(path.parse::<UserPath>()?)?).await?;
+    let (place, mut entry) =
+        visible_entry(&caller, caller.place(path.parse::<UserPath>()?)?).await?;
     let wanted = |note: &EntryMeta| {
         message.namespace.is_empty() || message.namespace.contains(&note.namespace)
     };
@@ -150,11 +164,18 @@ pub(crate) async fn get(
     Ok(answer(node_of(&caller, &entry, &place)))
 }
 
-/// Notes values at a node, all or none. Names that the server itself writes under are refused.
+/// Atomically sets values on a node. Namespaces that the server reserves are rejected.
 #[utoipa::path(
-    post, path = "/a/meta/set/{NodePath}", tag = "meta", request_body = MetaValuesRequest,
+    post,
+    path = "/a/meta/set/{NodePath}",
+    tag = "meta",
+    request_body = MetaValuesRequest,
     params(("NodePath" = String, Path, description = "slug/dir/file")),
-    responses((status = 200, body = TreeNode), (status = 403, body = RestError), (status = 404, body = RestError))
+    responses(
+        (status = 200, body = TreeNode),
+        (status = 403, body = RestError),
+        (status = 404, body = RestError)
+    )
 )]
 pub(crate) async fn set(
     State(_app): State<App>,
@@ -171,11 +192,18 @@ pub(crate) async fn set(
     change_node(&request.caller().await?, &path, changes).await
 }
 
-/// Takes values from a node, all or none.
+/// Atomically removes values from a node.
 #[utoipa::path(
-    post, path = "/a/meta/delete/{NodePath}", tag = "meta", request_body = MetaNamesRequest,
+    post,
+    path = "/a/meta/delete/{NodePath}",
+    tag = "meta",
+    request_body = MetaNamesRequest,
     params(("NodePath" = String, Path, description = "slug/dir/file")),
-    responses((status = 200, body = TreeNode), (status = 403, body = RestError), (status = 404, body = RestError))
+    responses(
+        (status = 200, body = TreeNode),
+        (status = 403, body = RestError),
+        (status = 404, body = RestError)
+    )
 )]
 pub(crate) async fn delete(
     State(_app): State<App>,
@@ -192,18 +220,18 @@ async fn change_node(caller: &Caller, path: &str, values: Vec<(String, String)>)
     let place = caller.place(path.parse::<UserPath>()?)?;
     let changes = values
         .into_iter()
-        .map(|(namespace, json)| Change { place: place.clone(), namespace, json })
+        .map(|(namespace, json)| NoteUpdate { place: place.clone(), namespace, json })
         .collect();
     apply(caller, changes).await?;
-    let (place, entry) = seen(caller, place).await?;
+    let (place, entry) = visible_entry(caller, place).await?;
     Ok(answer(node_of(caller, &entry, &place)))
 }
 
-/// Carries changes out, after all rights were decided.
-async fn apply(caller: &Caller, changes: Vec<Change>) -> Result<(), Failure> {
+/// Authorizes all changes, and then applies them.
+async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure> {
     let mut steps = Vec::with_capacity(changes.len());
     let mut locks = Vec::new();
-    for Change { place, namespace, json } in changes {
+    for NoteUpdate { place, namespace, json } in changes {
         let namespace = Box::new(caller.namespace::<WriteNamespace>(&namespace)?);
         if namespace.subject().is_lock() {
             locks.push((caller.authorize::<WriteTree, _>(place)?, json.is_empty()));
@@ -221,9 +249,9 @@ async fn apply(caller: &Caller, changes: Vec<Change>) -> Result<(), Failure> {
             });
         }
     }
-    for (proof, gives_back) in locks {
+    for (proof, release) in locks {
         let context = caller.context().continued();
-        if gives_back {
+        if release {
             caller.service().remove_content_lock(proof, &context).await?;
         } else {
             caller.service().set_content_lock(proof, &context).await?;
@@ -235,8 +263,8 @@ async fn apply(caller: &Caller, changes: Vec<Change>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A node with what the caller may see of its notes.
-async fn seen(caller: &Caller, place: Place) -> Result<(Place, Entry), Failure> {
+/// Returns the entry at `place` with only the notes that the caller may read.
+async fn visible_entry(caller: &Caller, place: Place) -> Result<(Place, Entry), Failure> {
     let proof = caller.authorize::<ReadTree, _>(place.clone())?;
     let mut entry = caller
         .service()
@@ -246,15 +274,19 @@ async fn seen(caller: &Caller, place: Place) -> Result<(Place, Entry), Failure> 
     Ok((place, entry))
 }
 
-async fn of_nodes(caller: &Caller, asked: Vec<(String, String)>) -> Result<Vec<Noted>, Failure> {
+async fn notes_of_nodes(
+    caller: &Caller,
+    asked: Vec<(String, String)>,
+) -> Result<Vec<FoundNote>, Failure> {
     let mut found = Vec::new();
     for (uuid, namespace) in asked {
-        let (place, entry) = seen(caller, place_of_text(&caller.continued(), &uuid).await?).await?;
+        let (place, entry) =
+            visible_entry(caller, place_of_text(&caller.continued(), &uuid).await?).await?;
         for note in
             entry.meta.iter().filter(|note| namespace.is_empty() || note.namespace == namespace)
         {
             let (entry, place) = (entry.clone(), place.clone());
-            found.push(Noted {
+            found.push(FoundNote {
                 place,
                 entry,
                 namespace: note.namespace.clone(),
@@ -269,7 +301,7 @@ async fn in_all_workspaces(
     caller: &Caller,
     namespace: &str,
     json: &str,
-) -> Result<Vec<Noted>, Failure> {
+) -> Result<Vec<FoundNote>, Failure> {
     let namespace = caller.namespace::<ReadNamespace>(namespace)?;
     let mut found = Vec::new();
     for root in readable_roots(caller)? {
@@ -277,14 +309,14 @@ async fn in_all_workspaces(
         found.extend(
             caller
                 .service()
-                .find_meta(proof, (&namespace, json), &caller.context().continued())
+                .find_meta(proof, &namespace, json, &caller.context().continued())
                 .await?,
         );
     }
-    Ok(each_once(found))
+    Ok(dedup_by_entry(found))
 }
 
-fn found_message(caller: &Caller, noted: &Noted) -> UserMetaMessage {
+fn found_message(caller: &Caller, noted: &FoundNote) -> UserMetaMessage {
     let node = node_of(caller, &noted.entry, &noted.place);
     UserMetaMessage {
         uuid: uuid_of(&node.uuid, &noted.namespace),
@@ -300,7 +332,7 @@ fn node_of(caller: &Caller, entry: &Entry, place: &Place) -> TreeNode {
     entry_node(entry, place, is_writable(caller, place))
 }
 
-/// A value as it is noted; what clients send to clear it is empty.
+/// Normalizes the various values that clients send to clear a note to the empty string.
 fn value_of(sent: &str) -> String {
     match sent.trim() {
         "" | "null" | "\"\"" => String::new(),
@@ -308,14 +340,14 @@ fn value_of(sent: &str) -> String {
     }
 }
 
-/// The id of a value: of its node and its namespace.
+/// Builds the id of a value from its node id and namespace.
 fn uuid_of(node: &str, namespace: &str) -> String {
     format!("{node}:{namespace}")
 }
 
 fn parts_of(uuid: &str) -> Result<(String, String), Failure> {
     let bad =
-        || Failure::new(ErrorCode::BadRequest, format!("MetaUuids: {uuid:?} is no id of a value"));
+        || Failure::new(ErrorCode::BadRequest, format!("MetaUuids: {uuid:?} is not a value id"));
     let (node, namespace) = uuid.split_once(':').ok_or_else(bad)?;
     node.parse::<EntryId>().map_err(|_no_id| bad())?;
     Ok((node.to_owned(), namespace.to_owned()))
@@ -325,7 +357,7 @@ fn check_count(field: &str, count: usize) -> Result<(), Failure> {
     if count == 0 || count > limits::PATHS_PER_REQUEST {
         return Err(Failure::new(
             ErrorCode::BadRequest,
-            format!("{field}: name 1 to {}, not {count}", limits::PATHS_PER_REQUEST),
+            format!("{field}: send 1 to {}, not {count}", limits::PATHS_PER_REQUEST),
         ));
     }
     Ok(())
@@ -336,7 +368,7 @@ mod tests {
     use super::{parts_of, uuid_of, value_of};
 
     #[test]
-    fn values_are_cleared_in_every_way_that_clients_have() {
+    fn all_empty_forms_clear_a_value() {
         for empty in ["", " ", "null", "\"\""] {
             assert_eq!(value_of(empty), "", "{empty:?}");
         }

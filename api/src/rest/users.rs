@@ -1,10 +1,10 @@
-//! `/a/user`: accounts; `/a/skep/grant`: rights on workspaces.
+//! `/a/user` and `/a/skep/grant`: user accounts and their rights on workspaces.
 
 use std::collections::BTreeMap;
 
 use axum::extract::{Path, State};
 use http::HeaderMap;
-use skep_raft::wire::meta::v1::{Permission, UserRecord};
+use skep_metadata::wire::meta::v1::{Permission, UserRecord};
 
 use super::messages::{
     DoneResponse, GrantRequest, PutUserRequest, RestError, SearchUserRequest, UserMessage,
@@ -15,15 +15,20 @@ use crate::app::{App, Caller};
 use crate::auth::rights::Account;
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::identity::{UserChange, UserRequest, by_login, record_id};
+use crate::service::identity::{
+    PasswordChange, PasswordReset, UserChange, UserRequest, WorkspaceGrant, by_login, record_id,
+};
 
-/// Attributes with the quota of each folder of the user's own.
+/// The attributes that hold the quota for each of the user's personal folders.
 const QUOTA_BYTES: &str = "skep:quota_bytes";
 const QUOTA_ENTRIES: &str = "skep:quota_entries";
 
-/// Looks at an account: one's own, or anybody's for administrators.
+/// Returns an account. Only administrators can read the accounts of other users.
 #[utoipa::path(
-    get, path = "/a/user/{Login}", tag = "users", params(("Login" = String, Path, description = "its login")),
+    get,
+    path = "/a/user/{Login}",
+    tag = "users",
+    params(("Login" = String, Path, description = "the user's login")),
     responses((status = 200, body = UserMessage), (status = 404, body = RestError))
 )]
 pub(crate) async fn get(
@@ -44,7 +49,7 @@ pub(crate) async fn get(
     Ok(answer(user_message(&record)))
 }
 
-/// Lists users, for administrators.
+/// Lists users. For administrators only.
 #[utoipa::path(
     post, path = "/a/user", tag = "users", request_body = SearchUserRequest,
     responses((status = 200, body = UsersCollection), (status = 403, body = RestError))
@@ -68,10 +73,10 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
     Ok(answer(UsersCollection { users, groups: Vec::new(), total }))
 }
 
-/// Makes or changes a user, for administrators; changes one's own password.
+/// Creates or updates a user (administrators only), or changes the caller's own password.
 #[utoipa::path(
     put, path = "/a/user/{Login}", tag = "users", request_body = PutUserRequest,
-    params(("Login" = String, Path, description = "its login")),
+    params(("Login" = String, Path, description = "the user's login")),
     responses((status = 200, body = UserMessage), (status = 403, body = RestError))
 )]
 pub(crate) async fn put(
@@ -102,10 +107,16 @@ async fn change_own_password(caller: &Caller, message: &PutUserRequest) -> Resul
     let (old, new) =
         (Secret::new(message.old_password.clone()), Secret::new(message.password.clone()));
     let authenticator = caller.app().authenticator();
-    let secrets = (caller.asking(), old, new);
+    let secrets = PasswordChange { old, new };
     caller
         .service()
-        .change_own_password(caller.own()?, authenticator, secrets, &caller.context().continued())
+        .change_own_password(
+            caller.own()?,
+            authenticator,
+            caller.sign_in_context(),
+            secrets,
+            &caller.context().continued(),
+        )
         .await
 }
 
@@ -119,15 +130,21 @@ async fn change(caller: &Caller, login: &str, message: &PutUserRequest) -> Resul
         quota_bytes: quota(attributes, QUOTA_BYTES)?,
         quota_entries: quota(attributes, QUOTA_ENTRIES)?,
     };
-    caller.service().change_user(caller.administer()?, (login, change), caller.context()).await?;
+    caller.service().change_user(caller.administer()?, login, change, caller.context()).await?;
     if message.password.is_empty() {
         return Ok(());
     }
     let authenticator = caller.app().authenticator();
-    let setting = (caller.view(), login, Secret::new(message.password.clone()));
+    let setting = PasswordReset { login, password: Secret::new(message.password.clone()) };
     caller
         .service()
-        .reset_password(caller.administer()?, authenticator, setting, &caller.context().continued())
+        .reset_password(
+            caller.administer()?,
+            authenticator,
+            caller.view(),
+            setting,
+            &caller.context().continued(),
+        )
         .await
 }
 
@@ -150,7 +167,7 @@ async fn create(caller: &Caller, login: &str, message: &PutUserRequest) -> Resul
         .map(|_id| ())
 }
 
-/// A quota among the attributes; empty: no limit.
+/// Parses a quota attribute. An empty value means unlimited.
 fn quota(attributes: &BTreeMap<String, String>, name: &str) -> Result<Option<u64>, Failure> {
     match attributes.get(name).map(String::as_str) {
         None => Ok(None),
@@ -158,15 +175,18 @@ fn quota(attributes: &BTreeMap<String, String>, name: &str) -> Result<Option<u64
         Some(text) => text.parse().map(Some).map_err(|_no_number| {
             Failure::new(
                 ErrorCode::BadRequest,
-                format!("Attributes.{name}: {text:?} is no whole number"),
+                format!("Attributes.{name}: {text:?} is not a whole number"),
             )
         }),
     }
 }
 
-/// Removes a user, for administrators.
+/// Deletes a user. For administrators only.
 #[utoipa::path(
-    delete, path = "/a/user/{Login}", tag = "users", params(("Login" = String, Path, description = "its login")),
+    delete,
+    path = "/a/user/{Login}",
+    tag = "users",
+    params(("Login" = String, Path, description = "the user's login")),
     responses((status = 200, body = DoneResponse), (status = 403, body = RestError))
 )]
 pub(crate) async fn delete(
@@ -182,11 +202,11 @@ pub(crate) async fn delete(
         .await?;
     Ok(answer(DoneResponse {
         success: true,
-        message: format!("{login} is removed; the files stay"),
+        message: format!("{login} was deleted; the user's files are kept"),
     }))
 }
 
-/// Gives a user rights on a workspace, or takes them; for administrators.
+/// Grants or revokes a user's rights on a workspace. For administrators only.
 #[utoipa::path(
     put, path = "/a/skep/grant", tag = "users", request_body = GrantRequest,
     responses((status = 200, body = DoneResponse), (status = 403, body = RestError))
@@ -206,9 +226,9 @@ pub(crate) async fn grant(State(_app): State<App>, request: RestRequest) -> Rest
             .into());
         }
     };
-    let wanted = (message.login.as_str(), message.workspace.as_str(), permission);
+    let wanted = WorkspaceGrant { login: &message.login, slug: &message.workspace, permission };
     caller.service().grant(caller.administer()?, caller.view(), wanted, caller.context()).await?;
-    Ok(answer(DoneResponse { success: true, message: "the right is set".to_owned() }))
+    Ok(answer(DoneResponse { success: true, message: "the permission was updated".to_owned() }))
 }
 
 fn user_message(user: &UserRecord) -> UserMessage {
@@ -234,7 +254,7 @@ fn user_message(user: &UserRecord) -> UserMessage {
     }
 }
 
-/// A login against a pattern with a star at its end.
+/// Matches a login against a pattern, which may end with the wildcard `*`.
 fn matches(pattern: &str, login: &str) -> bool {
     pattern.is_empty()
         || pattern.strip_suffix('*').map_or(pattern == login, |start| login.starts_with(start))
@@ -242,7 +262,7 @@ fn matches(pattern: &str, login: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::UserRecord;
+    use skep_metadata::wire::meta::v1::UserRecord;
 
     use super::{matches, user_message};
 
@@ -258,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_stands_for_anything_at_the_end() {
+    fn trailing_star_matches_any_suffix() {
         assert!(matches("*", "alice") && matches("al*", "alice") && matches("alice", "alice"));
         assert!(!matches("bob*", "alice") && !matches("ali", "alice"));
     }

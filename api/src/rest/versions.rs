@@ -1,12 +1,12 @@
-//! `/n/node/{Uuid}/versions`: the versions of a file by its id, and what can be done with them.
+//! `/n/node/{Uuid}/versions`: lists, restores, describes and deletes the versions of a file.
 
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::post;
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::VersionRecord;
 use skep_placement::ids::VersionId;
-use skep_raft::wire::meta::v1::VersionRecord;
 use utoipa::ToSchema;
 
 use super::batch::version_id;
@@ -17,74 +17,75 @@ use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteContent};
 use crate::limits;
 use crate::service::by_id::place_of_text;
+use crate::service::required;
 
-/// Which versions are wanted.
+/// The paging options of a version listing.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restNodeVersionsRequest)]
 pub(crate) struct VersionsRequest {
-    /// At most so many; 0: all.
+    /// The maximum number of versions, or 0 for all.
     pub limit: u32,
-    /// Newest ones passed over.
+    /// The number of versions to skip, starting with the newest.
     pub offset: u32,
 }
 
-/// The versions of a file, newest first.
+/// A page of the versions of a file.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restNodeVersions)]
 pub(crate) struct VersionsResponse {
-    /// Newest first.
+    /// The versions, newest first.
     pub versions: Vec<VersionMessage>,
 }
 
-/// One version.
+/// One version of a file.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restNodeVersion)]
 pub(crate) struct VersionMessage {
-    /// Its id.
+    /// The version id.
     pub version_id: String,
-    /// From 1.
+    /// The version number, starting at 1.
     pub number: String,
-    /// Bytes.
+    /// The size in bytes.
     pub size: String,
-    /// Of the content, hexadecimal.
+    /// The BLAKE3 hash of the content, in hexadecimal.
     pub blake3: String,
-    /// Of the content, hexadecimal; empty where no client sent it.
+    /// The MD5 hash of the content in hexadecimal, or empty if the client did not send one.
     pub md5: String,
-    /// Who made it.
+    /// The login of the author.
     pub owner_name: String,
-    /// Seconds since the Unix epoch at which it was made.
+    /// The creation time, in seconds since the Unix epoch.
     pub created_at: String,
-    /// Seconds since the Unix epoch, as the client sent it.
+    /// The modification time that the client sent, in seconds since the Unix epoch.
     #[serde(rename = "MTime")]
     pub mtime: String,
-    /// What people say of it.
+    /// A description provided by users.
     pub description: String,
-    /// It is the current one.
+    /// True for the current version.
     pub is_head: bool,
 }
 
-/// A new description.
+/// A request to change the description of a version.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restDescribeVersionRequest)]
 pub(crate) struct DescribeRequest {
-    /// Empty: none.
+    /// The new description, or empty to remove it.
     pub description: String,
 }
 
-/// A file after one of its versions was used, described or deleted.
+/// The result of restoring, describing or deleting a version.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restVersionChange)]
 pub(crate) struct VersionChangeResponse {
-    /// It was done.
+    /// Always true, because failures are returned as errors.
     pub success: bool,
-    /// The version.
+    /// The affected version.
     pub version: VersionMessage,
-    /// The file as it is now.
+    /// The file after the change.
     pub node: TreeNode,
 }
 
@@ -119,7 +120,7 @@ pub(crate) async fn list(
     loop {
         let proof = caller.authorize::<ReadTree, _>(place.clone())?;
         let page = caller.service().versions(proof, before, &caller.context().continued()).await?;
-        let head = page.entry.map(|entry| entry.version).unwrap_or_default();
+        let head = required(page.entry, "entry")?.version;
         before = page.versions.last().map_or(0, |version| version.number);
         all.extend(page.versions.iter().map(|version| VersionMessage {
             is_head: version.version == head,
@@ -135,10 +136,15 @@ pub(crate) async fn list(
     Ok(answer(VersionsResponse { versions: all.into_iter().skip(skip).take(wanted).collect() }))
 }
 
-/// Goes back to a version: its content becomes the current one again, as a new version.
+/// Restores a version by creating a new current version with the same content.
 #[utoipa::path(
-    post, path = "/n/node/{Uuid}/versions/{VersionId}/promote", tag = "versions",
-    params(("Uuid" = String, Path, description = "the file's id"), ("VersionId" = String, Path, description = "the version's id")),
+    post,
+    path = "/n/node/{Uuid}/versions/{VersionId}/promote",
+    tag = "versions",
+    params(
+        ("Uuid" = String, Path, description = "the file's id"),
+        ("VersionId" = String, Path, description = "the version's id")
+    ),
     responses((status = 200, body = VersionChangeResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn promote(
@@ -162,10 +168,16 @@ pub(crate) async fn promote(
     }))
 }
 
-/// Sets what people say of a version.
+/// Sets the description of a version.
 #[utoipa::path(
-    patch, path = "/n/node/{Uuid}/versions/{VersionId}", tag = "versions", request_body = DescribeRequest,
-    params(("Uuid" = String, Path, description = "the file's id"), ("VersionId" = String, Path, description = "the version's id")),
+    patch,
+    path = "/n/node/{Uuid}/versions/{VersionId}",
+    tag = "versions",
+    request_body = DescribeRequest,
+    params(
+        ("Uuid" = String, Path, description = "the file's id"),
+        ("VersionId" = String, Path, description = "the version's id")
+    ),
     responses((status = 200, body = VersionChangeResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn describe(
@@ -177,9 +189,11 @@ pub(crate) async fn describe(
     let caller = request.caller().await?;
     let place = place_of_text(&caller, &uuid).await?;
     let proof = caller.authorize::<WriteContent, _>(place.clone())?;
-    let wanted = (version_id(&version)?, message.description);
-    let done =
-        caller.service().describe_version(proof, wanted, &caller.context().continued()).await?;
+    let version = version_id(&version)?;
+    let done = caller
+        .service()
+        .describe_version(proof, version, message.description, &caller.context().continued())
+        .await?;
     let is_head = done.version.version == done.entry.version;
     let version = VersionMessage { is_head, ..message_of(&done.version) };
     Ok(answer(VersionChangeResponse {
@@ -191,9 +205,18 @@ pub(crate) async fn describe(
 
 /// Deletes a version that is not the current one.
 #[utoipa::path(
-    delete, path = "/n/node/{Uuid}/versions/{VersionId}", tag = "versions",
-    params(("Uuid" = String, Path, description = "the file's id"), ("VersionId" = String, Path, description = "the version's id")),
-    responses((status = 200, body = VersionChangeResponse), (status = 404, body = RestError), (status = 409, body = RestError))
+    delete,
+    path = "/n/node/{Uuid}/versions/{VersionId}",
+    tag = "versions",
+    params(
+        ("Uuid" = String, Path, description = "the file's id"),
+        ("VersionId" = String, Path, description = "the version's id")
+    ),
+    responses(
+        (status = 200, body = VersionChangeResponse),
+        (status = 404, body = RestError),
+        (status = 409, body = RestError)
+    )
 )]
 pub(crate) async fn delete(
     State(app): State<App>,

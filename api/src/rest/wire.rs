@@ -1,6 +1,6 @@
-//! How REST requests are read and answers are written: the wire rules that clients rely on.
+//! Decodes REST requests and encodes responses, following the wire rules that clients rely on.
 //!
-//! 64-bit numbers travel as strings; an error is always a `restError` in JSON, also where nothing matched.
+//! 64-bit numbers are sent as strings. Every error is a JSON `restError`, even if no route matched.
 
 use axum::extract::{FromRequest, Request};
 use axum::response::{IntoResponse, Response};
@@ -14,24 +14,24 @@ use serde::{Deserialize, Deserializer, Serialize};
 use skep_placement::ids::RecordId;
 
 use crate::app::{App, Caller};
-use crate::budget::Held;
+use crate::budget::BudgetPermit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::ByteStream;
 use crate::refusals::Refused;
 use crate::request_context::RequestContext;
-use crate::rest::body::{Gathered, Leftover, Read, streamed};
+use crate::rest::body::{BodyBuffer, BodyProgress, Leftover, streamed};
 use crate::rest::messages::RestError;
 
-/// A REST request with its body read.
+/// A REST request whose body has been read into memory.
 #[derive(Debug)]
 pub(crate) struct RestRequest {
     pub(crate) app: App,
     pub(crate) context: RequestContext,
     pub(crate) headers: HeaderMap,
     body: Bytes,
-    /// The memory of a large body.
-    _memory: Option<Held<RecordId>>,
+    /// The memory budget that is reserved for a large body.
+    _memory: Option<BudgetPermit<RecordId>>,
 }
 
 impl FromRequest<App> for RestRequest {
@@ -60,29 +60,32 @@ impl FromRequest<App> for RestRequest {
     }
 }
 
-/// Reads a whole body. Only those who have signed in may send more than a few KiB; the handler decides later what they may do.
+/// Reads a whole body. Only authenticated users may send more than a few KiB. Authorization is left
+/// to the handler.
 async fn read(
     app: &App,
     context: &RequestContext,
     headers: &HeaderMap,
     pieces: ByteStream,
-) -> Result<(Bytes, Option<Held<RecordId>>), Failure> {
-    let mut body = Gathered::new(pieces);
-    if body.read(limits::STRANGER_BODY_BYTES).await? == Read::ToItsEnd {
+) -> Result<(Bytes, Option<BudgetPermit<RecordId>>), Failure> {
+    let mut body = BodyBuffer::new(pieces);
+    if body.read(limits::ANONYMOUS_BODY_BYTES).await? == BodyProgress::Complete {
         return Ok((body.bytes(), None));
     }
     let caller = app.caller(headers, &context.continued()).await?;
-    let memory = body.read_for(caller.user(), app.bodies(), app.options().json_body_bytes).await?;
+    let memory =
+        body.read_within_budget(caller.user(), app.bodies(), app.options().json_body_bytes).await?;
     Ok((body.bytes(), Some(memory)))
 }
 
 impl RestRequest {
-    /// Who asks.
+    /// Authenticates the request.
     pub(crate) async fn caller(&self) -> Result<Caller, Failure> {
         self.app.caller(&self.headers, &self.context).await
     }
 
-    /// The body as a message; an empty body is an empty message. Fields that are not known are passed over, as clients newer than we send them.
+    /// Parses the body as JSON, treating an empty body as `{}`. Unknown fields are ignored, because
+    /// newer clients send them.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         let body: &[u8] = if self.body.is_empty() { b"{}" } else { &self.body };
         match Json::<T>::from_bytes(body) {
@@ -92,7 +95,7 @@ impl RestRequest {
     }
 }
 
-/// A failure as REST says it.
+/// A failure that is rendered as a REST error response.
 #[derive(Debug)]
 pub(crate) struct RestFailure(pub(crate) Failure);
 
@@ -121,16 +124,20 @@ impl IntoResponse for RestFailure {
     }
 }
 
-/// Logs a failure once, where it is answered.
+/// Logs a failure. Call this once, where the failure is turned into a response.
 pub(crate) fn log(failure: &Failure) {
     if failure.is_fault() {
         tracing::warn!(code = failure.code.name(), detail = %failure.detail, "a request failed");
     } else {
-        tracing::debug!(code = failure.code.name(), detail = %failure.detail, "a request was refused");
+        tracing::debug!(
+            code = failure.code.name(),
+            detail = %failure.detail,
+            "a request was refused"
+        );
     }
 }
 
-/// A message as an answer that nobody caches.
+/// Builds a JSON response that must not be cached.
 pub(crate) fn answer<T: Serialize>(message: T) -> Response {
     ([(CACHE_CONTROL, "no-store")], Json(message)).into_response()
 }
@@ -138,30 +145,30 @@ pub(crate) fn answer<T: Serialize>(message: T) -> Response {
 /// A REST handler's result.
 pub(crate) type RestResult = Result<Response, RestFailure>;
 
-/// The context of a request whose body is not read.
+/// Extracts the request context in handlers that do not read a body.
 pub(crate) type Context = Extension<RequestContext>;
 
-/// Reads a number that clients send as a JSON number or, by proto3's JSON, as a string.
+/// Deserializes an integer from a JSON number or, as in proto3's JSON mapping, from a string.
 pub(crate) fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
-    enum Sent {
+    enum NumberOrString {
         Number(i64),
         Text(String),
         Null(()),
     }
-    match Sent::deserialize(deserializer)
+    match NumberOrString::deserialize(deserializer)
         .map_err(|_other| D::Error::custom("expected a whole number, or one in a string"))?
     {
-        Sent::Number(number) => Ok(number),
-        Sent::Text(text) => text
+        NumberOrString::Number(number) => Ok(number),
+        NumberOrString::Text(text) => text
             .parse()
             .map_err(|_not_one| D::Error::custom(format!("{text:?} is not a whole number"))),
-        Sent::Null(()) => Ok(0),
+        NumberOrString::Null(()) => Ok(0),
     }
 }
 
-/// Seconds of a stamp or a time in microseconds.
+/// Converts a stamp or a time in microseconds to seconds.
 pub(crate) fn seconds(micros: u64) -> u64 {
     micros / 1_000_000
 }

@@ -1,7 +1,7 @@
-//! `/a/workspace`: workspaces as administrators set them; everybody lists what they may see.
+//! `/a/workspace`: administrators manage workspaces, and users list those that they can access.
 //!
-//! `Attributes` is a JSON text, as in Cells. `SKIP_RECYCLE`, `QUOTA`, `QUOTA_ENTRIES` and `DEFAULT_RIGHTS` mean something here; others are kept for the clients
-//! that set them.
+//! As in Cells, `Attributes` is a JSON object encoded as a string. Skep interprets `SKIP_RECYCLE`,
+//! `QUOTA`, `QUOTA_ENTRIES` and `DEFAULT_RIGHTS`, and only stores the other keys for clients.
 
 use std::collections::BTreeMap;
 
@@ -9,95 +9,98 @@ use axum::extract::{Path, State};
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::{EntryId, RecordId};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{Permission, WorkspaceRecord, WorkspaceScope};
 use utoipa::ToSchema;
 
 use super::messages::{DoneResponse, RestError, SentNode};
 use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::service::lookup::workspace_named;
 use crate::service::user_path::UserPath;
-use crate::service::workspaces::{WorkspaceChange, WorkspaceRequest, workspace_named};
+use crate::service::workspaces::{WorkspaceChange, WorkspaceRequest};
 
 const SKIP_RECYCLE: &str = "SKIP_RECYCLE";
 const QUOTA: &str = "QUOTA";
 const QUOTA_ENTRIES: &str = "QUOTA_ENTRIES";
 const DEFAULT_RIGHTS: &str = "DEFAULT_RIGHTS";
-/// How clients name the root of a datasource.
+/// The prefix with which clients refer to the root of a datasource.
 const DATASOURCE_ROOT: &str = "DATASOURCE:";
 
-/// `idmWorkspace`
+/// A workspace and its settings.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[schema(as = idmWorkspace)]
 pub(crate) struct WorkspaceMessage {
-    /// Its id.
+    /// The workspace id.
     #[serde(rename = "UUID")]
     pub uuid: String,
-    /// Its name in paths.
+    /// The name of the workspace in paths.
     #[serde(rename = "Slug")]
     pub slug: String,
-    /// For people.
+    /// The display name.
     #[serde(rename = "Label")]
     pub label: String,
-    /// For people.
+    /// A human-readable description.
     #[serde(rename = "Description")]
     pub description: String,
     /// ADMIN, ROOM or LINK.
     #[serde(rename = "Scope")]
     pub scope: &'static str,
-    /// Seconds since the Unix epoch.
+    /// The time of the last change, in seconds since the Unix epoch.
     #[serde(rename = "LastUpdated")]
     pub last_updated: i32,
-    /// A JSON text: `SKIP_RECYCLE`, `QUOTA` (bytes, of each user's folder where each has one), `QUOTA_ENTRIES`, `DEFAULT_RIGHTS`, and what clients keep.
+    /// A JSON-encoded object with `SKIP_RECYCLE`, `QUOTA` (in bytes, and per user if each user has
+    /// a separate folder), `QUOTA_ENTRIES`, `DEFAULT_RIGHTS` and any client-defined keys.
     #[serde(rename = "Attributes")]
     pub attributes: String,
-    /// The folders it shows: `DATASOURCE:name`, or the id of a folder.
+    /// The root folders, each either `DATASOURCE:name` or a folder id.
     #[serde(rename = "RootUUIDs")]
     pub root_uuids: Vec<String>,
-    /// The caller may change it.
+    /// True if the caller may change the workspace.
     #[serde(rename = "PoliciesContextEditable")]
     pub policies_context_editable: bool,
 }
 
-/// `restWorkspaceCollection`
+/// A list of workspaces.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restWorkspaceCollection)]
 pub(crate) struct WorkspacesResponse {
-    /// In the order of slugs.
+    /// The workspaces, sorted by slug.
     pub workspaces: Vec<WorkspaceMessage>,
-    /// How many.
+    /// The number of workspaces.
     pub total: i32,
 }
 
-/// The body of `PUT /workspace/{Slug}`; what is left out stays.
+/// The body of `PUT /workspace/{Slug}`. Omitted fields are left unchanged.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(default)]
 #[schema(as = skepPutWorkspaceRequest)]
-pub(crate) struct PutRequest {
-    /// For people.
+pub(crate) struct PutWorkspaceRequest {
+    /// The display name.
     #[serde(rename = "Label")]
     pub label: Option<String>,
-    /// For people.
+    /// A human-readable description.
     #[serde(rename = "Description")]
     pub description: Option<String>,
-    /// A JSON text; names that are left out stay.
+    /// A JSON-encoded object. Omitted keys are left unchanged.
     #[serde(rename = "Attributes")]
     pub attributes: String,
-    /// Of a new workspace: `DATASOURCE:name`.
+    /// The root of a new workspace, as `DATASOURCE:name`.
     #[serde(rename = "RootUUIDs")]
     pub root_uuids: Vec<String>,
-    /// Of a new workspace: a node whose path is `datasource/folder`.
+    /// The root of a new workspace, as a node with the path `datasource/folder`.
     #[serde(rename = "RootNodes")]
     pub root_nodes: BTreeMap<String, SentNode>,
-    /// A new workspace may show files that another one shows, too: whoever has a right on either can open them.
+    /// Allows a new workspace to overlap an existing one. Users with rights on either workspace can
+    /// then access the shared files.
     #[serde(rename = "AllowOverlap")]
     pub allow_overlap: bool,
 }
 
-/// Lists the workspaces that the caller may see, for administrators all.
+/// Lists the workspaces that the caller can access. Administrators get all workspaces.
 #[utoipa::path(
     post, path = "/a/workspace", tag = "workspaces",
     responses((status = 200, body = WorkspacesResponse), (status = 401, body = RestError))
@@ -119,18 +122,25 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
     Ok(answer(WorkspacesResponse { workspaces, total }))
 }
 
-/// Makes or changes a workspace.
+/// Creates or updates a workspace.
 #[utoipa::path(
-    put, path = "/a/workspace/{Slug}", tag = "workspaces", request_body = PutRequest,
-    params(("Slug" = String, Path, description = "its name in paths")),
-    responses((status = 200, body = WorkspaceMessage), (status = 400, body = RestError), (status = 403, body = RestError))
+    put,
+    path = "/a/workspace/{Slug}",
+    tag = "workspaces",
+    request_body = PutWorkspaceRequest,
+    params(("Slug" = String, Path, description = "the workspace slug")),
+    responses(
+        (status = 200, body = WorkspaceMessage),
+        (status = 400, body = RestError),
+        (status = 403, body = RestError)
+    )
 )]
 pub(crate) async fn put(
     State(_app): State<App>,
     Path(slug): Path<String>,
     request: RestRequest,
 ) -> RestResult {
-    let sent: PutRequest = request.json()?;
+    let sent: PutWorkspaceRequest = request.json()?;
     let caller = request.caller().await?;
     let (service, context) = (caller.service(), caller.context());
     let change = WorkspaceChange {
@@ -140,7 +150,7 @@ pub(crate) async fn put(
     };
     let proof = caller.administer()?;
     if caller.view().workspace_by_slug(&slug).map_err(Failure::from)?.is_some() {
-        service.change_workspace(proof, (&slug, change), context).await?;
+        service.change_workspace(proof, &slug, change, context).await?;
     } else {
         let (datasource, folder) = root(&sent)?;
         let may_overlap = sent.allow_overlap;
@@ -159,9 +169,12 @@ pub(crate) async fn put(
     Ok(answer(message(&view, &workspace_named(&view, &slug)?, true)?))
 }
 
-/// Takes a workspace away with the rights on it; its files stay in the datasource.
+/// Deletes a workspace and the rights on it. Its files remain in the datasource.
 #[utoipa::path(
-    delete, path = "/a/workspace/{Slug}", tag = "workspaces", params(("Slug" = String, Path, description = "its name in paths")),
+    delete,
+    path = "/a/workspace/{Slug}",
+    tag = "workspaces",
+    params(("Slug" = String, Path, description = "the workspace slug")),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn delete(
@@ -177,12 +190,12 @@ pub(crate) async fn delete(
     caller.service().delete_workspace(proof, id, caller.context()).await?;
     Ok(answer(DoneResponse {
         success: true,
-        message: format!("the workspace {slug} is removed; its files stay in the datasource"),
+        message: format!("the workspace {slug} was deleted; its files remain in the datasource"),
     }))
 }
 
-/// The datasource and folder that a new workspace shows; `/` is the whole datasource.
-fn root(sent: &PutRequest) -> Result<(String, String), Failure> {
+/// Returns the datasource and root folder of a new workspace. `/` means the whole datasource.
+fn root(sent: &PutWorkspaceRequest) -> Result<(String, String), Failure> {
     let bad = |why: &str| Failure::new(ErrorCode::BadRequest, format!("a new workspace {why}"));
     let by_name = sent
         .root_uuids
@@ -196,16 +209,17 @@ fn root(sent: &PutRequest) -> Result<(String, String), Failure> {
         by_path.push((datasource.to_owned(), format!("/{}", path.below().join("/"))));
     }
     let mut roots = by_path.into_iter().chain(by_name);
-    let first = roots
-        .next()
-        .ok_or_else(|| bad("needs a root: RootUUIDs [\"DATASOURCE:name\"], or RootNodes with a Path of the form datasource/folder"))?;
+    let first = roots.next().ok_or_else(|| {
+        bad("needs a root: RootUUIDs [\"DATASOURCE:name\"], or RootNodes with a Path of the form \
+            datasource/folder")
+    })?;
     if roots.next().is_some() {
-        return Err(bad("has one root in this version"));
+        return Err(bad("must have exactly one root"));
     }
     Ok(first)
 }
 
-/// Reads the JSON text of attributes.
+/// Parses the JSON-encoded `Attributes` field.
 fn attributes(text: &str) -> Result<WorkspaceChange, Failure> {
     let mut change = WorkspaceChange::default();
     if text.trim().is_empty() {
@@ -214,7 +228,7 @@ fn attributes(text: &str) -> Result<WorkspaceChange, Failure> {
     let read: Map<String, Value> = serde_json::from_str(text).map_err(|error| {
         Failure::new(
             ErrorCode::BadRequest,
-            format!("Attributes: this is not the JSON text of an object: {error}"),
+            format!("Attributes: expected a JSON-encoded object: {error}"),
         )
     })?;
     for (name, value) in read {
@@ -320,14 +334,15 @@ fn attributes_text(record: &WorkspaceRecord) -> String {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{Permission, WorkspaceRecord};
+    use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord};
 
-    use super::{PutRequest, attributes, attributes_text, root};
+    use super::{PutWorkspaceRequest, attributes, attributes_text, root};
     use crate::error_code::ErrorCode;
 
     #[test]
     fn attributes_are_read_as_clients_write_them() {
-        let text = r#"{"SKIP_RECYCLE":"true","QUOTA":"1000","QUOTA_ENTRIES":7,"DEFAULT_RIGHTS":"r","META_LAYOUT":"grid","OLD":null}"#;
+        let text = r#"{"SKIP_RECYCLE":"true","QUOTA":"1000","QUOTA_ENTRIES":7,
+            "DEFAULT_RIGHTS":"r","META_LAYOUT":"grid","OLD":null}"#;
         let change = attributes(text).expect("good");
         assert_eq!(
             (change.skip_recycle, change.quota_bytes, change.quota_entries),
@@ -335,7 +350,11 @@ mod tests {
         );
         assert_eq!(change.default_permission, Some(Permission::Read));
         assert_eq!(change.attributes.get("META_LAYOUT").map(String::as_str), Some("\"grid\""));
-        assert_eq!(change.attributes.get("OLD").map(String::as_str), Some(""), "taken away");
+        assert_eq!(
+            change.attributes.get("OLD").map(String::as_str),
+            Some(""),
+            "null removes the key"
+        );
         assert_eq!(attributes("").expect("nothing").quota_bytes, None);
         for bad in
             ["[]", "{", r#"{"QUOTA":-1}"#, r#"{"SKIP_RECYCLE":7}"#, r#"{"DEFAULT_RIGHTS":"x"}"#]
@@ -349,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn attributes_are_shown_as_they_are_read() {
+    fn attributes_round_trip() {
         let record =
             WorkspaceRecord { quota_bytes: 5, skip_recycle: true, ..WorkspaceRecord::default() };
         let change = attributes(&attributes_text(&record)).expect("good");
@@ -361,7 +380,8 @@ mod tests {
 
     #[test]
     fn a_new_workspace_names_its_root() {
-        let of = |json: &str| root(&serde_json::from_str::<PutRequest>(json).expect("read"));
+        let of =
+            |json: &str| root(&serde_json::from_str::<PutWorkspaceRequest>(json).expect("read"));
         assert_eq!(
             of(r#"{"RootUUIDs":["DATASOURCE:pydiods1"]}"#),
             Ok(("pydiods1".to_owned(), "/".to_owned()))

@@ -1,6 +1,7 @@
-//! When something last moved on a connection, so that one on which nothing moves can be ended.
+//! Tracks when a connection last made progress, so that idle or stalled ones can be closed.
 //!
-//! Bytes that come do not count by themselves: a client of HTTP/2 can answer pings for ever without taking what is sent to it.
+//! Incoming bytes alone do not count as progress: an HTTP/2 client can answer pings indefinitely
+//! without reading its responses.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,77 +12,79 @@ use std::time::Duration;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 
-/// How long nothing may move.
+/// How long a connection may go without progress.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Patience {
-    /// Without an open request.
+pub(super) struct ProgressTimeouts {
+    /// The timeout while no request is in flight.
     pub(super) idle: Duration,
-    /// With one.
+    /// The timeout while a request is in flight.
     pub(super) open: Duration,
 }
 
-/// What moves on one connection.
+/// The progress tracker of one connection.
 #[derive(Debug)]
 pub(super) struct Activity {
-    patience: Patience,
+    timeouts: ProgressTimeouts,
     began: Instant,
-    /// Milliseconds after `began`.
-    moved_ms: AtomicU64,
+    /// The time of the last progress, in milliseconds after `began`.
+    progress_ms: AtomicU64,
     open: AtomicUsize,
 }
 
-/// A request that has not ended: its body, its handler or its answer still exists.
+/// A guard for an in-flight request, held by its body, its handler and its response.
 #[derive(Debug)]
 pub(super) struct OpenRequest(Arc<Activity>);
 
 impl Activity {
-    pub(super) fn new(patience: Patience) -> Self {
+    pub(super) fn new(timeouts: ProgressTimeouts) -> Self {
         Self {
-            patience,
+            timeouts,
             began: Instant::now(),
-            moved_ms: AtomicU64::new(0),
+            progress_ms: AtomicU64::new(0),
             open: AtomicUsize::new(0),
         }
     }
 
-    /// Counts a request as open until the last clone of what this gives is dropped.
+    /// Counts a request as in flight until the last clone of the returned guard is dropped.
     pub(super) fn begin(self: &Arc<Self>) -> Arc<OpenRequest> {
         self.open.fetch_add(1, Ordering::AcqRel);
-        self.moved();
+        self.record_progress();
         Arc::new(OpenRequest(Arc::clone(self)))
     }
 
-    /// Notes that something has moved.
-    pub(super) fn moved(&self) {
+    /// Records that the connection has made progress.
+    pub(super) fn record_progress(&self) {
         let now = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        self.moved_ms.store(now, Ordering::Release);
+        self.progress_ms.store(now, Ordering::Release);
     }
 
-    /// True if a request is open in which nothing has moved for too long.
+    /// Returns true if a request is in flight and its timeout has expired.
     pub(super) fn is_stuck(&self) -> bool {
-        self.open.load(Ordering::Acquire) > 0 && self.moved_at().elapsed() >= self.patience.open
+        self.open.load(Ordering::Acquire) > 0
+            && self.last_progress().elapsed() >= self.timeouts.open
     }
 
-    fn moved_at(&self) -> Instant {
-        self.began + Duration::from_millis(self.moved_ms.load(Ordering::Acquire))
+    fn last_progress(&self) -> Instant {
+        self.began + Duration::from_millis(self.progress_ms.load(Ordering::Acquire))
     }
 
-    /// Waits until nothing has moved for too long.
-    pub(super) async fn silent(&self) {
-        self.silent_since(self.began, self.patience.idle).await;
+    /// Waits until the connection times out.
+    pub(super) async fn timed_out(&self) {
+        self.timed_out_since(self.began, self.timeouts.idle).await;
     }
 
-    /// Waits until nothing has moved for too long after this, where an idle connection has so much time.
-    pub(super) async fn silent_since(&self, since: Instant, idle: Duration) {
+    /// Waits until the connection times out, counting from `since` at the earliest and using `idle`
+    /// as the idle timeout.
+    pub(super) async fn timed_out_since(&self, since: Instant, idle: Duration) {
         loop {
-            let patience =
-                if self.open.load(Ordering::Acquire) == 0 { idle } else { self.patience.open };
-            let ends_at = self.moved_at().max(since) + patience;
+            let timeout =
+                if self.open.load(Ordering::Acquire) == 0 { idle } else { self.timeouts.open };
+            let ends_at = self.last_progress().max(since) + timeout;
             let now = Instant::now();
             if ends_at <= now {
                 return;
             }
-            // The last request may end meanwhile, and then less patience is due.
+            // Wake up early, because the shorter idle timeout applies once the last request ends.
             sleep_until(ends_at.min(now + idle)).await;
         }
     }
@@ -89,12 +92,12 @@ impl Activity {
 
 impl Drop for OpenRequest {
     fn drop(&mut self) {
-        self.0.moved();
+        self.0.record_progress();
         self.0.open.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
-/// A body whose pieces count as movement.
+/// A body that records each of its frames as progress.
 pub(super) struct CountedBody<B> {
     body: B,
     request: Arc<OpenRequest>,
@@ -116,7 +119,7 @@ impl<B: Body + Unpin> Body for CountedBody<B> {
     ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
         let frame = Pin::new(&mut self.body).poll_frame(context);
         if frame.is_ready() {
-            self.request.0.moved();
+            self.request.0.record_progress();
         }
         frame
     }
@@ -137,28 +140,28 @@ mod tests {
 
     use tokio::time::Instant;
 
-    use super::{Activity, Patience};
+    use super::{Activity, ProgressTimeouts};
 
-    const PATIENCE: Patience =
-        Patience { idle: Duration::from_millis(20), open: Duration::from_millis(200) };
+    const TIMEOUTS: ProgressTimeouts =
+        ProgressTimeouts { idle: Duration::from_millis(20), open: Duration::from_millis(200) };
 
     #[tokio::test]
     async fn an_open_request_has_more_time_than_an_idle_connection() {
-        let activity = Arc::new(Activity::new(PATIENCE));
-        activity.silent().await;
+        let activity = Arc::new(Activity::new(TIMEOUTS));
+        activity.timed_out().await;
         assert!(!activity.is_stuck(), "no request is open");
 
         let request = activity.begin();
-        let begun = Instant::now();
-        activity.silent().await;
-        assert!(begun.elapsed() >= PATIENCE.open / 2 && activity.is_stuck());
+        let started = Instant::now();
+        activity.timed_out().await;
+        assert!(started.elapsed() >= TIMEOUTS.open / 2 && activity.is_stuck());
 
         drop(request);
-        let begun = Instant::now();
-        activity.silent().await;
+        let started = Instant::now();
+        activity.timed_out().await;
         assert!(
-            begun.elapsed() >= PATIENCE.idle / 2 && !activity.is_stuck(),
-            "the end of a request is a movement"
+            started.elapsed() >= TIMEOUTS.idle / 2 && !activity.is_stuck(),
+            "the end of a request counts as progress"
         );
     }
 }

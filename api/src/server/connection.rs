@@ -1,7 +1,11 @@
-//! One client's connection, from its first byte to its end.
+//! Serves one client connection.
 //!
-//! Invariant: every wait for the client has an end. Without an open request he has [`ServerOptions::head_wait`] to send the head of one, whatever else
-//! he sends; what is sent to him he must read ([`Patient`]); and in an open request something must move ([`Activity`]).
+//! Invariant: every wait for the client is bounded.
+//!
+//! - With no request in flight, the client must send complete request headers within
+//!   [`ServerOptions::head_wait`], whatever else it sends.
+//! - The client must keep reading what the server sends ([`WriteTimeout`]).
+//! - An in-flight request must keep making progress ([`Activity`]).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,23 +23,24 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use super::activity::{Activity, CountedBody, Patience};
-use super::patient::Patient;
-use super::request_line::Watched;
-use super::{ServerOptions, Transport};
+use super::ServerOptions;
+use super::activity::{Activity, CountedBody, ProgressTimeouts};
+use super::request_line::FragmentScanner;
+use super::write_timeout::WriteTimeout;
 use crate::limits;
+use crate::request_context::Transport;
 
-/// What all connections are served by.
+/// The router and HTTP settings that all connections share.
 #[derive(Clone)]
-pub(super) struct Serving {
+pub(super) struct ConnectionHandler {
     builder: auto::Builder<TokioExecutor>,
     router: Router,
     head_wait: Duration,
-    /// Told when connections are to end once their open requests are answered.
+    /// Cancelled when connections should close after finishing their in-flight requests.
     ending: CancellationToken,
 }
 
-impl Serving {
+impl ConnectionHandler {
     pub(super) fn new(options: &ServerOptions, router: Router, ending: CancellationToken) -> Self {
         Self { builder: builder(options), router, head_wait: options.head_wait, ending }
     }
@@ -45,15 +50,17 @@ impl Serving {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Self { builder, router, head_wait, ending } = self;
-        let activity =
-            Arc::new(Activity::new(Patience { idle: head_wait, open: limits::REQUEST_SILENCE }));
-        let (stream, fragments) = Watched::new(stream);
+        let activity = Arc::new(Activity::new(ProgressTimeouts {
+            idle: head_wait,
+            open: limits::REQUEST_SILENCE,
+        }));
+        let (stream, fragments) = FragmentScanner::new(stream);
         let counted = Arc::clone(&activity);
-        let asked = CancellationToken::new();
-        let first = asked.clone();
+        let first_request = CancellationToken::new();
+        let first = first_request.clone();
         let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
             first.cancel();
-            let has_fragment = fragments.were_in(&request);
+            let has_fragment = fragments.had_fragment(&request);
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
             let open = counted.begin();
@@ -63,7 +70,7 @@ impl Serving {
                 let answered = if has_fragment {
                     Ok((
                         StatusCode::BAD_REQUEST,
-                        "a request names no fragment: write # in a name as %23\n",
+                        "the URL must not have a fragment: write # in a name as %23\n",
                     )
                         .into_response())
                 } else {
@@ -72,35 +79,39 @@ impl Serving {
                 answered.map(|response| response.map(|body| CountedBody::new(body, open)))
             }
         });
-        let stream = TokioIo::new(Patient::new(stream, limits::SEND_WAIT, Arc::clone(&activity)));
+        let stream =
+            TokioIo::new(WriteTimeout::new(stream, limits::SEND_WAIT, Arc::clone(&activity)));
         let mut connection =
             std::pin::pin!(builder.serve_connection_with_upgrades(stream, service).into_owned());
         let mut ended = tokio::select! {
             ended = connection.as_mut() => Some(ended),
-            () = told_to_end(&ending, &asked) => None,
-            () = activity.silent() => None,
+            () = wait_for_drain(&ending, &first_request) => None,
+            () = activity.timed_out() => None,
         };
         if ended.is_none() && !activity.is_stuck() {
             connection.as_mut().graceful_shutdown();
-            // A request may have come in at this very moment; it is still answered.
+            // A request may have just arrived, so give it time to complete.
             ended = tokio::select! {
                 ended = connection.as_mut() => Some(ended),
-                () = activity.silent_since(Instant::now(), limits::CLOSE_WAIT) => None,
+                () = activity.timed_out_since(Instant::now(), limits::CLOSE_WAIT) => None,
             };
         }
         match ended {
             Some(Ok(())) => {}
             Some(Err(error)) => tracing::debug!(%remote, %error, "a connection ended early"),
-            None => tracing::debug!(%remote, "a connection on which nothing moved was closed"),
+            None => tracing::debug!(%remote, "closed an idle or stalled connection"),
         }
     }
 }
 
-/// Waits until a connection is to end. Who has just connected is about to ask for something: a connection on which nothing has come yet would be closed without
-/// an answer, so the first request is waited for a moment.
-async fn told_to_end(ending: &CancellationToken, asked: &CancellationToken) {
+/// Waits until the connection should start its graceful shutdown.
+///
+/// A client that has just connected is about to send a request, and would get no response if the
+/// connection were closed now. So this also waits briefly for the first request.
+async fn wait_for_drain(ending: &CancellationToken, first_request: &CancellationToken) {
     ending.cancelled().await;
-    let _asked_or_not = tokio::time::timeout(limits::FIRST_REQUEST_WAIT, asked.cancelled()).await;
+    let _asked_or_not =
+        tokio::time::timeout(limits::FIRST_REQUEST_WAIT, first_request.cancelled()).await;
 }
 
 fn builder(options: &ServerOptions) -> auto::Builder<TokioExecutor> {

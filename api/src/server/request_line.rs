@@ -1,7 +1,12 @@
-//! Finds requests whose target has a fragment. The parser cuts it off and does not say so: a DELETE of `/a/#b` would delete `/a/`. Source: RFC 9112, section 3.2.
+//! Detects requests whose target contains a fragment.
 //!
-//! [`Watched`] passes all bytes on. It looks only at the first line that comes after each answer, where a request begins. Bytes of a body may stand there too, so a
-//! line counts only for a request with the very method and target that stand in it before the `#`.
+//! The HTTP parser silently strips fragments, so `DELETE /a/#b` would delete `/a/`.
+//!
+//! [`FragmentScanner`] passes all bytes through, and inspects only the first line after each
+//! response, where a request starts. That line could also be part of a body, so it counts only for
+//! a request whose method and target equal the text before the `#`.
+//!
+//! Source: RFC 9112, section 3.2.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::io::{self, IoSlice};
@@ -13,15 +18,15 @@ use std::task::{Context, Poll};
 use http::Request;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The last line with a fragment, up to it, as a hash; 0: none.
+/// The hash of the last request line that had a fragment, up to the `#`, or 0 if there is none.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fragments(Arc<AtomicU64>);
 
 impl Fragments {
-    /// Whether the target of a request had a fragment.
-    pub(super) fn were_in<B>(&self, request: &Request<B>) -> bool {
+    /// Returns true if the target of `request` had a fragment, and clears the stored hash.
+    pub(super) fn had_fragment<B>(&self, request: &Request<B>) -> bool {
         let mut line = DefaultHasher::new();
-        // Byte by byte, as it was read: a hash depends on the pieces that it is made of.
+        // Hash byte by byte like the reader, because the hash depends on how its input is split.
         format!("{} {}", request.method(), request.uri())
             .bytes()
             .for_each(|byte| line.write(&[byte]));
@@ -29,28 +34,28 @@ impl Fragments {
     }
 }
 
-/// A connection whose requests are looked at.
+/// A stream that scans request lines for fragments.
 #[derive(Debug)]
-pub(super) struct Watched<S> {
+pub(super) struct FragmentScanner<S> {
     stream: S,
     fragments: Fragments,
-    /// What was read of the line; `None` once its target has ended.
-    line: Option<Line>,
+    /// The scan state of the current line, or `None` once the end of its target is reached.
+    line: Option<LineScan>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Line {
+struct LineScan {
     hasher: DefaultHasher,
     spaces: usize,
 }
 
-impl<S> Watched<S> {
+impl<S> FragmentScanner<S> {
     pub(super) fn new(stream: S) -> (Self, Fragments) {
         let fragments = Fragments::default();
-        (Self { stream, fragments: fragments.clone(), line: Some(Line::default()) }, fragments)
+        (Self { stream, fragments: fragments.clone(), line: Some(LineScan::default()) }, fragments)
     }
 
-    fn look(&mut self, bytes: &[u8]) {
+    fn scan(&mut self, bytes: &[u8]) {
         let Some(line) = &mut self.line else { return };
         for byte in bytes {
             match byte {
@@ -60,7 +65,7 @@ impl<S> Watched<S> {
                     return;
                 }
                 // Some clients send an empty line before a request.
-                b'\r' | b'\n' if line.spaces == 0 => *line = Line::default(),
+                b'\r' | b'\n' if line.spaces == 0 => *line = LineScan::default(),
                 b' ' if line.spaces == 0 => line.spaces = 1,
                 b' ' | b'\r' | b'\n' => {
                     self.line = None;
@@ -75,7 +80,7 @@ impl<S> Watched<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for FragmentScanner<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -83,18 +88,18 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(context, buffer);
-        self.look(buffer.filled().get(before..).unwrap_or_default());
+        self.scan(buffer.filled().get(before..).unwrap_or_default());
         read
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for FragmentScanner<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.line = Some(Line::default());
+        self.line = Some(LineScan::default());
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
@@ -103,7 +108,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
         context: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.line = Some(Line::default());
+        self.line = Some(LineScan::default());
         Pin::new(&mut self.stream).poll_write_vectored(context, pieces)
     }
 
@@ -125,26 +130,26 @@ mod tests {
     use http::Request;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-    use super::Watched;
+    use super::FragmentScanner;
 
-    /// Sends pieces as a client and looks whether a DELETE of `/a/` had a fragment.
+    /// Sends `pieces` as a client, and returns true if a `DELETE /a/` is found to have a fragment.
     async fn had_fragment(pieces: &[&str]) -> bool {
         let (mut client, server) = duplex(1_024);
-        let (mut watched, fragments) = Watched::new(server);
+        let (mut scanner, fragments) = FragmentScanner::new(server);
         let mut read = [0; 256];
         for piece in pieces {
             client.write_all(piece.as_bytes()).await.expect("it is open");
-            let count = watched.read(&mut read).await.expect("it is open");
+            let count = scanner.read(&mut read).await.expect("it is open");
             assert_eq!(read.get(..count), Some(piece.as_bytes()), "all is passed on");
         }
         let request = Request::builder().method("DELETE").uri("/a/").body(()).expect("a request");
-        let had = fragments.were_in(&request);
-        assert!(!fragments.were_in(&request), "it counts once");
+        let had = fragments.had_fragment(&request);
+        assert!(!fragments.had_fragment(&request), "it counts once");
         had
     }
 
     #[tokio::test]
-    async fn a_fragment_is_found_in_the_target_of_a_request_alone() {
+    async fn fragments_are_detected_only_in_the_request_target() {
         assert!(had_fragment(&["DELETE /a/#b HTTP/1.1\r\n\r\n"]).await);
         assert!(had_fragment(&["\r\nDEL", "ETE /a", "/", "#b HTTP/1.1\r\n"]).await);
         for other in [
@@ -162,9 +167,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_request_after_an_answer_is_looked_at() {
+    async fn scanning_restarts_after_each_response() {
         let (mut client, server) = duplex(1_024);
-        let (mut watched, fragments) = Watched::new(server);
+        let (mut scanner, fragments) = FragmentScanner::new(server);
         let request = Request::builder().method("DELETE").uri("/a/").body(()).expect("a request");
         for (line, has) in [
             ("DELETE /a/ HTTP/1.1\r\n", false),
@@ -172,9 +177,9 @@ mod tests {
             ("DELETE /a/ HTTP/1.1\r\n", false),
         ] {
             client.write_all(line.as_bytes()).await.expect("it is open");
-            watched.read_exact(&mut vec![0; line.len()]).await.expect("it is open");
-            assert_eq!(fragments.were_in(&request), has, "{line}");
-            watched.write_all(b"answer").await.expect("it is open");
+            scanner.read_exact(&mut vec![0; line.len()]).await.expect("it is open");
+            assert_eq!(fragments.had_fragment(&request), has, "{line}");
+            scanner.write_all(b"answer").await.expect("it is open");
         }
     }
 }

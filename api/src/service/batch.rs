@@ -1,107 +1,109 @@
-//! Many changes of one datasource by one command, all or none.
+//! Applies many changes to one datasource atomically, in one command.
 //!
-//! Invariant: every step has its own proof, and all are for the same datasource; where the rights of one are missing nothing is proposed.
+//! Invariant: every step has its own proof, and all steps are in the same datasource. If any step
+//! is not authorized, nothing is proposed.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{
+    BatchStep, Command, CreateFolder, Done, Entry, MoveEntry, NewContent, Precondition, PutFile,
+    QuotaLimit, SetMeta, TreeBatch, TreeCommand, UseVersion, batch_step, command, new_content,
+    tree_command,
+};
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{DatasourceId, VersionId};
-use skep_raft::wire::meta::v1::{
-    BatchStep, Command, CreateFolder, DeleteEntry, Done, Entry, MoveEntry, NewContent,
-    Precondition, PutFile, QuotaLimit, SetMeta, TreeBatch, TreeCommand, UseVersion, batch_step,
-    command, new_content, tree_command,
-};
 
 use super::recycle::{bin_root, note_of_place};
-use super::{Service, command_of, id_bytes};
+use super::{Service, command_of, id_bytes, required};
 use crate::auth::rights::{Authorized, ReadTree, WriteContent, WriteNamespace, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::metadata::Namespace;
 use crate::service::place::Place;
+use crate::service::tree::DeleteRequest;
 
-/// Bytes that a file made by a batch may have: what lies in the metadata.
+/// The maximum size of a file written by a batch. Its content must fit inline in the metadata.
 const INLINE_LENGTH_BYTES_MAX: usize = skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
 /// One change of a batch, with the proof that it is allowed.
 #[derive(Debug)]
 pub enum Step {
-    /// Makes a folder.
+    /// Creates a folder.
     CreateFolder {
-        /// Where.
+        /// The folder to create.
         at: Authorized<WriteTree, Place>,
-        /// Missing parents are made, and an existing folder is no failure.
+        /// Creates missing parents, and accepts an existing folder.
         recursive: bool,
-        /// Microseconds; 0: now.
+        /// The modification time in microseconds, or 0 for the current time.
         mtime: u64,
     },
-    /// Makes a small file, or a new version of one.
+    /// Creates a small file, or a new version of one.
     PutFile {
-        /// Where.
+        /// The file to write.
         at: Authorized<WriteContent, Place>,
         /// The content, at most 4 KiB.
         bytes: Bytes,
-        /// Microseconds; 0: now.
+        /// The modification time in microseconds, or 0 for the current time.
         mtime: u64,
-        /// Missing parents are made.
+        /// Creates missing parents.
         recursive: bool,
-        /// What must hold.
+        /// The precondition on the file.
         condition: Option<Precondition>,
     },
-    /// Moves or renames.
+    /// Moves or renames an entry.
     Move {
-        /// What.
+        /// The entry to move.
         from: Authorized<WriteTree, Place>,
-        /// To where, with the new name.
+        /// The target, including the new name.
         to: Box<Authorized<WriteTree, Place>>,
-        /// What has the name goes to the recycle bin.
+        /// Moves an existing target to the recycle bin.
         overwrite: bool,
-        /// What must hold of the source.
+        /// The precondition on the source.
         condition: Option<Precondition>,
     },
-    /// Deletes.
+    /// Deletes an entry.
     Delete {
-        /// What.
+        /// The entry to delete.
         at: Authorized<WriteTree, Place>,
-        /// Not to the recycle bin.
+        /// Bypasses the recycle bin.
         permanently: bool,
-        /// What must hold.
+        /// The precondition on the entry.
         condition: Option<Precondition>,
     },
     /// Makes an older version of a file the current one again.
     UseVersion {
-        /// The file.
+        /// The file to revert.
         at: Authorized<WriteContent, Place>,
-        /// The version.
+        /// The version to revert to.
         version: VersionId,
-        /// What must hold.
+        /// The precondition on the file.
         condition: Option<Precondition>,
     },
-    /// Notes something at an entry for everybody; an empty text takes it away.
+    /// Sets a shared note on an entry. An empty value removes the note.
     SetMeta {
-        /// The entry.
+        /// The entry to annotate.
         at: Authorized<WriteTree, Place>,
-        /// Under which name.
+        /// The note's namespace.
         namespace: Box<Authorized<WriteNamespace, Namespace>>,
-        /// A JSON text.
+        /// The value, as JSON.
         json: String,
     },
-    /// Notes something at an entry that the caller alone sees.
+    /// Sets a note that only the caller can see.
     SetOwnMeta {
-        /// The entry.
+        /// The entry to annotate.
         at: Authorized<ReadTree, Place>,
-        /// Under which name; a private one.
+        /// The note's namespace, which must be private.
         namespace: Box<Authorized<WriteNamespace, Namespace>>,
-        /// A JSON text.
+        /// The value, as JSON.
         json: String,
     },
 }
 
-/// What a step's rights were decided about, beside the workspaces.
+/// The right that a step needs in its workspaces.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Decided {
+enum RequiredRight {
     Tree,
     Content,
     Note(String),
@@ -109,8 +111,8 @@ enum Decided {
 }
 
 impl Step {
-    /// Where its node is when it was carried out.
-    pub(crate) fn leaves_at(&self) -> &Place {
+    /// Returns the location of the step's entry after the step has run.
+    pub(crate) fn final_place(&self) -> &Place {
         self.target().unwrap_or_else(|| self.place())
     }
 
@@ -137,7 +139,7 @@ impl Step {
         }
     }
 
-    /// The system index that the step may be proposed under: that of its proofs, decided anew if they are old.
+    /// Rechecks the step's proofs and returns the system index to propose it under.
     async fn index(&self, service: &Service, context: &RequestContext) -> Result<u64, Failure> {
         let (metadata, now, deadline) =
             (service.metadata(), service.now_micros(), context.deadline());
@@ -163,7 +165,7 @@ impl Step {
         }
     }
 
-    /// Makes the user's own folder that the step works in, once.
+    /// Creates the home folders that the step needs, unless they are known to exist.
     async fn ensure_homes(
         &mut self,
         service: &Service,
@@ -184,21 +186,25 @@ impl Step {
         }
     }
 
-    /// Steps of one kind in one workspace are allowed by one decision.
-    fn decided_alike(&self) -> (String, String, Decided) {
+    /// Returns a key that is equal for steps which one authorization decision covers.
+    fn authorization_key(&self) -> (String, String, RequiredRight) {
         let slug = |place: &Place| place.workspace().slug.clone();
         let decided = match self {
-            Step::CreateFolder { .. } | Step::Move { .. } | Step::Delete { .. } => Decided::Tree,
-            Step::PutFile { .. } | Step::UseVersion { .. } => Decided::Content,
-            Step::SetMeta { namespace, .. } => Decided::Note(namespace.subject().name().to_owned()),
+            Step::CreateFolder { .. } | Step::Move { .. } | Step::Delete { .. } => {
+                RequiredRight::Tree
+            }
+            Step::PutFile { .. } | Step::UseVersion { .. } => RequiredRight::Content,
+            Step::SetMeta { namespace, .. } => {
+                RequiredRight::Note(namespace.subject().name().to_owned())
+            }
             Step::SetOwnMeta { namespace, .. } => {
-                Decided::OwnNote(namespace.subject().name().to_owned())
+                RequiredRight::OwnNote(namespace.subject().name().to_owned())
             }
         };
         (slug(self.place()), self.target().map(slug).unwrap_or_default(), decided)
     }
 
-    fn actor(&self) -> skep_raft::wire::meta::v1::Actor {
+    fn actor(&self) -> skep_metadata::wire::meta::v1::Actor {
         match self {
             Step::CreateFolder { at, .. } | Step::Delete { at, .. } | Step::SetMeta { at, .. } => {
                 at.actor()
@@ -214,7 +220,7 @@ impl Step {
             Step::CreateFolder { at, .. } | Step::Delete { at, .. } => at.quotas(),
             Step::PutFile { at, .. } | Step::UseVersion { at, .. } => at.quotas(),
             Step::Move { from, .. } => from.quotas(),
-            // A note weighs nothing.
+            // Notes do not count against quotas.
             Step::SetMeta { .. } | Step::SetOwnMeta { .. } => Vec::new(),
         };
         if let Step::Move { to, .. } = self {
@@ -225,12 +231,13 @@ impl Step {
 }
 
 impl Service {
-    /// Carries out all steps by one command, or none. Gives each step's entry as it was right after the step.
+    /// Applies all steps atomically. Returns each step's entry as it was right after that step.
     ///
-    /// Public: each [`Step`] is taken by value and holds the proofs of its own.
+    /// Public: each [`Step`] is taken by value and holds its own proofs.
     ///
     /// # Errors
-    /// [`ErrorCode::AcrossDatasources`], [`ErrorCode::TooLarge`], and everything that a single step may be refused for: the sentence names the step.
+    /// [`ErrorCode::AcrossDatasources`], [`ErrorCode::TooLarge`], or any error of a single step.
+    /// The message names the step.
     pub async fn batch(
         &self,
         mut steps: Vec<Step>,
@@ -244,7 +251,7 @@ impl Service {
         let mut index = u64::MAX;
         let mut decided = BTreeSet::new();
         for step in &mut steps {
-            if decided.insert(step.decided_alike()) {
+            if decided.insert(step.authorization_key()) {
                 step.ensure_homes(self, context).await?;
                 index = index.min(step.index(self, context).await?);
             }
@@ -257,7 +264,7 @@ impl Service {
         }
         let steps: Vec<BatchStep> =
             steps.into_iter().map(|step| BatchStep { what: Some(self.step(step)) }).collect();
-        let what = command::What::Tree(TreeCommand { what: Some(carried_out_by(steps)) });
+        let what = command::What::Tree(TreeCommand { what: Some(tree_command_for(steps)) });
         let command = Command { quotas, ..command_of(actor, index, what, context) };
         let done = match self
             .metadata()
@@ -274,7 +281,7 @@ impl Service {
             Err(failure) => return Err(failure),
         };
         let all = if done.steps.is_empty() { vec![done] } else { done.steps };
-        Ok(all.into_iter().map(|done: Done| done.entry.unwrap_or_default()).collect())
+        all.into_iter().map(|done: Done| required(done.entry, "entry")).collect()
     }
 
     fn step(&self, step: Step) -> batch_step::What {
@@ -325,22 +332,8 @@ impl Service {
                 })
             }
             Step::Delete { at, permanently, condition } => {
-                let place = at.subject();
-                let permanently =
-                    permanently || place.is_in_recycle_bin() || place.workspace().skip_recycle;
-                batch_step::What::DeleteEntry(DeleteEntry {
-                    path: Some(place.entry()),
-                    permanently,
-                    recycle_root: (!permanently).then(|| place.root()),
-                    bin: if permanently { Bytes::new() } else { id_bytes(self.draw_entry().0) },
-                    recycle_note_json: if permanently {
-                        String::new()
-                    } else {
-                        note_of_place(place)
-                    },
-                    condition,
-                    recursive_forbidden: false,
-                })
+                let request = DeleteRequest { permanently, condition };
+                batch_step::What::DeleteEntry(self.delete_command(at.subject(), request))
             }
             Step::UseVersion { at, version, condition } => {
                 batch_step::What::UseVersion(UseVersion {
@@ -356,13 +349,15 @@ impl Service {
             }
             Step::SetMeta { at, namespace, json } => batch_step::What::SetMeta(note(
                 at.subject(),
-                (Bytes::new(), namespace.subject().is_indexable()),
+                Bytes::new(),
+                namespace.subject().is_indexable(),
                 &namespace,
                 json,
             )),
             Step::SetOwnMeta { at, namespace, json } => batch_step::What::SetMeta(note(
                 at.subject(),
-                (at.actor().user, false),
+                at.actor().user,
+                false,
                 &namespace,
                 json,
             )),
@@ -370,8 +365,9 @@ impl Service {
     }
 }
 
-/// A note by itself is told in the audit with its place; several steps are a batch.
-fn carried_out_by(mut steps: Vec<BatchStep>) -> tree_command::What {
+/// Wraps the steps in a batch. A lone note is sent as its own command instead, so that the audit
+/// log shows its path.
+fn tree_command_for(mut steps: Vec<BatchStep>) -> tree_command::What {
     match steps.as_mut_slice() {
         [BatchStep { what: Some(batch_step::What::SetMeta(note)) }] => {
             tree_command::What::SetMeta(std::mem::take(note))
@@ -382,7 +378,8 @@ fn carried_out_by(mut steps: Vec<BatchStep>) -> tree_command::What {
 
 fn note(
     place: &Place,
-    (user, searchable): (Bytes, bool),
+    user: Bytes,
+    searchable: bool,
     namespace: &Authorized<WriteNamespace, Namespace>,
     json: String,
 ) -> SetMeta {
@@ -395,11 +392,11 @@ fn note(
     }
 }
 
-/// The datasource of all steps.
+/// Validates the steps and returns their common datasource.
 fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
     if steps.is_empty() || steps.len() > limits::BATCH_STEPS {
         let why = format!(
-            "a batch has 1 to {} steps, not {}; cut it into several",
+            "a batch has 1 to {} steps, not {}; split it into several batches",
             limits::BATCH_STEPS,
             steps.len()
         );
@@ -410,18 +407,21 @@ fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
         let number = place + 1;
         for at in std::iter::once(step.place()).chain(step.target()) {
             if at.is_workspace_root() {
-                let why =
-                    format!("step {number}: {}: a workspace itself is not changed here", at.path());
+                let why = format!(
+                    "step {number}: {}: a workspace root cannot be changed with this request",
+                    at.path()
+                );
                 return Err(Failure::new(ErrorCode::Forbidden, why));
             }
             if at.instant() != 0 {
-                let why = format!("step {number}: {}: the past is only to look at", at.path());
+                let why = format!("step {number}: {}: past versions are read-only", at.path());
                 return Err(Failure::new(ErrorCode::Forbidden, why));
             }
             let here = *datasource.get_or_insert_with(|| at.datasource());
             if here != at.datasource() {
                 let why = format!(
-                    "step {number}: {}: it lies in another datasource than the steps before; one batch changes one datasource",
+                    "step {number}: {}: it is in another datasource than the earlier steps; a \
+                     batch can change only one datasource",
                     at.path()
                 );
                 return Err(Failure::new(ErrorCode::AcrossDatasources, why));
@@ -439,7 +439,8 @@ fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
             && bytes.len() > INLINE_LENGTH_BYTES_MAX
         {
             let why = format!(
-                "step {number}: {}: {} bytes; a batch makes files of up to {INLINE_LENGTH_BYTES_MAX}, upload larger ones by themselves",
+                "step {number}: {}: {} bytes; a batch can write files of up to \
+                 {INLINE_LENGTH_BYTES_MAX} bytes, so upload larger files separately",
                 step.place().path(),
                 bytes.len()
             );

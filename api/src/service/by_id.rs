@@ -1,12 +1,13 @@
-//! Entries by their ids: where in the caller's workspaces an id leads.
+//! Finds an entry by id in the caller's workspaces.
 //!
-//! Invariant: an id that no workspace shows to the caller is answered as one that does not exist, whether it does or not.
+//! Invariant: an id outside the caller's workspaces is indistinguishable from one that does not
+//! exist.
 
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
+use skep_metadata::wire::meta::v1::WorkspaceRecord;
 use skep_placement::ids::{DatasourceId, EntryId};
-use skep_raft::wire::meta::v1::WorkspaceRecord;
 
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
@@ -15,18 +16,19 @@ use crate::limits;
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
 
-/// A workspace's root as the caller has it.
-struct Root {
+/// A workspace root as the caller sees it.
+struct VisibleRoot {
     place: Place,
     base: EntryId,
     writable: bool,
 }
 
-/// The place of an entry in a workspace that the caller may read; in one that it may also write, if there is one. A workspace is also found by its own id,
-/// as listings show its root under that.
+/// Finds an entry in a workspace that the caller may read, preferring a writable one. A workspace's
+/// own id resolves to its root, because listings show the root under that id.
 ///
 /// # Errors
-/// [`ErrorCode::NotFound`] where no workspace of the caller shows it; [`ErrorCode::Unavailable`] where a datasource that may have it does not answer.
+/// [`ErrorCode::NotFound`] if none of the caller's workspaces contains it;
+/// [`ErrorCode::Unavailable`] if a datasource that might contain it does not respond.
 pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
     let roots = roots(caller)?;
     if let Some(root) =
@@ -34,7 +36,7 @@ pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Plac
     {
         return Ok(root.place.clone());
     }
-    let mut by_datasource: BTreeMap<DatasourceId, Vec<Root>> = BTreeMap::new();
+    let mut by_datasource: BTreeMap<DatasourceId, Vec<VisibleRoot>> = BTreeMap::new();
     for root in roots {
         by_datasource.entry(root.place.datasource()).or_default().push(root);
     }
@@ -43,7 +45,7 @@ pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Plac
         .map(|(datasource, roots)| async move {
             (caller.service().locate(datasource, uuid, context).await, roots)
         })
-        .buffered(limits::DATASOURCES_ASKED);
+        .buffered(limits::DATASOURCE_LOOKUPS);
     let mut silent = None;
     while let Some((located, roots)) = answers.next().await {
         match located {
@@ -59,10 +61,10 @@ pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Plac
     Err(silent.unwrap_or_else(|| Failure::not_found(&uuid.to_string())))
 }
 
-/// [`place_of_uuid`] of an id as clients write it.
+/// Parses a UUID and calls [`place_of_uuid`].
 ///
 /// # Errors
-/// As there, and [`ErrorCode::BadRequest`] for a text that is no id.
+/// As [`place_of_uuid`], and [`ErrorCode::BadRequest`] for a malformed UUID.
 pub(crate) async fn place_of_text(caller: &Caller, uuid: &str) -> Result<Place, Failure> {
     let id = uuid::Uuid::parse_str(uuid).map_err(|_not_one| {
         Failure::new(ErrorCode::BadRequest, format!("{uuid:?} is not a UUID"))
@@ -70,7 +72,7 @@ pub(crate) async fn place_of_text(caller: &Caller, uuid: &str) -> Result<Place, 
     place_of_uuid(caller, EntryId(id.into_bytes())).await
 }
 
-/// The roots of all workspaces that the caller may read, in the order of slugs.
+/// Returns the roots of all workspaces that the caller may read, sorted by slug.
 ///
 /// # Errors
 /// [`ErrorCode::Unauthorized`], [`ErrorCode::Internal`].
@@ -78,8 +80,9 @@ pub(crate) fn readable_roots(caller: &Caller) -> Result<Vec<Place>, Failure> {
     Ok(roots(caller)?.into_iter().map(|root| root.place).collect())
 }
 
-/// The roots of all workspaces that the caller may read, in the order of slugs. One that this version cannot open shows nothing.
-fn roots(caller: &Caller) -> Result<Vec<Root>, Failure> {
+/// Returns the caller's readable roots, sorted by slug. Skips workspaces that this version cannot
+/// open.
+fn roots(caller: &Caller) -> Result<Vec<VisibleRoot>, Failure> {
     let mut workspaces: Vec<WorkspaceRecord> = caller.view().workspaces()?;
     workspaces.sort_by(|a, b| a.slug.cmp(&b.slug));
     let mut roots = Vec::new();
@@ -103,14 +106,15 @@ fn roots(caller: &Caller) -> Result<Vec<Root>, Failure> {
             )
         })?;
         let writable = caller.authorize::<WriteTree, Place>(place.clone()).is_ok();
-        roots.push(Root { place, base, writable });
+        roots.push(VisibleRoot { place, base, writable });
     }
     Ok(roots)
 }
 
-/// The entry's place below one of the roots, the first that is writable before others.
+/// Returns the entry's place under the first writable root that contains it, or else under the
+/// first readable one.
 fn best(
-    roots: &[Root],
+    roots: &[VisibleRoot],
     entry: EntryId,
     names: &[String],
     ancestors: &[EntryId],
@@ -131,7 +135,8 @@ fn best(
     Ok(found)
 }
 
-/// The names of an entry below a workspace's root; none if it lies elsewhere. The n-th name hangs on the n-th ancestor.
+/// Returns an entry's path relative to a workspace root, or `None` if it is outside the workspace.
+/// `names[n]` is a child of `ancestors[n]`.
 fn below_root<'a>(
     place: &Place,
     base: EntryId,
@@ -181,7 +186,7 @@ mod tests {
         assert_eq!(below(EntryId::ROOT, ENTRY), Some(names("a/b/c")));
         assert_eq!(below(FOLDER, ENTRY), Some(names("b/c")));
         assert_eq!(below(ENTRY, ENTRY), Some(Vec::new()), "the root itself");
-        assert_eq!(below(EntryId([6; 16]), ENTRY), None, "it lies elsewhere");
+        assert_eq!(below(EntryId([6; 16]), ENTRY), None, "it is outside the workspace");
     }
 
     #[test]
@@ -193,6 +198,6 @@ mod tests {
         let own = home_name(SignedIn::operator().identity().user);
         assert_eq!(of(&format!("{own}/x")), Some(names("x")));
         assert_eq!(of("somebody/x"), None);
-        assert_eq!(of("x"), None, "what lies beside the folders of users");
+        assert_eq!(of("x"), None, "it is outside the home folders");
     }
 }

@@ -1,78 +1,79 @@
-//! Reading and writing the bytes of files.
+//! Reads and writes file contents.
 //!
-//! Writing keeps the order that the whole system rests on: the bytes are durable first, then the rights are decided anew, then one command names them. Until
-//! then [`Written`] owns the bytes: an early return takes them back.
+//! A write follows the order that the whole system depends on: make the bytes durable, recheck the
+//! rights, then reference the bytes in one command. Until then [`Written`] owns the bytes, so an
+//! early return deletes them.
 
 use std::pin::Pin;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use skep_placement::ids::{DatasourceId, VersionId};
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     Command, ContentAnswer, ContentQuery, Entry, Precondition, PutFile, TreeCommand, VersionRecord,
     answer, command, query, tree_command,
 };
+use skep_placement::ids::{DatasourceId, VersionId};
 
 use super::tree::{StatRequest, absent_or_fault, is_folder, parent_fault};
-use super::{Service, command_of, id_bytes};
+use super::{Service, command_of, id_bytes, required};
 use crate::auth::rights::{Action, Authorized, ReadContent, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
-use crate::ports::{BodyError, ByteStream, ReadRequest, WriteRequest, Written};
+use crate::ports::{BodyError, ByteStream, ContentWriteRequest, ReadRequest, Written};
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 use crate::service::quota::Growth;
 use crate::{limits, metrics};
 
-/// Bodies up to this length lie in the metadata.
+/// Bodies up to this length are stored inline in the metadata.
 const INLINE_LENGTH_BYTES_MAX: u64 = skep_placement::limits::INLINE_LENGTH_BYTES_MAX as u64;
 
-/// A file as it comes.
+/// The options for writing a file.
 #[derive(Clone, Debug, Default)]
 pub struct PutRequest {
-    /// Bytes announced.
+    /// The length that the client declared, in bytes.
     pub expected_length: Option<u64>,
-    /// MD5 that the bytes must have.
+    /// The MD5 hash that the body must have.
     pub expected_md5: Option<[u8; 16]>,
-    /// As sent; empty: guessed from the name.
+    /// The media type as sent. If empty, it is guessed from the name.
     pub media_type: String,
-    /// Microseconds; 0: now.
+    /// The modification time in microseconds, or 0 for the current time.
     pub mtime: u64,
-    /// What must hold when it is committed.
+    /// The precondition, which is evaluated at commit.
     pub condition: Option<Precondition>,
-    /// Missing parents are made.
+    /// Creates missing parents.
     pub recursive: bool,
 }
 
-/// What was written.
+/// The result of writing a file.
 #[derive(Clone, Debug)]
-pub struct Put {
-    /// The file as it is now.
+pub struct PutResult {
+    /// The file after the write.
     pub entry: Entry,
-    /// It is new; else a new version.
+    /// True for a new file, false for a new version of an existing file.
     pub created: bool,
 }
 
-/// What to open of a file.
+/// The version and range of a file to open.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OpenRequest {
-    /// None: the current version.
+    /// The version to read, or `None` for the current one.
     pub version: Option<VersionId>,
-    /// First byte that will probably be read.
+    /// The expected offset of the read.
     pub offset: u64,
-    /// Bytes that will probably be read; 0: to the end.
+    /// The expected length of the read, or 0 to read to the end.
     pub length: u64,
 }
 
-/// A file that may be read.
+/// A file that is open for reading.
 #[derive(Debug)]
 pub struct OpenFile {
     service: Service,
     proof: Authorized<ReadContent, Place>,
     first: ContentAnswer,
     asked: OpenRequest,
-    /// The file.
+    /// The file's entry.
     pub entry: Entry,
-    /// Its version that was opened.
+    /// The opened version.
     pub version: VersionRecord,
 }
 
@@ -80,36 +81,39 @@ impl Service {
     /// Opens a file for reading.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::Gone`] for a version that was pruned; [`ErrorCode::Unavailable`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::Gone`] for a version that
+    /// was pruned; [`ErrorCode::Unavailable`].
     pub async fn open_file(
         &self,
         mut proof: Authorized<ReadContent, Place>,
         request: OpenRequest,
         context: &RequestContext,
     ) -> Result<OpenFile, Failure> {
-        let first = self.ask_content(&mut proof, request, context).await?;
-        let entry = first.entry.clone().unwrap_or_default();
+        let first = self.query_content(&mut proof, request, context).await?;
+        let entry = required(first.entry.clone(), "entry")?;
         if is_folder(&entry) {
             return Err(Failure::new(
                 ErrorCode::IsAFolder,
                 format!("{}: this is a folder, not a file", proof.subject().path()),
             ));
         }
-        let version = first.version.clone().unwrap_or_default();
+        let version = required(first.version.clone(), "version")?;
         Ok(OpenFile { service: self.clone(), proof, first, asked: request, entry, version })
     }
 
-    /// Reads the whole body and makes it a file, or a new version of one. A body that breaks off or has another length leaves nothing.
+    /// Stores the body as a new file or version. A body that is interrupted or has the wrong length
+    /// leaves nothing behind.
     ///
     /// # Errors
-    /// Everything of [`ErrorCode`] but faults of reading; after [`ErrorCode::Unknown`] the version may or may not be there.
+    /// Any [`ErrorCode`] except those specific to reads. After [`ErrorCode::Unknown`], the version
+    /// may or may not exist.
     pub async fn put_file(
         &self,
         mut proof: Authorized<WriteContent, Place>,
         request: PutRequest,
         body: ByteStream,
         context: &RequestContext,
-    ) -> Result<Put, Failure> {
+    ) -> Result<PutResult, Failure> {
         if proof.subject().is_workspace_root() {
             return Err(Failure::new(
                 ErrorCode::IsAFolder,
@@ -117,7 +121,8 @@ impl Service {
             ));
         }
         self.ensure_home(&mut proof, context).await?;
-        // What goes into the metadata is judged by the commit alone: there is nothing to save by a look before it.
+        // Inline bodies are so small that an early check would save nothing. The commit checks
+        // them.
         if request.expected_length.is_none_or(|length| length > INLINE_LENGTH_BYTES_MAX) {
             let growth = self
                 .refuse_early(&mut proof, request.condition.as_ref(), request.recursive, context)
@@ -138,7 +143,8 @@ impl Service {
         self.commit(proof, request, written, &context).await
     }
 
-    /// Refuses what cannot succeed before its bytes are read; says what it would add. The commit decides again.
+    /// Refuses a write that cannot succeed before its body is read. Otherwise returns how much it
+    /// would add. The commit repeats these checks.
     async fn refuse_early(
         &self,
         proof: &mut Authorized<WriteContent, Place>,
@@ -148,10 +154,10 @@ impl Service {
     ) -> Result<Growth, Failure> {
         let place = proof.subject().clone();
         let shown = place.path().to_string();
-        match self.look(proof, StatRequest::default(), context).await? {
+        match self.stat_creating_home(proof, StatRequest::default(), context).await? {
             Ok(entry) if is_folder(&entry) => Err(Failure::new(
                 ErrorCode::IsAFolder,
-                format!("{shown}: a folder of this name exists"),
+                format!("{shown}: a folder with this name exists"),
             )),
             Ok(entry) => match condition.filter(|condition| !may_hold(condition, &entry)) {
                 Some(_) => Err(Failure::new(
@@ -188,7 +194,7 @@ impl Service {
         body: ByteStream,
         context: &RequestContext,
     ) -> Result<Written, Failure> {
-        let writing = WriteRequest {
+        let writing = ContentWriteRequest {
             datasource: proof.subject().datasource(),
             actor: proof.actor(),
             expected_length: request.expected_length,
@@ -213,19 +219,20 @@ impl Service {
         (written.md5 != Some(expected)).then(|| {
             Failure::new(
                 ErrorCode::ChecksumMismatch,
-                "nothing was stored: the bytes that came do not have the MD5 that was sent; send the file again",
+                "nothing was stored: the received bytes do not match the MD5 in the request; \
+                 send the file again",
             )
         })
     }
 
-    /// Names what was written.
+    /// Commits the written content as a new version.
     async fn commit(
         &self,
         proof: Authorized<WriteContent, Place>,
         request: PutRequest,
         written: Written,
         context: &RequestContext,
-    ) -> Result<Put, Failure> {
+    ) -> Result<PutResult, Failure> {
         let place = proof.subject().clone();
         let what = tree_command::What::PutFile(self.put_command(&place, &request, &written));
         let what = command::What::Tree(TreeCommand { what: Some(what) });
@@ -237,7 +244,7 @@ impl Service {
         let proposed =
             proposed.map_err(|error| Failure::from(error).at(&place.path().to_string()))?;
         let created = proposed.done.created;
-        Ok(Put { entry: super::tree::entry_of(proposed, &place)?, created })
+        Ok(PutResult { entry: super::tree::entry_of(proposed, &place)?, created })
     }
 
     fn put_command(&self, place: &Place, request: &PutRequest, written: &Written) -> PutFile {
@@ -257,7 +264,7 @@ impl Service {
         }
     }
 
-    /// Why the content of a version that was there cannot be had.
+    /// Builds the failure for a version whose content was pruned.
     pub(crate) fn pruned(&self, place: &Place) -> Failure {
         let policy = self
             .policy_of(place.datasource())
@@ -268,7 +275,7 @@ impl Service {
         )
     }
 
-    /// The name of the policy by which the contents of a datasource go.
+    /// Returns the name of a datasource's versioning policy.
     pub(crate) fn policy_of(&self, datasource: DatasourceId) -> Option<String> {
         let view = self.metadata().system_stale();
         let policy = view
@@ -279,7 +286,7 @@ impl Service {
         policy.map(|policy| policy.name)
     }
 
-    async fn ask_content(
+    async fn query_content(
         &self,
         proof: &mut Authorized<ReadContent, Place>,
         request: OpenRequest,
@@ -297,7 +304,8 @@ impl Service {
             at: if request.version.is_some() { 0 } else { proof.subject().instant() },
             ..ContentQuery::default()
         };
-        let answer = self.ask(proof, query::What::Content(question), context).await?;
+        let answer =
+            self.query_creating_home(proof, query::What::Content(question), context).await?;
         match answer.what {
             Some(answer::What::Absence(absence)) if absence.pruned => {
                 Err(self.pruned(proof.subject()))
@@ -312,25 +320,27 @@ impl Service {
     }
 }
 
-/// Whether a condition can hold for an entry as it was seen; a quick look that saves reading a body in vain.
+/// Returns false if the condition certainly fails for this entry. This partial check avoids reading
+/// a body needlessly.
 pub(super) fn may_hold(condition: &Precondition, entry: &Entry) -> bool {
     let matches_any = condition.etags_any.is_empty() || condition.etags_any.contains(&entry.etag);
     !condition.must_not_exist && matches_any && !condition.etags_none.contains(&entry.etag)
 }
 
-/// How many names of a place's path have nothing yet.
+/// Returns the number of path components that do not exist yet.
 fn names_missing(place: &Place, found: u64) -> u64 {
     let names = u64::try_from(place.root_depth() + place.path().below().len()).unwrap_or(u64::MAX);
     names.saturating_sub(found)
 }
 
 impl OpenFile {
-    /// Bytes of the version.
+    /// Returns the version's size in bytes.
     pub(crate) fn size(&self) -> u64 {
         self.version.size
     }
 
-    /// The modification time, microseconds. Of the version that the entry shows it is the entry's: clients may have set it since.
+    /// Returns the modification time in microseconds. For the current version this is the entry's
+    /// time, which a client may have changed after the write.
     pub(crate) fn mtime(&self) -> u64 {
         if self.version.version == self.entry.version {
             self.entry.mtime
@@ -339,7 +349,7 @@ impl OpenFile {
         }
     }
 
-    /// The ETag without quotes: the version's id.
+    /// Returns the unquoted ETag, which is the version's id.
     pub(crate) fn etag(&self) -> String {
         VersionId::try_from(self.version.version.as_ref()).unwrap_or_default().to_string()
     }
@@ -349,7 +359,8 @@ impl OpenFile {
         self.proof.subject()
     }
 
-    /// Streams a range of the opened version; the caller has checked it against [`OpenFile::size`]. Whoever loses the right meanwhile loses the stream.
+    /// Streams a range of the opened version. The caller must have checked the range against
+    /// [`OpenFile::size`]. The stream fails if the user loses read access.
     pub(crate) async fn read(
         mut self,
         offset: u64,
@@ -360,7 +371,7 @@ impl OpenFile {
         if !self.covers(offset, length) {
             let pinned = VersionId::try_from(self.version.version.as_ref()).ok();
             let request = OpenRequest { version: pinned, offset, length };
-            self.first = self.service.ask_content(&mut self.proof, request, context).await?;
+            self.first = self.service.query_content(&mut self.proof, request, context).await?;
         }
         if length == 0 {
             return Ok(Box::pin(stream::empty()));
@@ -373,10 +384,10 @@ impl OpenFile {
             offset,
             length,
         });
-        Ok(watched(bytes, self.service, self.proof, context.clone()))
+        Ok(with_rights_checks(bytes, self.service, self.proof, context.clone()))
     }
 
-    /// True if the manifest's first page begins with the range.
+    /// Returns true if the manifest page that was already fetched can be used for this range.
     fn covers(&self, offset: u64, length: u64) -> bool {
         let end_asked = if self.asked.length == 0 {
             u64::MAX
@@ -388,20 +399,20 @@ impl OpenFile {
     }
 }
 
-/// Passes bytes on while the right to read them holds.
-fn watched(
+/// Wraps a stream so that it periodically rechecks the right to read.
+fn with_rights_checks(
     bytes: ByteStream,
     service: Service,
     proof: Authorized<ReadContent, Place>,
     context: RequestContext,
 ) -> ByteStream {
-    struct Open {
+    struct CheckedDownload {
         bytes: Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>> + Send>>,
         service: Service,
         proof: Authorized<ReadContent, Place>,
         context: RequestContext,
     }
-    let open = Open { bytes, service, proof, context };
+    let open = CheckedDownload { bytes, service, proof, context };
     Box::pin(stream::try_unfold(open, |mut open| async move {
         if open.proof.is_old() {
             let deadline = open.context.continued().deadline();
@@ -410,9 +421,13 @@ fn watched(
                 .renew_in_place(open.service.metadata(), open.service.now_micros(), deadline)
                 .await;
             if let Err(failure) = checked {
-                tracing::info!(request_id = %open.context.request_id, code = failure.code.name(), "a download ended: its right could not be decided again");
+                tracing::info!(
+                    request_id = %open.context.request_id,
+                    code = failure.code.name(),
+                    "aborted a download that could not be reauthorized"
+                );
                 return Err(BodyError::Broken(
-                    "the right to read it ended or could not be checked".to_owned(),
+                    "read access was revoked or could not be checked".to_owned(),
                 ));
             }
         }
@@ -429,7 +444,7 @@ fn watched(
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{Entry, Precondition};
+    use skep_metadata::wire::meta::v1::{Entry, Precondition};
 
     use super::may_hold;
 

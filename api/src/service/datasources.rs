@@ -1,32 +1,35 @@
-//! Datasources as administrators set them: the versioning policy, the quota, how far back history reaches, how long recycle bins keep.
+//! Administers datasource settings: the versioning policy, quotas, history retention and recycle
+//! bin limits.
 //!
-//! Invariant: what a change does not name stays as it is.
+//! Invariant: a change leaves all settings that it does not mention unchanged.
 
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{ChangeDatasource, DatasourceRecord, cluster_command};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{ChangeDatasource, DatasourceRecord, cluster_command};
 
 use super::Service;
-use super::policies::policy_named;
+use super::lookup::{datasource_named, policy_named};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 
-/// Changes of a datasource; none: stays.
+/// An update to a datasource. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DatasourceChange {
-    /// The Uuid of its versioning policy; empty: it has none any more, and of each file the current version alone is kept.
+    /// The Uuid of the versioning policy. An empty string removes the policy, so that only current
+    /// versions are kept.
     pub policy: Option<String>,
-    /// Stored bytes at most; 0: no limit.
+    /// The limit on stored bytes. 0 means unlimited.
     pub quota_bytes: Option<u64>,
-    /// Entries at most; 0: no limit.
+    /// The limit on entries. 0 means unlimited.
     pub quota_entries: Option<u64>,
-    /// How far back reads may go; at least a second.
+    /// The retention period for reads of the past. Must be at least one second.
     pub history_seconds: Option<u64>,
-    /// What lies longer in a recycle bin is deleted; 0: never.
+    /// The time after which recycled entries are deleted. 0 means never.
     pub recycle_seconds: Option<u64>,
-    /// Bytes that a recycle bin may hold, the oldest goes first; 0: no limit.
+    /// The size limit of a recycle bin, enforced by deleting the oldest entries. 0 means unlimited.
     pub recycle_bytes: Option<u64>,
-    /// With too few failure domains alive, devices of one domain count; else such writes are refused.
+    /// If true, writes may use several devices in one failure domain when too few domains are up.
+    /// Otherwise such writes are refused.
     pub degraded_writes_device: Option<bool>,
 }
 
@@ -43,7 +46,7 @@ impl Service {
         Ok(view.datasources()?)
     }
 
-    /// A datasource by its name, for administrators.
+    /// Looks up a datasource by name, for administrators.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`].
@@ -56,15 +59,17 @@ impl Service {
         datasource_named(view, name)
     }
 
-    /// Changes a datasource. A new policy has every file looked at anew.
+    /// Updates a datasource. A new policy is applied to all existing files.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] for an unknown datasource or policy, [`ErrorCode::BadRequest`] for a history of nothing; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`] for an unknown datasource or policy; [`ErrorCode::BadRequest`] for a
+    /// history of zero seconds; [`ErrorCode::Unknown`].
     pub async fn change_datasource(
         &self,
         proof: Authorized<Administer, Cluster>,
         view: &SystemView,
-        (name, change): (&str, DatasourceChange),
+        name: &str,
+        change: DatasourceChange,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let record = datasource_named(view, name)?;
@@ -75,13 +80,6 @@ impl Service {
     }
 }
 
-/// The datasource of a name.
-pub(crate) fn datasource_named(view: &SystemView, name: &str) -> Result<DatasourceRecord, Failure> {
-    view.datasource_by_name(name)?.ok_or_else(|| {
-        Failure::new(ErrorCode::NotFound, format!("there is no datasource named {name}"))
-    })
-}
-
 fn command_of_change(
     view: &SystemView,
     record: &DatasourceRecord,
@@ -90,7 +88,8 @@ fn command_of_change(
     if change.history_seconds == Some(0) {
         return Err(Failure::new(
             ErrorCode::BadRequest,
-            "history reaches back a second at least; 604800 seconds are a week, the default",
+            "history must be kept for at least one second; the default is 604800 seconds (one \
+             week)",
         ));
     }
     let policy = match change.policy.as_deref() {
@@ -112,15 +111,15 @@ fn command_of_change(
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::store::{MemoryStore, StateStore};
-    use skep_raft::system_view::SystemView;
-    use skep_raft::wire::meta::v1::{ChangeDatasource, DatasourceRecord};
+    use skep_metadata::store::{MemoryStore, StateStore};
+    use skep_metadata::system_view::SystemView;
+    use skep_metadata::wire::meta::v1::{ChangeDatasource, DatasourceRecord};
 
     use super::{DatasourceChange, command_of_change};
     use crate::error_code::ErrorCode;
 
     #[test]
-    fn what_is_not_named_stays() {
+    fn omitted_fields_stay_unchanged() {
         let view = SystemView::new(MemoryStore::new().snapshot());
         let record = DatasourceRecord {
             id: 3,
@@ -131,19 +130,19 @@ mod tests {
             ..DatasourceRecord::default()
         };
         let of = |change| command_of_change(&view, &record, change);
-        let nothing = of(DatasourceChange::default()).expect("nothing is wrong");
+        let nothing = of(DatasourceChange::default()).expect("the change is valid");
         assert_eq!(nothing, ChangeDatasource { datasource: 3, ..ChangeDatasource::default() });
         let entries =
             of(DatasourceChange { quota_entries: Some(0), ..DatasourceChange::default() })
-                .expect("nothing is wrong");
+                .expect("the change is valid");
         assert_eq!(
             (entries.quota_bytes, entries.quota_entries),
             (None, Some(0)),
-            "another change of the bytes lasts"
+            "a concurrent change to the byte quota is preserved"
         );
         let recycle =
             of(DatasourceChange { recycle_seconds: Some(9), ..DatasourceChange::default() })
-                .expect("nothing is wrong");
+                .expect("the change is valid");
         assert_eq!(
             (recycle.recycle_seconds, recycle.recycle_bytes, recycle.degraded_writes_device),
             (Some(9), None, None)
@@ -152,11 +151,11 @@ mod tests {
             degraded_writes_device: Some(true),
             ..DatasourceChange::default()
         })
-        .expect("nothing is wrong");
+        .expect("the change is valid");
         assert_eq!((degraded.degraded_writes_device, degraded.recycle_seconds), (Some(true), None));
         let cleared =
             of(DatasourceChange { policy: Some(String::new()), ..DatasourceChange::default() })
-                .expect("nothing is wrong");
+                .expect("the change is valid");
         assert!(cleared.clear_policy && cleared.policy.is_empty());
         let none = of(DatasourceChange { history_seconds: Some(0), ..DatasourceChange::default() })
             .expect_err("refused");

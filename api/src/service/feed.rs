@@ -1,16 +1,20 @@
-//! Following the changes of a workspace: from a position on, in commit order, at any node.
+//! The change feed of a workspace. Clients follow it in commit order, from any position and on any
+//! node.
 //!
-//! Invariants: a position names what was told and nothing else, so whoever goes on from one misses nothing and is told nothing twice; what the feed no longer
-//! reaches is said, never passed over. Nobody is told of what the right to read does not cover.
+//! Invariants:
+//! - A position identifies exactly the changes delivered so far, so resuming from it neither misses
+//!   nor repeats a change.
+//! - If the feed no longer reaches back to a position, the gap is reported, never skipped.
+//! - A follower only receives changes that it has the right to read.
 
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use skep_placement::ids::{EntryId, GroupId, VersionId};
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangesPage, ChangesQuery, EntryKind, EntryPlace, FeedChange, answer, query,
 };
+use skep_placement::ids::{EntryId, GroupId, VersionId};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -23,7 +27,8 @@ use crate::request_context::RequestContext;
 use crate::service::metadata::VisibleNotes;
 use crate::service::place::Place;
 
-/// A place in the feed of a datasource: the generation of its group, an index of its log, and a number within that entry.
+/// A position in a datasource's feed: the group's generation, a log index, and a sequence number
+/// within that log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FeedPosition {
     generation: u64,
@@ -32,7 +37,7 @@ pub struct FeedPosition {
 }
 
 impl FeedPosition {
-    /// Behind everything that an entry told.
+    /// Returns the position after all changes of a log entry.
     fn after(generation: u64, index: u64) -> Self {
         Self { generation, index, sub: u32::MAX }
     }
@@ -63,33 +68,36 @@ impl FromStr for FeedPosition {
             }
             _malformed => Err(Failure::new(
                 ErrorCode::BadRequest,
-                format!("position: {text:?} is none; send one as it was answered, or none for now"),
+                format!(
+                    "position: {text:?} is invalid; send a position from an earlier response, \
+                     or omit it to start from now"
+                ),
             )),
         }
     }
 }
 
-/// What a change is for who follows a workspace.
+/// The kind of a change, from the follower's point of view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ToldKind {
-    /// It came to be there, or came in from where the follower does not see.
+pub enum FeedEventKind {
+    /// The entry was created, or moved in from outside the workspace.
     Create,
     /// A file has a new current version.
     UpdateContent,
-    /// It has another place in the workspace.
+    /// The entry was moved or renamed within the workspace.
     UpdatePath,
-    /// Its times, or what the program notes on it.
+    /// The entry's times, locks or application notes changed.
     UpdateMeta,
-    /// What people note on it.
+    /// The entry's user-defined notes changed.
     UpdateUserMeta,
-    /// It is gone, or went to where the follower does not see.
+    /// The entry was deleted, or moved out of the workspace.
     Delete,
 }
 
-impl ToldKind {
-    /// As clients know it.
+impl FeedEventKind {
+    /// Returns the name that clients see.
     ///
-    /// Public: a name.
+    /// Public: it only returns a constant.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -103,56 +111,59 @@ impl ToldKind {
     }
 }
 
-/// A change.
+/// A change as delivered to a follower.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
-    /// Behind it.
+pub struct FeedEvent {
+    /// The position just after this change.
     pub position: FeedPosition,
-    /// What it is.
-    pub kind: ToldKind,
-    /// What it is about.
+    /// The kind of change.
+    pub kind: FeedEventKind,
+    /// The entry that changed.
     pub entry: EntryId,
-    /// A folder.
+    /// True if the entry is a folder.
     pub is_folder: bool,
-    /// `slug/…` of where it is right after the change, by the folders' names of that moment; the slug alone for the workspace's root; none: not in the workspace.
+    /// The path (`slug/…`) right after the change, using the folder names of that moment. For the
+    /// workspace root it is just the slug. `None` if the entry is no longer in the workspace.
     pub path: Option<String>,
-    /// `slug/…` of where it was, if elsewhere.
+    /// The previous path, if the entry left it.
     pub path_was: Option<String>,
-    /// The folder that it is in; none: it is not in the workspace, or is its root.
+    /// The parent folder. `None` if the entry is the root or is outside the workspace.
     pub parent: Option<EntryId>,
-    /// The folder that it was in, if it was elsewhere in the workspace.
+    /// The previous parent, if the entry was elsewhere in the workspace.
     pub parent_was: Option<EntryId>,
-    /// Bytes of a file.
+    /// The file's size in bytes.
     pub size: u64,
-    /// Microseconds.
+    /// The modification time in microseconds.
     pub mtime: u64,
     /// A file's current version.
     pub version: Option<VersionId>,
-    /// Of a note.
+    /// The namespace of the changed note, if any.
     pub namespace: String,
-    /// Who changed it.
+    /// The user who made the change.
     pub login: String,
-    /// When, in microseconds.
+    /// The time of the change in microseconds.
     pub stamp: u64,
-    /// A folder that came in from where the follower does not see: what lies in it was not told, list it.
-    pub list_anew: bool,
+    /// True for a folder that was moved in from outside the workspace. Its members get no events,
+    /// so the client must list it.
+    pub needs_listing: bool,
 }
 
-/// What a follower got.
+/// The result of polling the feed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Followed {
-    /// Changes in their order; none if none came in time.
+pub enum FeedPoll {
+    /// The next changes.
     Changes {
-        /// The changes.
-        changes: Vec<Told>,
-        /// More are there already.
+        /// The changes in commit order. Empty if the wait timed out.
+        changes: Vec<FeedEvent>,
+        /// True if more changes are already available.
         more: bool,
     },
-    /// The feed does not reach back to the position any more, or the group was recovered since: list everything, then go on from the new position.
-    Anew,
+    /// The position has expired, or the group has been recovered since. The client must list
+    /// everything and then continue from the new position.
+    ResyncRequired,
 }
 
-/// Somebody who follows a workspace.
+/// A cursor over a workspace's feed.
 #[derive(Debug)]
 pub struct Follower {
     service: Service,
@@ -162,10 +173,11 @@ pub struct Follower {
 }
 
 impl Service {
-    /// Begins to follow a workspace behind a position; without one, behind everything that there is now.
+    /// Starts following a workspace after `position`, or from the current end if it is `None`.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for a place that is not a workspace of now; [`ErrorCode::Unavailable`].
+    /// [`ErrorCode::BadRequest`] if the place is in the past or is not a workspace root;
+    /// [`ErrorCode::Unavailable`].
     pub async fn follow(
         &self,
         proof: Authorized<ReadTree, Place>,
@@ -174,7 +186,7 @@ impl Service {
     ) -> Result<Follower, Failure> {
         if !proof.subject().is_workspace_root() || proof.subject().instant() != 0 {
             let why = format!(
-                "{}: changes are told of a whole workspace as it is now; name it alone",
+                "{}: only a whole workspace can be followed; send its slug without a path or time",
                 proof.subject().path()
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
@@ -184,7 +196,7 @@ impl Service {
         let mut follower =
             Follower { service: self.clone(), proof, context: context.clone(), position: begin };
         if position.is_none() {
-            let page = follower.ask(begin, 1).await?;
+            let page = follower.query_page(begin, 1).await?;
             follower.position = FeedPosition::after(page.generation, page.end_index);
         }
         Ok(follower)
@@ -192,7 +204,7 @@ impl Service {
 }
 
 impl Follower {
-    /// Behind what was told so far.
+    /// Returns the position after the changes delivered so far.
     pub(crate) fn position(&self) -> FeedPosition {
         self.position
     }
@@ -201,14 +213,15 @@ impl Follower {
         self.proof.subject()
     }
 
-    /// The next changes, at most so many; waits for the first so long.
+    /// Returns up to `limit` changes, waiting up to `wait` for the first.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for a position that the group has not come to; whatever the rights say now; [`ErrorCode::Unavailable`].
+    /// [`ErrorCode::BadRequest`] if the position is ahead of the group; any authorization error;
+    /// [`ErrorCode::Unavailable`].
     ///
     /// # Cancel safety
-    /// Dropped, it has told nothing and stays where it was.
-    pub(crate) async fn next(&mut self, limit: u32, wait: Duration) -> Result<Followed, Failure> {
+    /// Dropping the future leaves the position unchanged.
+    pub(crate) async fn next(&mut self, limit: u32, wait: Duration) -> Result<FeedPoll, Failure> {
         let until = Instant::now() + wait;
         let mut applied = self.service.metadata().watch_applied(self.group());
         loop {
@@ -223,59 +236,64 @@ impl Follower {
                 applied.borrow_and_update();
             }
             let looked_at = Instant::now();
-            match self.look(limit).await? {
-                Followed::Changes { changes, more: false }
+            match self.read_available(limit).await? {
+                FeedPoll::Changes { changes, more: false }
                     if changes.is_empty() && Instant::now() < until => {}
-                told => return Ok(told),
+                poll => return Ok(poll),
             }
             pause(&mut applied, looked_at, until).await;
         }
     }
 
-    /// Looks once. Goes on while a page has nothing for this follower.
-    async fn look(&mut self, limit: u32) -> Result<Followed, Failure> {
+    /// Reads the available changes without waiting, skipping those that this follower cannot see.
+    async fn read_available(&mut self, limit: u32) -> Result<FeedPoll, Failure> {
         let mut changes = Vec::new();
         let mut position = self.position;
         let mut pages = 0;
         loop {
-            let told = u32::try_from(changes.len()).unwrap_or(u32::MAX);
-            let page = self.ask(position, limit.saturating_sub(told).max(1)).await?;
+            let count = u32::try_from(changes.len()).unwrap_or(u32::MAX);
+            let page = self.query_page(position, limit.saturating_sub(count).max(1)).await?;
             if page.generation == position.generation && position.index > page.end_index {
                 let why = format!(
-                    "position: {position} is ahead of this datasource, whose last one is {}",
+                    "position: {position} is ahead of this datasource, whose last index is {}",
                     page.end_index
                 );
                 return Err(Failure::new(ErrorCode::BadRequest, why));
             }
             if page.generation < position.generation {
                 let why = format!(
-                    "position: {position} is of a generation that this datasource has not come to"
+                    "position: {position} belongs to a generation that this datasource has not \
+                     reached"
                 );
                 return Err(Failure::new(ErrorCode::BadRequest, why));
             }
             if page.too_old || page.generation != position.generation {
                 self.position = FeedPosition::after(page.generation, page.end_index);
-                return Ok(Followed::Anew);
+                return Ok(FeedPoll::ResyncRequired);
             }
             position = FeedPosition {
                 generation: page.generation,
                 index: page.last_index,
                 sub: page.last_sub,
             };
-            let told = page.changes.into_iter().filter(|shown| self.may_hear(shown));
-            let told =
-                told.filter_map(|shown| told_of(self.place(), page.generation, shown)).collect();
-            changes.extend(self.readable(told).await?);
+            let events = page.changes.into_iter().filter(|shown| self.may_see(shown));
+            let events =
+                events.filter_map(|shown| event_of(self.place(), page.generation, shown)).collect();
+            changes.extend(self.readable(events).await?);
             pages += 1;
-            let is_full = u32::try_from(changes.len()).is_ok_and(|told| told >= limit);
+            let is_full = u32::try_from(changes.len()).is_ok_and(|count| count >= limit);
             if !page.more || is_full || pages == limits::FEED_PAGES {
                 self.position = position;
-                return Ok(Followed::Changes { changes, more: page.more });
+                return Ok(FeedPoll::Changes { changes, more: page.more });
             }
         }
     }
 
-    async fn ask(&mut self, behind: FeedPosition, limit: u32) -> Result<ChangesPage, Failure> {
+    async fn query_page(
+        &mut self,
+        behind: FeedPosition,
+        limit: u32,
+    ) -> Result<ChangesPage, Failure> {
         let question = ChangesQuery {
             after_index: behind.index,
             after_sub: behind.sub,
@@ -284,7 +302,11 @@ impl Follower {
         };
         let answer = self
             .service
-            .ask(&mut self.proof, query::What::Changes(question), &self.context.continued())
+            .query_creating_home(
+                &mut self.proof,
+                query::What::Changes(question),
+                &self.context.continued(),
+            )
             .await?;
         match answer.what {
             Some(answer::What::Changes(page)) => Ok(page),
@@ -292,29 +314,30 @@ impl Follower {
         }
     }
 
-    /// Whether a change is not of what another user noted for itself.
-    fn may_hear(&self, shown: &FeedChange) -> bool {
+    /// Returns false for a change to another user's private note.
+    fn may_see(&self, shown: &FeedChange) -> bool {
         let owner = shown.change.as_ref().map(|change| change.owner.as_ref()).unwrap_or_default();
         owner.is_empty() || owner == self.proof.who().identity().user.0.as_slice()
     }
 
-    /// Leaves out notes under names that the follower may not read.
-    async fn readable(&self, told: Vec<Told>) -> Result<Vec<Told>, Failure> {
-        if told.iter().all(|told| told.namespace.is_empty()) {
-            return Ok(told);
+    /// Removes changes to notes in namespaces that the follower may not read.
+    async fn readable(&self, events: Vec<FeedEvent>) -> Result<Vec<FeedEvent>, Failure> {
+        if events.iter().all(|event| event.namespace.is_empty()) {
+            return Ok(events);
         }
         let view = self.service.metadata().system(self.context.continued().deadline()).await?;
         let mut notes = VisibleNotes::new(view, self.proof.who().identity().clone());
-        let mut readable = Vec::with_capacity(told.len());
-        for told in told {
-            if told.namespace.is_empty() || notes.may_read(&told.namespace)? {
-                readable.push(told);
+        let mut readable = Vec::with_capacity(events.len());
+        for event in events {
+            if event.namespace.is_empty() || notes.may_read(&event.namespace)? {
+                readable.push(event);
             }
         }
         Ok(readable)
     }
 
-    /// The workspace may have been given another root since it is followed. The view is as new as that of the last decision.
+    /// Fails if the workspace's root has changed since following started. The local view is at
+    /// least as recent as the last authorization decision.
     fn check_place(&self) -> Result<(), Failure> {
         let (was, path) = (self.place(), self.place().path().clone());
         let is = Place::find(&self.service.metadata().system_stale(), self.proof.who(), path)?;
@@ -322,7 +345,8 @@ impl Follower {
             return Ok(());
         }
         let why = format!(
-            "{}: the workspace leads elsewhere now; list it anew and follow it from now on",
+            "{}: the workspace's root has changed; list it again and follow it from the current \
+             position",
             was.path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
@@ -333,10 +357,12 @@ impl Follower {
     }
 }
 
-/// Waits until the group has applied something more, or the time is over; where the node has no replica that would tell, a moment.
+/// Waits until the group applies another entry or the deadline passes. Without a local replica to
+/// watch, sleeps for the polling interval.
 async fn pause(applied: &mut Option<watch::Receiver<u64>>, looked_at: Instant, until: Instant) {
     let Some(receiver) = applied else {
-        return tokio::time::sleep_until((Instant::now() + limits::FEED_LOOK).min(until)).await;
+        return tokio::time::sleep_until((Instant::now() + limits::FEED_POLL_INTERVAL).min(until))
+            .await;
     };
     match tokio::time::timeout_at(
         until.min(Instant::now() + limits::STREAM_RIGHTS_CHECK),
@@ -344,31 +370,36 @@ async fn pause(applied: &mut Option<watch::Receiver<u64>>, looked_at: Instant, u
     )
     .await
     {
-        // A change after a silence is told at once; of many that come together one look serves all.
+        // Deliver the first change after a quiet period at once, but coalesce bursts into one
+        // query.
         Ok(Ok(())) => tokio::time::sleep_until((looked_at + limits::FEED_PAUSE).min(until)).await,
         Ok(Err(_replica_ended)) => *applied = None,
         Err(_nothing_came) => {}
     }
 }
 
-/// A change as the follower of a workspace is told it; none if it is nothing for it.
-fn told_of(place: &Place, generation: u64, shown: FeedChange) -> Option<Told> {
+/// Converts a stored change into an event, or returns `None` if the follower cannot see it.
+fn event_of(place: &Place, generation: u64, shown: FeedChange) -> Option<FeedEvent> {
     let change = shown.change?;
     let is_folder = change.entry_kind == i32::from(EntryKind::Folder);
-    // The workspace's root stands under no name in it; what is noted at it, its time and its locks are told of the slug alone.
+    // The root has no name inside its workspace, so changes to its notes, time and locks are
+    // reported under the bare slug.
     let is_root = shown.is_within && !shown.to_inside;
     let is_there = shown.to_inside
         || (is_root
             && matches!(change.kind(), ChangeKind::Meta | ChangeKind::Times | ChangeKind::Lock));
     let kind = match (change.kind(), is_there, shown.from_inside) {
-        (ChangeKind::Moved, true, true) => ToldKind::UpdatePath,
-        (ChangeKind::Created, true, _) | (ChangeKind::Moved, true, false) => ToldKind::Create,
-        (ChangeKind::Moved | ChangeKind::Deleted, false, true) => ToldKind::Delete,
-        (ChangeKind::NewVersion, true, _) => ToldKind::UpdateContent,
-        (ChangeKind::Times | ChangeKind::Lock, true, _) => ToldKind::UpdateMeta,
-        (ChangeKind::Meta, true, _) if is_of_people(&change.namespace) => ToldKind::UpdateUserMeta,
-        (ChangeKind::Meta, true, _) => ToldKind::UpdateMeta,
-        // Where the workspace's root hangs, which nobody sees in it, or nothing that is seen.
+        (ChangeKind::Moved, true, true) => FeedEventKind::UpdatePath,
+        (ChangeKind::Created, true, _) | (ChangeKind::Moved, true, false) => FeedEventKind::Create,
+        (ChangeKind::Moved | ChangeKind::Deleted, false, true) => FeedEventKind::Delete,
+        (ChangeKind::NewVersion, true, _) => FeedEventKind::UpdateContent,
+        (ChangeKind::Times | ChangeKind::Lock, true, _) => FeedEventKind::UpdateMeta,
+        (ChangeKind::Meta, true, _) if is_user_namespace(&change.namespace) => {
+            FeedEventKind::UpdateUserMeta
+        }
+        (ChangeKind::Meta, true, _) => FeedEventKind::UpdateMeta,
+        // The change is invisible from inside the workspace. A move of the root itself is one
+        // example.
         _other => return None,
     };
     let is_move = change.kind() == ChangeKind::Moved;
@@ -378,7 +409,7 @@ fn told_of(place: &Place, generation: u64, shown: FeedChange) -> Option<Told> {
     let shown_path = |names: &[String]| {
         if is_root { slug.to_owned() } else { format!("{slug}/{}", names.join("/")) }
     };
-    Some(Told {
+    Some(FeedEvent {
         position: FeedPosition { generation, index: shown.index, sub: shown.sub },
         kind,
         entry: EntryId::try_from(change.entry.as_ref()).unwrap_or_default(),
@@ -393,13 +424,13 @@ fn told_of(place: &Place, generation: u64, shown: FeedChange) -> Option<Told> {
         namespace: change.namespace,
         login: change.actor.map(|actor| actor.login).unwrap_or_default(),
         stamp: change.stamp,
-        list_anew: is_folder && is_move && kind == ToldKind::Create,
+        needs_listing: is_folder && is_move && kind == FeedEventKind::Create,
     })
 }
 
-/// Whether a namespace holds what people note.
-fn is_of_people(namespace: &str) -> bool {
-    use skep_raft::state::namespace;
+/// Returns true if the namespace holds user-defined notes.
+fn is_user_namespace(namespace: &str) -> bool {
+    use skep_metadata::state::namespace;
     namespace.starts_with(namespace::OWN_PREFIX) || namespace::built_in_of(namespace).is_some()
 }
 

@@ -1,15 +1,15 @@
 //! Users, their passwords, and their rights on workspaces.
 
-use skep_placement::ids::{GroupId, RecordId};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     DeleteUser, GrantRecord, IdentityCommand, Permission, PutGrant, PutUser, SetPassword,
     UserRecord, command, identity_command,
 };
+use skep_placement::ids::{GroupId, RecordId};
 
 use super::name::check_login;
 use super::{Service, id_bytes, is_outdated};
-use crate::auth::authenticator::{Asking, Authenticator};
+use crate::auth::authenticator::{Authenticator, SignInContext};
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeAccount, Cluster, ReadAccount, Subject,
 };
@@ -17,45 +17,46 @@ use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::service::lookup::workspace_named;
 
-/// A new user.
+/// The settings of a new user.
 #[derive(Clone, Debug)]
 pub struct UserRequest {
-    /// Unique.
+    /// The login, which must be unique.
     pub login: String,
-    /// Its password; none: cannot sign in by one.
+    /// The password. If `None`, the user cannot sign in with a password.
     pub password: Option<Secret>,
-    /// An administrator.
+    /// True for an administrator.
     pub admin: bool,
-    /// For people.
+    /// The name shown to other people.
     pub display_name: String,
-    /// For people.
+    /// The user's email address.
     pub email: String,
-    /// Logical bytes in each folder of the user's own; 0: no limit.
+    /// The limit on logical bytes in each of the user's home folders. 0 means unlimited.
     pub quota_bytes: u64,
-    /// Entries in each folder of the user's own; 0: no limit.
+    /// The limit on entries in each of the user's home folders. 0 means unlimited.
     pub quota_entries: u64,
 }
 
-/// Changes of a user that an administrator makes; none: stays.
+/// An administrator's update to a user. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct UserChange {
-    /// An administrator.
+    /// True for an administrator.
     pub admin: Option<bool>,
-    /// Cannot sign in.
+    /// True to prevent the user from signing in.
     pub disabled: Option<bool>,
-    /// For people.
+    /// The name shown to other people.
     pub display_name: Option<String>,
-    /// For people.
+    /// The user's email address.
     pub email: Option<String>,
-    /// Logical bytes in each folder of the user's own; 0: no limit.
+    /// The limit on logical bytes in each of the user's home folders. 0 means unlimited.
     pub quota_bytes: Option<u64>,
-    /// Entries in each folder of the user's own; 0: no limit.
+    /// The limit on entries in each of the user's home folders. 0 means unlimited.
     pub quota_entries: Option<u64>,
 }
 
 impl UserChange {
-    /// Returns the record with what is changed.
+    /// Applies the update to a record.
     fn of(&self, was: UserRecord) -> UserRecord {
         UserRecord {
             admin: self.admin.unwrap_or(was.admin),
@@ -69,8 +70,37 @@ impl UserChange {
     }
 }
 
+/// An administrator's request to set a user's password.
+#[derive(Clone, Debug)]
+pub struct PasswordReset<'a> {
+    /// The user's login.
+    pub login: &'a str,
+    /// The new password.
+    pub password: Secret,
+}
+
+/// A user's request to change their own password.
+#[derive(Clone, Debug)]
+pub struct PasswordChange {
+    /// The current password, which is checked first.
+    pub old: Secret,
+    /// The new password.
+    pub new: Secret,
+}
+
+/// A user's permission on a workspace.
+#[derive(Clone, Copy, Debug)]
+pub struct WorkspaceGrant<'a> {
+    /// The user's login.
+    pub login: &'a str,
+    /// The workspace's slug.
+    pub slug: &'a str,
+    /// The permission to grant, or `None` to revoke the grant.
+    pub permission: Option<Permission>,
+}
+
 impl Service {
-    /// Looks at an account, one's own.
+    /// Returns the caller's own account.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`].
@@ -83,7 +113,7 @@ impl Service {
         view.user(id)?.ok_or_else(|| Failure::not_found(&id.to_string()))
     }
 
-    /// Lists users in the order of logins, those after `after`.
+    /// Lists users sorted by login, starting after `after`.
     ///
     /// # Errors
     /// [`ErrorCode::Internal`] for a damaged record.
@@ -96,10 +126,11 @@ impl Service {
         Ok(view.users(after, limits::USERS_LISTED)?)
     }
 
-    /// Makes a user.
+    /// Creates a user.
     ///
     /// # Errors
-    /// [`ErrorCode::AlreadyExists`], [`ErrorCode::NameInvalid`], [`ErrorCode::BadRequest`] for a weak password; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::AlreadyExists`], [`ErrorCode::NameInvalid`], [`ErrorCode::BadRequest`] for a
+    /// weak password; [`ErrorCode::Unknown`].
     pub async fn create_user(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -129,14 +160,16 @@ impl Service {
         Ok(id)
     }
 
-    /// Changes a user. What others change at the same time lasts, too.
+    /// Updates a user without overwriting concurrent updates.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`]; [`ErrorCode::Conflict`] if others never stop changing the user; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`]; [`ErrorCode::Conflict`] if conflicts persist until the deadline;
+    /// [`ErrorCode::Unknown`].
     pub async fn change_user(
         &self,
         proof: Authorized<Administer, Cluster>,
-        (login, change): (&str, UserChange),
+        login: &str,
+        change: UserChange,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         loop {
@@ -151,7 +184,7 @@ impl Service {
         }
     }
 
-    /// Removes a user with its grants and tokens; its files stay.
+    /// Deletes a user with their grants and tokens. Their files are kept.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
@@ -173,20 +206,22 @@ impl Service {
         self.propose_identity(&proof, identity_command::What::DeleteUser(delete), context).await
     }
 
-    /// Sets anybody's password; also the way back after a lost administrator's password. Ends all sessions and personal tokens of the account, as an
-    /// administrator does this where somebody else may know its secrets.
+    /// Resets any user's password, including a lost administrator password. Revokes all sessions
+    /// and personal tokens of the account, because it may have been compromised.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::BadRequest`] for a weak password; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::BadRequest`] for a weak password;
+    /// [`ErrorCode::Unknown`].
     pub async fn reset_password(
         &self,
         proof: Authorized<Administer, Cluster>,
         authenticator: &Authenticator,
-        (view, login, password): (&SystemView, &str, Secret),
+        view: &SystemView,
+        reset: PasswordReset<'_>,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        let user = by_login(view, login)?;
-        let password_phc = authenticator.passwords().hash(password, self.random()).await?;
+        let user = by_login(view, reset.login)?;
+        let password_phc = authenticator.passwords().hash(reset.password, self.random()).await?;
         let set = SetPassword { user: user.id, password_phc, revision_was: 0, end_tokens: true };
         self.propose_identity(&proof, identity_command::What::SetPassword(set), context).await
     }
@@ -194,18 +229,20 @@ impl Service {
     /// Changes one's own password after checking the old one. Ends all sessions of the account.
     ///
     /// # Errors
-    /// [`ErrorCode::Unauthorized`] for a wrong old password, [`ErrorCode::BadRequest`] for a weak new one; [`ErrorCode::Conflict`] if the account was changed
-    /// meanwhile; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::Unauthorized`] for a wrong old password, [`ErrorCode::BadRequest`] for a weak
+    /// new one; [`ErrorCode::Conflict`] if the account was changed meanwhile;
+    /// [`ErrorCode::Unknown`].
     pub async fn change_own_password(
         &self,
         proof: Authorized<ChangeAccount, Account>,
         authenticator: &Authenticator,
-        (asking, old, new): (Asking<'_>, Secret, Secret),
+        asking: SignInContext<'_>,
+        change: PasswordChange,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let login = proof.who().identity().login.clone();
-        let checked = authenticator.by_password(&login, &old, asking).await?;
-        let password_phc = authenticator.passwords().hash(new, self.random()).await?;
+        let checked = authenticator.by_password(&login, &change.old, asking).await?;
+        let password_phc = authenticator.passwords().hash(change.new, self.random()).await?;
         let revision_was = checked.identity().revision;
         let set = SetPassword {
             user: id_bytes(proof.subject().0.0),
@@ -230,7 +267,7 @@ impl Service {
         Ok(view.grants_of(record_id(&user.id))?)
     }
 
-    /// Gives a user rights on a workspace, or takes them.
+    /// Grants a user rights on a workspace, or revokes them.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`] for an unknown login or slug; [`ErrorCode::Unknown`].
@@ -238,13 +275,12 @@ impl Service {
         &self,
         proof: Authorized<Administer, Cluster>,
         view: &SystemView,
-        (login, slug, permission): (&str, &str, Option<Permission>),
+        grant: WorkspaceGrant<'_>,
         context: &RequestContext,
     ) -> Result<(), Failure> {
+        let WorkspaceGrant { login, slug, permission } = grant;
         let user = by_login(view, login)?;
-        let workspace = view.workspace_by_slug(slug)?.ok_or_else(|| {
-            Failure::new(ErrorCode::NotFound, format!("there is no workspace {slug}"))
-        })?;
+        let workspace = workspace_named(view, slug)?;
         let put = PutGrant {
             user: user.id,
             workspace: workspace.id,

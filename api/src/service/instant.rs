@@ -1,25 +1,26 @@
-//! Instants as clients name them, as the stamps that groups know.
+//! Converts between the instants that clients send and the stamps that groups use.
 
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::error_code::{ErrorCode, Failure};
 
-/// How far ahead of this node's clock an instant may lie: a client's clock is not ours.
+/// The allowance for client clocks that run ahead of this node's clock.
 const AHEAD_MICROS: u64 = 60 * 1_000_000;
 
-/// Reads RFC 3339 (`2026-11-20T08:00:00Z`) or Unix time in seconds, with a fraction or without.
+/// Parses RFC 3339 (`2026-11-20T08:00:00Z`), or Unix seconds with an optional fraction.
 ///
-/// Public: a pure function of a text.
+/// Public: it is a pure function.
 ///
 /// # Errors
-/// [`ErrorCode::BadRequest`] for what is neither, or before 1970.
+/// [`ErrorCode::BadRequest`] for any other format, or a time before 1970.
 pub fn parse(text: &str) -> Result<u64, Failure> {
     let bad = || {
         Failure::new(
             ErrorCode::BadRequest,
             format!(
-                "{text:?} is no instant: send RFC 3339, as 2026-11-20T08:00:00Z, or Unix time in seconds"
+                "{text:?} is not a valid instant: send RFC 3339, such as 2026-11-20T08:00:00Z, \
+                 or Unix time in seconds"
             ),
         )
     };
@@ -32,25 +33,22 @@ pub fn parse(text: &str) -> Result<u64, Failure> {
     Ok(micros.max(1))
 }
 
-/// Refuses an instant that is still to come.
+/// Rejects an instant in the future.
 ///
-/// Public: a pure function of two numbers.
+/// Public: it is a pure function.
 ///
 /// # Errors
 /// [`ErrorCode::BadRequest`].
 pub fn check_past(at: u64, now_micros: u64) -> Result<u64, Failure> {
     if at > now_micros.saturating_add(AHEAD_MICROS) {
-        return Err(Failure::new(
-            ErrorCode::BadRequest,
-            "the instant lies in the future: nobody knows yet",
-        ));
+        return Err(Failure::new(ErrorCode::BadRequest, "the instant is in the future"));
     }
     Ok(at)
 }
 
-/// An instant for people.
+/// Formats a stamp as RFC 3339.
 ///
-/// Public: a pure function of a number.
+/// Public: it is a pure function.
 #[must_use]
 pub fn show(stamp: u64) -> String {
     let time = i128::from(stamp)
@@ -59,7 +57,8 @@ pub fn show(stamp: u64) -> String {
     time.and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_else(|| format!("{stamp} µs"))
 }
 
-/// Seconds with up to six decimals; what has more than eleven digits is no time in seconds.
+/// Parses Unix seconds to microsecond precision. A number with more than eleven digits cannot be in
+/// seconds and is rejected.
 fn unix(text: &str) -> Option<u64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
@@ -92,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_looks_ahead() {
+    fn future_instants_are_rejected() {
         assert!(check_past(1_000, 1_000).is_ok());
         assert!(check_past(200_000_000, 1_000).is_err());
     }

@@ -1,11 +1,12 @@
-//! Jobs: work that outlives a request. A job is a record in the system group with owner, lease, state, progress and position, so that any node goes on with it.
+//! Jobs are work that outlives a request. Each job is a record in the system group with an owner,
+//! lease, state, progress and position, so that any node can resume it.
 
 use bytes::Bytes;
-use skep_placement::ids::{GroupId, RecordId};
-use skep_raft::system_view::{JobFilter, SystemView};
-use skep_raft::wire::meta::v1::{
+use skep_metadata::system_view::{JobFilter, SystemView};
+use skep_metadata::wire::meta::v1::{
     CancelJob, CreateJob, JobCommand, JobRecord, JobState, command, job_command,
 };
+use skep_placement::ids::{GroupId, RecordId};
 use tokio::time::Instant;
 
 use super::{Service, id_bytes};
@@ -13,36 +14,36 @@ use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeJob, Cluster, Job, ReadAccount, ReadContent,
     ReadJob, WriteTree,
 };
-use crate::error_code::{ErrorCode, Failure, Heard};
+use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::identity::record_id;
 use crate::service::place::Place;
 use crate::service::transfer::TransferRequest;
 
-mod across;
 mod carried_notes;
-mod ends;
-mod leave;
+mod claimed_job;
+mod endpoints;
 mod position;
 pub mod record;
+mod remove_source;
 mod restore_job;
-mod running;
+mod staged_copy;
 mod submitted;
 mod transfer_job;
 mod work;
 pub mod worker;
 
-use submitted::Submitted;
+use submitted::StoredConditions;
 
 pub use record::{JobKind, RestoreParameters, TransferParameters, job_name, parse_job_name};
 
-/// What is copied or moved, each with its proof.
+/// The sources of a copy or move, each with its proof.
 #[derive(Debug)]
 pub enum TransferSources {
-    /// Their contents are read.
+    /// Sources to copy, which requires read access to their contents.
     Copy(Vec<Authorized<ReadContent, Place>>),
-    /// They leave their place.
+    /// Sources to move, which requires write access.
     Move(Vec<Authorized<WriteTree, Place>>),
 }
 
@@ -67,10 +68,11 @@ impl TransferSources {
 }
 
 impl Service {
-    /// Queues a copy or a move. The rights are decided again when it runs, for each item, as those of the user who asked.
+    /// Queues a copy or a move. When the job runs, it rechecks the user's rights for each item.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for no sources or too many; [`ErrorCode::Unavailable`], [`ErrorCode::Unknown`].
+    /// [`ErrorCode::BadRequest`] for no sources or too many; [`ErrorCode::Unavailable`],
+    /// [`ErrorCode::Unknown`].
     pub async fn queue_transfer(
         &self,
         target: Authorized<WriteTree, Place>,
@@ -83,8 +85,8 @@ impl Service {
         self.queue(target, sources, parameters, context).await
     }
 
-    /// Queues a copy or a move of one item to a name of its own, under conditions. What stands there gives way, if the request says so, when the job puts the
-    /// item there, by the same command.
+    /// Queues a conditional copy or move of one item to an exact path. With `overwrite`, an
+    /// existing target is replaced atomically.
     ///
     /// # Errors
     /// As [`Service::queue_transfer`].
@@ -121,15 +123,16 @@ impl Service {
         if nodes.len() > 1 && !parameters.target_parent {
             return Err(Failure::new(
                 ErrorCode::BadRequest,
-                "targetParent: several nodes need a folder to go into",
+                "targetParent: must be true when there are several nodes",
             ));
         }
         let across = sources
             .places()
             .iter()
             .any(|place| place.datasource() != target.subject().datasource());
-        if across && context.stated.fence != 0 {
-            let why = "X-Skep-Fence: a fencing number is of one datasource, and this goes from one to another; send X-Skep-Lock-Token alone";
+        if across && context.conditions.fence != 0 {
+            let why = "X-Skep-Fence: a fencing number applies to one datasource, but this \
+                       transfer involves two; send only X-Skep-Lock-Token";
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
         let kind = sources.kind();
@@ -139,24 +142,26 @@ impl Service {
         } else {
             format!("{verb} {} items", nodes.len())
         };
-        let submitted = Submitted::of(&context.stated);
+        let submitted = StoredConditions::of(&context.conditions);
         let parameters = TransferParameters {
             nodes,
             target: target.subject().path().to_string(),
             submitted,
             ..parameters
         };
-        self.create_job(&target, (kind, label, parameters.to_json()), context).await
+        self.create_job(&target, kind, label, parameters.to_json(), context).await
     }
 
-    /// Notes a deletion, or a restoration from the recycle bin, that has taken effect already, so that clients which wait for its job find one.
+    /// Records a job for a deletion or recycle bin restore that has already happened, for clients
+    /// that expect a job to wait on.
     ///
     /// # Errors
     /// [`ErrorCode::Unavailable`], [`ErrorCode::Unknown`].
-    pub async fn note_done(
+    pub async fn record_finished_job(
         &self,
         proof: Authorized<WriteTree, Place>,
-        (kind, paths): (JobKind, Vec<String>),
+        kind: JobKind,
+        paths: Vec<String>,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
         let verb = if kind == JobKind::Recycled { "Restoring" } else { "Deleting" };
@@ -166,13 +171,15 @@ impl Service {
             format!("{verb} {} items", paths.len())
         };
         let parameters = TransferParameters { nodes: paths, ..TransferParameters::default() };
-        self.create_job(&proof, (kind, label, parameters.to_json()), context).await
+        self.create_job(&proof, kind, label, parameters.to_json(), context).await
     }
 
-    /// Queues bringing a file or folder back to an instant, a stamp. The rights are decided again when it runs.
+    /// Queues a restore of a file or folder to the stamp `at`. The job rechecks the rights when it
+    /// runs.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for an instant to come; [`ErrorCode::Unavailable`], [`ErrorCode::Unknown`].
+    /// [`ErrorCode::BadRequest`] for an instant in the future; [`ErrorCode::Unavailable`],
+    /// [`ErrorCode::Unknown`].
     pub async fn queue_restore(
         &self,
         proof: Authorized<WriteTree, Place>,
@@ -182,9 +189,12 @@ impl Service {
         super::instant::check_past(at, self.now_micros())?;
         let path = proof.subject().path().to_string();
         let label = format!("Restoring {path} to {}", super::instant::show(at));
-        let parameters =
-            RestoreParameters { node: path, at, submitted: Submitted::of(&context.stated) };
-        self.create_job(&proof, (JobKind::Restore, label, parameters.to_json()), context).await
+        let parameters = RestoreParameters {
+            node: path,
+            at,
+            submitted: StoredConditions::of(&context.conditions),
+        };
+        self.create_job(&proof, JobKind::Restore, label, parameters.to_json(), context).await
     }
 
     /// Lists the jobs of an account, newest first.
@@ -223,10 +233,10 @@ impl Service {
         )
     }
 
-    /// Looks at one job.
+    /// Returns one job.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] if it is not kept any more.
+    /// [`ErrorCode::NotFound`] if the job has been pruned.
     pub fn job(
         &self,
         proof: Authorized<ReadJob, Job>,
@@ -236,10 +246,11 @@ impl Service {
         view.job(id)?.ok_or_else(|| Failure::not_found(&id.to_string()))
     }
 
-    /// Stops a job; what it has done stays done.
+    /// Cancels a job. Completed work is not undone.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::Conflict`] if it has ended; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::Conflict`] if it has already ended;
+    /// [`ErrorCode::Unknown`].
     pub async fn cancel_job(
         &self,
         proof: Authorized<ChangeJob, Job>,
@@ -250,10 +261,10 @@ impl Service {
         self.propose(&proof, GroupId::SYSTEM, what, context).await.map(|_done| ())
     }
 
-    /// Waits until a job has ended or the time is over, and returns it as it is then.
+    /// Waits until a job ends or the deadline passes, and returns its latest record.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] if it is not kept any more.
+    /// [`ErrorCode::NotFound`] if the job has been pruned.
     pub async fn wait_for_job(
         &self,
         proof: Authorized<ReadJob, Job>,
@@ -281,7 +292,9 @@ impl Service {
     async fn create_job<A: Action>(
         &self,
         proof: &Authorized<A, Place>,
-        (kind, label, parameters_json): (JobKind, String, String),
+        kind: JobKind,
+        label: String,
+        parameters_json: String,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
         let identity = proof.who().identity();
@@ -304,19 +317,19 @@ impl Service {
     }
 }
 
-/// Why a job failed, as the request that waits for it is answered. The group that refused a command of the job has told the audit; what the rights refused,
-/// nobody has.
+/// Converts a failed job into the failure for the request that waits on it. Rejected commands were
+/// already audited by their group, but authorization failures were not.
 pub(crate) fn failure_of(job: &JobRecord) -> Failure {
-    // A job that an older version ended has no code.
+    // Jobs that failed under an older version have no error code.
     let code = ErrorCode::of_name(&job.failure).unwrap_or(ErrorCode::Conflict);
     let title = format!("{}: ", code.title());
     let detail = job.message.strip_prefix(&title).unwrap_or(&job.message);
-    let heard = if matches!(code, ErrorCode::Forbidden | ErrorCode::Unauthorized) {
-        Heard::ByCode
+    let audit = if matches!(code, ErrorCode::Forbidden | ErrorCode::Unauthorized) {
+        AuditRule::ByCode
     } else {
-        Heard::Already
+        AuditRule::Already
     };
-    Failure::new(code, detail).heard(heard)
+    Failure::new(code, detail).audit(audit)
 }
 
 fn newest_first(view: &SystemView, filter: JobFilter) -> Result<Vec<JobRecord>, Failure> {

@@ -1,10 +1,10 @@
-//! Listing a folder page by page: a reader that holds its proof and has it decided again while it goes on.
+//! Lists a folder page by page. The reader keeps its proof and renews it periodically.
 
 use bytes::Bytes;
-use skep_raft::wire::meta::v1::{Entry, EntryKind, EntryPage, ListQuery, answer, query};
+use skep_metadata::wire::meta::v1::{Entry, EntryKind, EntryPage, ListQuery, answer, query};
 
-use super::Service;
 use super::tree::absent_or_fault;
+use super::{Service, required};
 use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -12,22 +12,22 @@ use crate::request_context::RequestContext;
 use crate::service::page_hints::{PageHint, PageKey};
 use crate::service::place::Place;
 
-/// What of a folder is wanted.
+/// The options for listing a folder.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ListRequest {
-    /// Members to pass over first.
+    /// The number of members to skip.
     pub skip: u32,
-    /// Members wanted; none: all.
+    /// The maximum number of members, or `None` for all.
     pub limit: Option<u32>,
-    /// Only these; none: files and folders.
+    /// The kind of member to list, or `None` for both files and folders.
     pub kind: Option<EntryKind>,
-    /// Also what is noted on the entries by namespaces.
+    /// Includes the entries' notes.
     pub with_meta: bool,
-    /// Also count all members.
+    /// Counts all matching members.
     pub count_total: bool,
 }
 
-/// A folder being read. Each page is asked for when the one before is used up, so that a large folder takes little memory.
+/// An open folder listing. Pages are fetched on demand, so a large folder takes little memory.
 #[derive(Debug)]
 pub struct FolderReader {
     service: Service,
@@ -36,7 +36,7 @@ pub struct FolderReader {
     context: RequestContext,
     /// The folder itself.
     pub folder: Entry,
-    /// Members that match, if counted.
+    /// The number of matching members, if a count was requested.
     pub total: u64,
     page: Option<Vec<Entry>>,
     after: String,
@@ -45,7 +45,7 @@ pub struct FolderReader {
 }
 
 impl Service {
-    /// Opens a folder and reads its first page.
+    /// Opens a folder and reads its first page. Creates the user's home folder on first use.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`], [`ErrorCode::NotAFolder`], [`ErrorCode::Unavailable`].
@@ -68,7 +68,7 @@ impl Service {
             more: true,
         };
         let first = reader.first().await?;
-        reader.folder = first.folder.unwrap_or_default();
+        reader.folder = required(first.folder, "folder")?;
         reader.page = Some(first.entries);
         Ok(reader)
     }
@@ -81,7 +81,7 @@ impl FolderReader {
         self.proof.subject()
     }
 
-    /// The next members in byte order of names; none at the end.
+    /// Returns the next members in byte order of their names, or `None` at the end.
     pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<Entry>>, Failure> {
         if let Some(page) = self.page.take() {
             return Ok(Some(page));
@@ -99,12 +99,13 @@ impl FolderReader {
                 )
                 .await?;
         }
-        let page = self.ask(0, false).await?;
+        let page = self.query_page(0, false).await?;
         self.remember(&page);
         Ok(Some(page.entries))
     }
 
-    /// The first page: found by where the page before it ended, or the nearest one before it, if that is known and still true; else by passing over what comes before.
+    /// Reads the first page. Starts from the nearest valid hint at or before the offset, or else
+    /// skips members from the start of the folder.
     async fn first(&mut self) -> Result<EntryPage, Failure> {
         let request = self.request;
         let key = PageKey::of(self.place(), self.kind(), request.skip.into());
@@ -112,7 +113,7 @@ impl FolderReader {
         let service = self.service.clone();
         let hints = service.page_hints();
         let hint = hints.nearest(&key);
-        // Of an instant the members need not be counted again.
+        // The member count at a past instant cannot change, so a cached count can be reused.
         let total = hint
             .as_ref()
             .filter(|(_, hint)| is_past && hint.is_final())
@@ -125,7 +126,7 @@ impl FolderReader {
             self.after.clone_from(&hint.after);
             let between = u64::from(request.skip).saturating_sub(offset);
             let found = self
-                .ask(
+                .query_page(
                     u32::try_from(between).unwrap_or(u32::MAX),
                     request.count_total && total.is_none(),
                 )
@@ -140,7 +141,9 @@ impl FolderReader {
         }
         let (first, page) = match page {
             Some(found) => found,
-            None => (0, self.ask(request.skip, request.count_total && total.is_none()).await?),
+            None => {
+                (0, self.query_page(request.skip, request.count_total && total.is_none()).await?)
+            }
         };
         self.total = total.unwrap_or(page.total);
         if request.count_total && self.is_settled(&page) {
@@ -159,7 +162,7 @@ impl FolderReader {
         Ok(page)
     }
 
-    /// Where the request ends, so that the next one can begin there.
+    /// Caches where this request ended, so that the next request can start there.
     fn remember(&self, page: &EntryPage) {
         let is_end =
             self.left == Some(0) && page.more && self.request.count_total && self.is_settled(page);
@@ -170,7 +173,8 @@ impl FolderReader {
         }
     }
 
-    /// Whether what was read of an instant stays true; of what is as it is now, it is true of the state that a hint names.
+    /// Returns true if hints may be cached from this page. A page of the past must be final. A page
+    /// of the present is always safe, because its hints record the folder state they are valid for.
     fn is_settled(&self, page: &EntryPage) -> bool {
         let at = self.place().instant();
         at == 0
@@ -183,13 +187,14 @@ impl FolderReader {
         self.request.kind.unwrap_or(EntryKind::Unspecified).into()
     }
 
-    /// All that is left, up to a number of members beyond which it is refused.
+    /// Reads all remaining members. Fails if there are more than `most`.
     pub(crate) async fn rest(&mut self, most: usize) -> Result<Vec<Entry>, Failure> {
         let mut all = Vec::new();
         while let Some(page) = self.next_page().await? {
             if all.len() + page.len() > most {
                 let why = format!(
-                    "{}: the folder has more than {most} members; ask for pages in the order of names",
+                    "{}: the folder has more than {most} members; request it in pages sorted by \
+                     name",
                     self.place().path()
                 );
                 return Err(Failure::new(ErrorCode::TooLarge, why));
@@ -199,12 +204,12 @@ impl FolderReader {
         Ok(all)
     }
 
-    async fn ask(&mut self, skip: u32, count_total: bool) -> Result<EntryPage, Failure> {
+    async fn query_page(&mut self, skip: u32, count_total: bool) -> Result<EntryPage, Failure> {
         let limit = self.left.unwrap_or(limits::PAGE_ENTRIES).min(limits::PAGE_ENTRIES);
         let question = ListQuery {
             path: Some(self.proof.subject().entry()),
             after: self.after.clone(),
-            // A page of nothing still has to name the folder.
+            // Even with a limit of 0, the query must run to return the folder itself.
             limit: limit.max(1),
             with_meta: self.request.with_meta,
             kind: self.kind(),
@@ -213,8 +218,10 @@ impl FolderReader {
             at: self.proof.subject().instant(),
             user: if self.request.with_meta { self.proof.actor().user } else { Bytes::new() },
         };
-        let answer =
-            self.service.ask(&mut self.proof, query::What::List(question), &self.context).await?;
+        let answer = self
+            .service
+            .query_creating_home(&mut self.proof, query::What::List(question), &self.context)
+            .await?;
         let mut page = match answer.what {
             Some(answer::What::List(page)) => page,
             Some(answer::What::Absence(absence)) if absence.not_a_folder => {

@@ -1,12 +1,12 @@
-//! Locks: taking, refreshing, giving back and looking at them. One kind of lock for WebDAV, for programs and for Cells' `content_lock`, kept and decided in
-//! the datasource's group.
+//! Acquires, refreshes, releases and lists locks. WebDAV, REST and Cells' `content_lock` share one
+//! lock mechanism, which the datasource's group stores and enforces.
 
 use bytes::Bytes;
-use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     BatchStep, Entry, HoldsStill, LocateQuery, LockKind, LockRecord, LocksQuery, Precondition,
     Query, RefreshLock, RemoveLock, SetLock, TreeBatch, answer, batch_step, query, tree_command,
 };
+use skep_raft::handle::Proposed;
 
 use super::tree::{absent_or_fault, entry_of};
 use super::{Service, id_bytes};
@@ -17,61 +17,61 @@ use crate::request_context::RequestContext;
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
 
-/// How something is locked.
+/// The options for acquiring a lock.
 #[derive(Clone, Debug, Default)]
 pub struct LockRequest {
-    /// Seconds; 0: as long as is usual. More than there can be: as long as there can be.
+    /// The lifetime, or 0 for the default. It is capped at the maximum.
     pub seconds: u64,
-    /// Beside other shared ones.
+    /// Allows other shared locks on the same entry.
     pub shared: bool,
-    /// Also all that lies below.
+    /// Also covers all descendants.
     pub deep: bool,
-    /// What a WebDAV client says of its owner.
+    /// The owner description supplied by a WebDAV client.
     pub owner_xml: String,
-    /// A free name becomes an empty file.
+    /// Creates an empty file if the path does not exist.
     pub make_file: bool,
-    /// What must hold when it is taken.
+    /// The precondition for acquiring the lock.
     pub condition: Option<Precondition>,
 }
 
-/// What is asked of a place besides the states that the request names.
+/// The checks to run on a place, in addition to the request's state lists.
 #[derive(Clone, Debug, Default)]
-pub struct Hold {
-    /// What must hold.
+pub struct ConditionCheck {
+    /// The precondition on the entry.
     pub condition: Option<Precondition>,
-    /// What locks must let the caller do there.
-    pub passes: Passes,
+    /// The access that existing locks must permit.
+    pub access: LockAccess,
 }
 
-/// What locks must let a caller do.
+/// The access that existing locks must permit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Passes {
-    /// Nothing: it is only looked at.
+pub enum LockAccess {
+    /// No write access, because the entry is only read.
     #[default]
     Nothing,
-    /// Change what is there, or put something under the free name.
+    /// Modifying the entry, or creating it if it does not exist.
     Change,
-    /// Take what is there from its name with all below it, or put something under the free name.
+    /// Removing the entry and its descendants, or creating it if it does not exist.
     Removal,
 }
 
-/// A lock that was taken.
+/// The result of acquiring a lock.
 #[derive(Clone, Debug)]
 pub struct Locked {
-    /// It; with its token and fence.
+    /// The lock, including its token and fencing number.
     pub lock: LockRecord,
-    /// An empty file was made for it.
+    /// True if an empty file was created for the lock.
     pub created: bool,
 }
 
-/// A lock as somebody sees it.
+/// A lock as one user sees it.
 #[derive(Clone, Debug)]
 pub struct SeenLock {
-    /// It; without its token unless it is the caller's own.
+    /// The lock. Its token is removed unless the caller owns it.
     pub lock: LockRecord,
-    /// What it was taken on; of one above the workspace, the workspace.
+    /// The locked path. A lock above the workspace is shown on the workspace root.
     pub path: UserPath,
-    /// The caller holds it.
+    /// True if the caller holds the lock.
     pub own: bool,
 }
 
@@ -79,7 +79,8 @@ impl Service {
     /// Takes a lock.
     ///
     /// # Errors
-    /// [`ErrorCode::Locked`] by another lock, [`ErrorCode::NotFound`], [`ErrorCode::ParentNotFound`], [`ErrorCode::Forbidden`] for a workspace itself,
+    /// [`ErrorCode::Locked`] by another lock, [`ErrorCode::NotFound`],
+    /// [`ErrorCode::ParentNotFound`], [`ErrorCode::Forbidden`] for a workspace itself,
     /// [`ErrorCode::LimitReached`], [`ErrorCode::PreconditionFailed`]; [`ErrorCode::Unknown`].
     pub async fn lock(
         &self,
@@ -107,14 +108,16 @@ impl Service {
         Ok(Locked { lock: lock_of(proposed, proof.subject())?, created })
     }
 
-    /// Has a lock of the caller last longer; the place is any that the lock covers.
+    /// Extends one of the caller's locks. The place may be any that the lock covers.
     ///
     /// # Errors
-    /// [`ErrorCode::LockLost`] if it has ended or is another's; [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
+    /// [`ErrorCode::LockLost`] if it has expired or belongs to someone else;
+    /// [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
     pub async fn refresh_lock(
         &self,
         proof: Authorized<WriteTree, Place>,
-        (token, seconds): ([u8; 16], u64),
+        token: [u8; 16],
+        seconds: u64,
         context: &RequestContext,
     ) -> Result<LockRecord, Failure> {
         let command = RefreshLock {
@@ -127,11 +130,12 @@ impl Service {
         lock_of(proposed, proof.subject())
     }
 
-    /// Gives a lock back; the place is any that the lock covers. With an administrator's proof it may be anybody's.
+    /// Releases a lock. The place may be any that the lock covers. With an administrator's proof,
+    /// any user's lock can be released.
     ///
     /// # Errors
-    /// [`ErrorCode::LockLost`] if there is none of this token, [`ErrorCode::Forbidden`] if it is another's; [`ErrorCode::NotFound`],
-    /// [`ErrorCode::Unknown`].
+    /// [`ErrorCode::LockLost`] if no lock has this token, [`ErrorCode::Forbidden`] if it belongs to
+    /// someone else; [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
     pub async fn unlock(
         &self,
         proof: Authorized<WriteTree, Place>,
@@ -150,7 +154,7 @@ impl Service {
             .map(|_done| ())
     }
 
-    /// Removes all locks taken on an entry, whoever holds them. How many.
+    /// Removes all locks on an entry, regardless of owner, and returns their number.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
@@ -171,7 +175,7 @@ impl Service {
             .map(|proposed| proposed.done.count)
     }
 
-    /// The locks that cover an entry, and if asked for those below it.
+    /// Lists the locks that cover an entry and, if `below` is set, the locks on its descendants.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`], [`ErrorCode::Unavailable`].
@@ -182,7 +186,8 @@ impl Service {
         context: &RequestContext,
     ) -> Result<Vec<SeenLock>, Failure> {
         let question = LocksQuery { path: Some(proof.subject().entry()), below };
-        let answer = self.ask(&mut proof, query::What::Locks(question), context).await?;
+        let answer =
+            self.query_creating_home(&mut proof, query::What::Locks(question), context).await?;
         let page = match answer.what {
             Some(answer::What::Locks(page)) => page,
             other => return Err(absent_or_fault(proof.subject(), other)),
@@ -205,7 +210,8 @@ impl Service {
         if seen.is_empty() {
             return Ok(Vec::new());
         }
-        // How many names lead to the workspace's root: it is named from the tree's root, or the tree is asked where it lies.
+        // Lock paths start at the datasource root, so strip the components down to the workspace
+        // root. Unless the root's path is absolute, its depth has to be queried.
         let is_named_from_the_top = root.base.iter().all(|byte| *byte == 0);
         let depth = if is_named_from_the_top {
             root.names.len()
@@ -225,7 +231,7 @@ impl Service {
             .collect()
     }
 
-    /// How many names lead from the root of the tree to that of the workspace.
+    /// Returns the depth of the workspace root in the datasource's tree.
     async fn depth_of_root(
         &self,
         proof: &Authorized<ReadTree, Place>,
@@ -241,33 +247,39 @@ impl Service {
         }
     }
 
-    /// Refuses unless what the request says of states holds, and what else is asked of the place. For requests that change nothing themselves, and before
-    /// long ones; decided where changes are.
+    /// Checks the request's state lists and the given conditions, without changing anything. This
+    /// is for read-only requests and as an early check before long ones. The state machine
+    /// evaluates them, just as it does for changes.
     ///
     /// # Errors
-    /// [`ErrorCode::PreconditionFailed`], [`ErrorCode::Locked`], [`ErrorCode::LockLost`], [`ErrorCode::ParentNotFound`]; [`ErrorCode::Unavailable`].
-    pub async fn states_hold<A: Action>(
+    /// [`ErrorCode::PreconditionFailed`], [`ErrorCode::Locked`], [`ErrorCode::LockLost`],
+    /// [`ErrorCode::ParentNotFound`]; [`ErrorCode::Unavailable`].
+    pub async fn check_conditions<A: Action>(
         &self,
         proof: Authorized<A, Place>,
-        hold: Hold,
+        check: ConditionCheck,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let still = HoldsStill {
             path: Some(proof.subject().entry()),
-            condition: hold.condition,
-            changeable: hold.passes == Passes::Change,
-            removable: hold.passes == Passes::Removal,
+            condition: check.condition,
+            changeable: check.access == LockAccess::Change,
+            removable: check.access == LockAccess::Removal,
         };
         let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(still)) }];
         let what = tree_command::What::Batch(TreeBatch { steps });
-        // Who only looks changes nothing that a fence could cover. What was judged is judged anew if the request is repeated.
-        let context =
-            if hold.passes == Passes::Nothing { context.without_fence() } else { context.clone() }
-                .once();
+        // A fence does not apply to reads. Drop the idempotency key, so that a repeated request is
+        // checked again.
+        let context = if check.access == LockAccess::Nothing {
+            context.without_fence()
+        } else {
+            context.clone()
+        }
+        .once();
         self.propose_tree(&proof, what, &context).await.map(|_done| ())
     }
 
-    /// Takes Cells' `content_lock` on a file for the caller, or has the one that the caller holds last longer.
+    /// Acquires Cells' `content_lock` on a file, or extends it if the caller already holds it.
     ///
     /// # Errors
     /// As [`Service::lock`].
@@ -289,10 +301,11 @@ impl Service {
         entry_of(proposed, proof.subject())
     }
 
-    /// Gives the caller's `content_lock` back. Where there is none nothing is changed.
+    /// Releases the caller's `content_lock`. Does nothing if the file has none.
     ///
     /// # Errors
-    /// [`ErrorCode::Locked`] if another holds it; [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
+    /// [`ErrorCode::Locked`] if someone else holds it; [`ErrorCode::NotFound`],
+    /// [`ErrorCode::Unknown`].
     pub async fn remove_content_lock(
         &self,
         proof: Authorized<WriteTree, Place>,
@@ -313,7 +326,7 @@ fn refuse_workspace(place: &Place) -> Result<(), Failure> {
     if place.is_workspace_root() {
         return Err(Failure::new(
             ErrorCode::Forbidden,
-            format!("{}: a workspace itself is not locked; lock a folder in it", place.path()),
+            format!("{}: a workspace root cannot be locked; lock a folder in it", place.path()),
         ));
     }
     Ok(())
@@ -327,7 +340,7 @@ fn lock_of(proposed: Proposed, place: &Place) -> Result<LockRecord, Failure> {
     let missing = || {
         Failure::new(
             ErrorCode::Internal,
-            format!("{}: the lock was taken but not answered", place.path()),
+            format!("{}: the lock was acquired but is missing from the result", place.path()),
         )
     };
     proposed.done.lock.ok_or_else(missing)

@@ -1,21 +1,22 @@
-//! What people note at entries: the kinds of it that administrators define, the values, bookmarks and tags, and finding them again.
+//! Notes, which are user-defined metadata on entries: namespaces, values, bookmarks, tags and
+//! search.
 //!
-//! Invariants: a value is shown, found and changed only as the policies of its namespace say, and only at entries that the caller may read, or change; a
-//! bookmark is its user's alone.
+//! Invariants: reading, finding or changing a note requires both permission from its namespace's
+//! policies and the corresponding access to its entry. Bookmarks are private to their user.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_placement::ids::GroupId;
-use skep_raft::state::namespace::CONTENT_LOCK;
-use skep_raft::state::rights::{self, Action as ActionValue, Identity};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::state::namespace::CONTENT_LOCK;
+use skep_metadata::state::rights::{self, Action as ActionValue, Identity};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     DeleteNamespace, Entry, EntryMeta, FoundMeta, MetaQuery, NamespaceRecord, PutNamespace,
     ResourcePolicy, WorkspaceCommand, answer, command, query, workspace_command,
 };
+use skep_placement::ids::GroupId;
 
 use super::tree::absent_or_fault;
-use super::{Service, is_outdated};
+use super::{Service, is_outdated, required};
 use crate::auth::rights::{
     Account, Administer, Authorized, Cluster, ReadAccount, ReadNamespace, ReadTree, Subject,
     WriteNamespace,
@@ -29,7 +30,7 @@ mod value;
 
 use value::Definition;
 
-/// A name under which something is noted: a namespace that is defined, or one that programs use as they like.
+/// A namespace for notes. It either has a definition, or is a free-form name used by applications.
 #[derive(Clone, Debug)]
 pub struct Namespace {
     name: String,
@@ -61,33 +62,35 @@ impl Namespace {
         &self.name
     }
 
-    /// Each user has values of its own.
+    /// Returns true if each user has their own values.
     pub(crate) fn is_private(&self) -> bool {
         self.defined.as_ref().is_some_and(|record| record.private_to_user)
     }
 
-    /// Its values are found by.
+    /// Returns true if the values are searchable.
     pub(crate) fn is_indexable(&self) -> bool {
         self.defined.as_ref().is_some_and(|record| record.indexable && !record.private_to_user)
     }
 
-    /// Whether what is noted is who holds a lock.
+    /// Returns true for the namespace that shows who holds a content lock.
     pub(crate) fn is_lock(&self) -> bool {
         self.name == CONTENT_LOCK
     }
 
-    /// Checks a value that is to be noted, by the user alone or for everybody; an empty one takes away.
+    /// Validates a private (`own`) or shared value. An empty value removes the note.
     pub(crate) fn check(&self, json: &str, own: bool) -> Result<(), Failure> {
         let bad =
             |why: String| Failure::new(ErrorCode::BadRequest, format!("{}: {why}", self.name));
         if self.is_lock() {
-            return Err(bad("a lock is taken and given back by itself, not noted".to_owned()));
+            return Err(bad(
+                "a lock must be acquired or released separately, not set as a note".to_owned()
+            ));
         }
         if own != self.is_private() {
             return Err(bad(if own {
-                "values of it are everybody's"
+                "its values are shared by all users"
             } else {
-                "values of it are each user's own"
+                "its values are private to each user"
             }
             .to_owned()));
         }
@@ -101,7 +104,7 @@ impl Namespace {
         Definition::parse(definition).and_then(|definition| definition.check(json)).map_err(bad)
     }
 
-    /// Known tags make sense.
+    /// Fails unless the namespace has the type `tags`.
     fn require_tags(&self) -> Result<(), Failure> {
         let is_tags = self.defined.as_ref().is_some_and(|record| {
             Definition::parse(&record.json_definition).is_ok_and(|it| it.is_tags())
@@ -111,7 +114,7 @@ impl Namespace {
         } else {
             Err(Failure::new(
                 ErrorCode::BadRequest,
-                format!("{} is no namespace of tags", self.name),
+                format!("{} is not a tag namespace", self.name),
             ))
         }
     }
@@ -120,26 +123,26 @@ impl Namespace {
 /// A namespace as one user sees it.
 #[derive(Clone, Debug)]
 pub struct SeenNamespace {
-    /// It.
+    /// The namespace's definition.
     pub record: NamespaceRecord,
-    /// The user may change its definition.
+    /// True if the user may change the definition.
     pub editable: bool,
 }
 
-/// A value that was found.
+/// A note found by a search.
 #[derive(Clone, Debug)]
-pub struct Noted {
-    /// Where.
+pub struct FoundNote {
+    /// The location of the entry.
     pub place: Place,
-    /// The entry there.
+    /// The entry that has the note.
     pub entry: Entry,
-    /// Under which name.
+    /// The note's namespace.
     pub namespace: String,
-    /// A JSON text.
+    /// The value, as JSON.
     pub json: String,
 }
 
-/// Hides what somebody may not see of the notes of entries. Each name is decided once.
+/// Filters out the notes that a user may not read. Caches one decision per namespace.
 #[derive(Clone, Debug)]
 pub(crate) struct VisibleNotes {
     view: SystemView,
@@ -152,7 +155,7 @@ impl VisibleNotes {
         Self { view, who, decided: BTreeMap::new() }
     }
 
-    /// Takes away what is not for the user.
+    /// Removes the entry's notes that the user may not read.
     pub(crate) fn only(&mut self, entry: &mut Entry) -> Result<(), Failure> {
         let mut seen = Vec::with_capacity(entry.meta.len());
         for note in std::mem::take(&mut entry.meta) {
@@ -164,7 +167,7 @@ impl VisibleNotes {
         Ok(())
     }
 
-    /// Whether what is noted under a name is for the user.
+    /// Returns true if the user may read notes in this namespace.
     pub(crate) fn may_read(&mut self, namespace: &str) -> Result<bool, Failure> {
         if let Some(decided) = self.decided.get(namespace) {
             return Ok(*decided);
@@ -201,12 +204,14 @@ impl Service {
         Ok(seen)
     }
 
-    /// Defines a namespace or changes its definition. Without policies every user reads it and administrators write. Values noted before it was searchable
-    /// are found by once they are noted again.
+    /// Creates or updates a namespace. If it has no policies, all users may read and administrators
+    /// may write. When a namespace becomes searchable, its existing values are indexed in the
+    /// background.
     ///
     /// # Errors
-    /// [`ErrorCode::NameInvalid`], [`ErrorCode::Forbidden`] for one that every cluster has, [`ErrorCode::BadRequest`] for a definition that is none,
-    /// [`ErrorCode::LimitReached`]; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NameInvalid`], [`ErrorCode::Forbidden`] for a built-in namespace,
+    /// [`ErrorCode::BadRequest`] for an invalid definition, [`ErrorCode::LimitReached`];
+    /// [`ErrorCode::Unknown`].
     pub async fn put_namespace(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -243,10 +248,11 @@ impl Service {
         }
     }
 
-    /// Takes a definition away. What was noted under it is not shown any more, and is again if it is defined anew.
+    /// Deletes a namespace's definition. Its notes are hidden, and reappear if it is defined again.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::Forbidden`] for one that every cluster has; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::Forbidden`] for a built-in namespace;
+    /// [`ErrorCode::Unknown`].
     pub async fn delete_namespace(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -258,10 +264,10 @@ impl Service {
             .await
     }
 
-    /// The tags that a namespace knows.
+    /// Returns a namespace's list of known tags.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for one that is not of tags.
+    /// [`ErrorCode::BadRequest`] if it is not a tag namespace.
     pub fn tags(
         &self,
         proof: Authorized<ReadNamespace, Namespace>,
@@ -270,10 +276,11 @@ impl Service {
         Ok(proof.subject().defined.as_ref().map(|record| record.tags.clone()).unwrap_or_default())
     }
 
-    /// Adds a tag to those that are known.
+    /// Adds a tag to a namespace's list.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for a tag that cannot be, [`ErrorCode::LimitReached`]; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::BadRequest`] for an invalid tag, [`ErrorCode::LimitReached`];
+    /// [`ErrorCode::Unknown`].
     pub async fn add_tag(
         &self,
         proof: Authorized<WriteNamespace, Namespace>,
@@ -284,7 +291,7 @@ impl Service {
         if tag.trim().is_empty() || tag.contains(',') {
             return Err(Failure::new(
                 ErrorCode::BadRequest,
-                "Tag: it is not empty and holds no comma, which is between tags",
+                "Tag: it must not be empty or contain a comma, which separates tags",
             ));
         }
         let namespace = NamespaceRecord {
@@ -297,14 +304,16 @@ impl Service {
         self.change_namespaces(&proof, workspace_command::What::PutNamespace(put), context).await
     }
 
-    /// Takes tags from those that are known; none named: all. What is noted at entries stays.
+    /// Removes tags from a namespace's list, or all of them if `tags` is empty. Entries keep their
+    /// notes.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for a namespace that is not of tags; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::BadRequest`] if it is not a tag namespace; [`ErrorCode::Unknown`].
     pub async fn remove_tags(
         &self,
         proof: Authorized<Administer, Cluster>,
-        (namespace, tags): (&Namespace, Vec<String>),
+        namespace: &Namespace,
+        tags: Vec<String>,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         namespace.require_tags()?;
@@ -315,22 +324,24 @@ impl Service {
         self.change_namespaces(&proof, workspace_command::What::PutNamespace(put), context).await
     }
 
-    /// Finds what is noted below the root of a workspace, but for its recycle bin: under a searchable namespace, all or of exactly one value; of a private one
-    /// what the caller noted.
+    /// Searches a workspace, excluding its recycle bin, for notes in a namespace. A non-empty
+    /// `json` must match exactly. In a private namespace, only the caller's notes are found.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] for a namespace that is not searchable, [`ErrorCode::TooLarge`] for more than can be answered;
-    /// [`ErrorCode::Unavailable`].
+    /// [`ErrorCode::BadRequest`] if the namespace is not searchable, [`ErrorCode::TooLarge`] for
+    /// too many results; [`ErrorCode::Unavailable`].
     pub async fn find_meta(
         &self,
         mut proof: Authorized<ReadTree, Place>,
-        (namespace, json): (&Authorized<ReadNamespace, Namespace>, &str),
+        namespace: &Authorized<ReadNamespace, Namespace>,
+        json: &str,
         context: &RequestContext,
-    ) -> Result<Vec<Noted>, Failure> {
+    ) -> Result<Vec<FoundNote>, Failure> {
         let what = namespace.subject();
         if !what.is_private() && !what.is_indexable() {
             let why = format!(
-                "{}: it is not searchable; name NodeUuids, or have it made Indexable",
+                "{}: it is not searchable; specify NodeUuids, or ask an administrator to make \
+                 it Indexable",
                 what.name
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
@@ -348,11 +359,11 @@ impl Service {
         let mut all = Vec::new();
         loop {
             let answer = self
-                .ask(&mut proof, query::What::Meta(question.clone()), &context.continued())
+                .query(&mut proof, query::What::Meta(question.clone()), &context.continued())
                 .await?;
             let page = match answer.what {
                 Some(answer::What::Meta(page)) => page,
-                // A root that is not there, as a folder of the user's own that was not made yet, holds nothing.
+                // A missing root, such as a home folder that does not exist yet, has no notes.
                 Some(answer::What::Absence(_)) => return Ok(all),
                 other => return Err(absent_or_fault(proof.subject(), other)),
             };
@@ -361,7 +372,7 @@ impl Service {
             }
             if all.len() > limits::NOTES_FOUND {
                 let why = format!(
-                    "{}: more than {} entries have it; name a value",
+                    "{}: more than {} entries match; search for a specific value",
                     what.name,
                     limits::NOTES_FOUND
                 );
@@ -385,8 +396,9 @@ impl Service {
     }
 }
 
-/// What was found as a place below the root of a workspace; nothing for what lies in its bin.
-fn noted(root: &Place, found: FoundMeta) -> Result<Option<Noted>, Failure> {
+/// Resolves a search result relative to the workspace root. Returns `None` if it is in the recycle
+/// bin.
+fn noted(root: &Place, found: FoundMeta) -> Result<Option<FoundNote>, Failure> {
     let top = crate::service::user_path::UserPath::default()
         .child(root.path().slug().unwrap_or_default())?;
     let path = found.names.iter().try_fold(top, |path, name| path.child(name))?;
@@ -395,13 +407,13 @@ fn noted(root: &Place, found: FoundMeta) -> Result<Option<Noted>, Failure> {
         return Ok(None);
     }
     let json = found.record.map(|record| record.json).unwrap_or_default();
-    let mut entry = found.shown.unwrap_or_default();
+    let mut entry = required(found.shown, "entry")?;
     entry.meta.push(EntryMeta { namespace: found.namespace.clone(), json: json.clone() });
-    Ok(Some(Noted { place, entry, namespace: found.namespace, json }))
+    Ok(Some(FoundNote { place, entry, namespace: found.namespace, json }))
 }
 
-/// Each entry once, as the first workspace shows it.
-pub(crate) fn each_once(mut all: Vec<Noted>) -> Vec<Noted> {
+/// Removes duplicate entries, keeping the result from the first workspace.
+pub(crate) fn dedup_by_entry(mut all: Vec<FoundNote>) -> Vec<FoundNote> {
     let mut seen = BTreeSet::new();
     all.retain(|noted| seen.insert((noted.place.datasource(), noted.entry.entry.clone())));
     all

@@ -1,13 +1,15 @@
-//! Which names there can be: of files and folders, of workspaces, and of users. All faces ask here.
+//! Validates the names of files, folders, workspaces and users, for all front ends.
 //!
-//! Invariant: no two names that are taken differ in their Unicode form alone, and each can be opened on every system that people use.
+//! Invariant: no two accepted names differ only in Unicode normalization, and each can be opened on
+//! every common operating system.
 
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-/// The name that a text means. Systems write accents in two ways; both mean the composed one (NFC).
+/// Normalizes a name to NFC and validates it. Systems encode accents in two ways, and both must
+/// refer to the same entry.
 pub(crate) fn name_of(text: &str) -> Result<String, Failure> {
     let name = if is_nfc(text) { text.to_owned() } else { text.nfc().collect() };
     match fault(&name) {
@@ -16,11 +18,10 @@ pub(crate) fn name_of(text: &str) -> Result<String, Failure> {
     }
 }
 
-/// Checks a name that is kept as it is sent.
+/// Validates a name that is stored verbatim, and so must already be in NFC.
 pub(crate) fn check_name(text: &str) -> Result<(), Failure> {
-    let why = fault(text).or_else(|| {
-        (!is_nfc(text)).then_some("a name is written in Unicode's composed form (NFC)")
-    });
+    let why = fault(text)
+        .or_else(|| (!is_nfc(text)).then_some("a name must be in Unicode's composed form (NFC)"));
     why.map_or(Ok(()), |why| Err(Failure::new(ErrorCode::NameInvalid, why)))
 }
 
@@ -41,20 +42,20 @@ fn fault(name: &str) -> Option<&'static str> {
     }
 }
 
-/// Checks the login of a new user. People take logins that differ in case alone for the same user, so there are only those in lower case; and they stand in
-/// `Basic` credentials before a colon.
+/// Validates a new user's login. It must be in lower case, because people assume that case does not
+/// matter. It cannot contain a colon, which is the separator in `Basic` credentials.
 pub(crate) fn check_login(login: &str) -> Result<(), Failure> {
     check_name(login).map_err(|failure| failure.at("the login"))?;
     let bad = |why: String| Err(Failure::new(ErrorCode::NameInvalid, why));
     let lower: String = login.to_lowercase().nfc().collect();
     if lower != login {
-        return bad(format!("a login is written in lower case: {lower}"));
+        return bad(format!("a login must be in lower case: {lower}"));
     }
     if login.contains(':')
         || login.starts_with(char::is_whitespace)
         || login.ends_with(char::is_whitespace)
     {
-        return bad("a login has no colon, and no space at its ends".to_owned());
+        return bad("a login cannot contain a colon, or start or end with a space".to_owned());
     }
     Ok(())
 }
@@ -71,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn what_windows_cannot_open_is_no_name() {
+    fn names_that_windows_cannot_open_are_rejected() {
         for bad in ["a\u{1}b", "a\n", "a ", "a.", "...", "a\u{7f}"] {
             assert!(name_of(bad).is_err(), "{bad:?}");
         }

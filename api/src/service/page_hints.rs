@@ -1,20 +1,21 @@
-//! Where pages of folders ended, so that the next page need not pass over all names before it.
+//! Caches page boundaries of folder listings, so that a query need not skip all earlier members.
 //!
-//! The invariant: a hint says only where to look first. The answer names the folder and the state it was read at; a hint of another one is not used.
+//! Invariant: a hint is only a starting point. Each page reports the folder and the state it was
+//! read from, and a hint for a different folder or state is discarded.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use skep_raft::wire::meta::v1::{EntryPage, EntryPath};
+use skep_metadata::wire::meta::v1::{EntryPage, EntryPath};
 
 use crate::limits;
 use crate::service::place::Place;
 
-/// Members between two marks of a page.
+/// The number of members between two marks of a page.
 const MARKED_EVERY: u64 = 1_000;
 
-/// Which page is meant: the folder, the instant, the kind of members, and how many come before it.
+/// Identifies a page by folder, instant, member kind and offset.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PageKey {
     group: u64,
@@ -25,29 +26,30 @@ pub(crate) struct PageKey {
     offset: u64,
 }
 
-/// Where a page begins, in one state of the folder.
+/// The start of a page, valid for one state of the folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PageHint {
     /// The folder's id.
     folder: Bytes,
-    /// Its last change at or below; 0 for an instant after which it has changed, and at which nothing changes any more.
+    /// The last change in the folder's subtree. It is 0 for a past instant that is final and after
+    /// which the folder has changed.
     changed_at: u64,
     /// The name after which the page begins.
     pub(crate) after: String,
-    /// Members that match.
+    /// The number of matching members.
     pub(crate) total: u64,
 }
 
-/// The hints of a node.
+/// A node's bounded cache of page hints.
 #[derive(Debug, Default)]
 pub(crate) struct PageHints {
-    kept: Mutex<Kept>,
+    cache: Mutex<HintCache>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct HintCache {
     hints: BTreeMap<PageKey, PageHint>,
-    /// The oldest first.
+    /// The keys in insertion order, for eviction.
     order: VecDeque<PageKey>,
 }
 
@@ -59,7 +61,7 @@ impl PageKey {
 }
 
 impl PageHint {
-    /// Of what follows a page.
+    /// Returns the hint for the page that follows `page`.
     pub(crate) fn after(page: &EntryPage, total: u64) -> Option<Self> {
         let folder = page.folder.as_ref()?;
         Some(Self {
@@ -70,13 +72,14 @@ impl PageHint {
         })
     }
 
-    /// How many members there are, of a folder at an instant.
+    /// Returns a hint that only holds a folder's member count at a past instant.
     pub(crate) fn counted(page: &EntryPage, total: u64) -> Self {
         let folder = page.folder.as_ref().map(|folder| folder.entry.clone()).unwrap_or_default();
         Self { folder, changed_at: 0, after: String::new(), total }
     }
 
-    /// Where further pages begin, as a page has marked them, with how many members before each; `first` come before what was marked.
+    /// Returns an offset and a hint for each of the page's marks. `first` is the offset at which
+    /// the scan started.
     pub(crate) fn marked(
         page: &EntryPage,
         first: u64,
@@ -88,19 +91,19 @@ impl PageHint {
         })
     }
 
-    /// Whether a page was read of the folder and the state that the hint is about.
+    /// Returns true if the page was read from the folder and state that this hint is for.
     pub(crate) fn holds_for(&self, page: &EntryPage) -> bool {
         page.folder.as_ref().is_some_and(|folder| folder.entry == self.folder)
             && state_of(page) == self.changed_at
     }
 
-    /// Whether it is of an instant and no command can make it untrue.
+    /// Returns true if the hint is for a past instant and no command can invalidate it.
     pub(crate) fn is_final(&self) -> bool {
         self.changed_at == 0
     }
 }
 
-/// The state of its folder that a page was read of.
+/// Returns the folder state that a page was read from.
 fn state_of(page: &EntryPage) -> u64 {
     let sums = page.folder.as_ref().and_then(|folder| folder.sums);
     sums.map_or(page.as_now, |sums| sums.changed_at)
@@ -108,53 +111,53 @@ fn state_of(page: &EntryPage) -> u64 {
 
 impl PageHints {
     pub(crate) fn get(&self, key: &PageKey) -> Option<PageHint> {
-        self.kept().hints.get(key).cloned()
+        self.cache().hints.get(key).cloned()
     }
 
-    /// The hint of the page, or of the nearest one before it, and how many members come before that.
+    /// Returns the nearest hint at or before the page, with its offset.
     pub(crate) fn nearest(&self, key: &PageKey) -> Option<(u64, PageHint)> {
         let first = PageKey { offset: 0, ..key.clone() };
-        self.kept()
+        self.cache()
             .hints
             .range(first..=key.clone())
             .next_back()
             .map(|(of, hint)| (of.offset, hint.clone()))
     }
 
-    /// Forgets all hints of a folder whose state was another.
+    /// Removes all hints for a listing whose folder has changed.
     pub(crate) fn forget(&self, key: &PageKey) {
         let (first, last) =
             (PageKey { offset: 0, ..key.clone() }, PageKey { offset: u64::MAX, ..key.clone() });
-        let mut kept = self.kept();
+        let mut cache = self.cache();
         let known: Vec<PageKey> =
-            kept.hints.range(first..=last).map(|(key, _)| key.clone()).collect();
+            cache.hints.range(first..=last).map(|(key, _)| key.clone()).collect();
         for key in &known {
-            kept.hints.remove(key);
+            cache.hints.remove(key);
         }
     }
 
     pub(crate) fn put(&self, key: PageKey, hint: PageHint) {
-        let mut kept = self.kept();
-        if kept.hints.insert(key.clone(), hint).is_some() {
+        let mut cache = self.cache();
+        if cache.hints.insert(key.clone(), hint).is_some() {
             return;
         }
-        kept.order.push_back(key);
-        if kept.order.len() > limits::PAGE_HINTS
-            && let Some(oldest) = kept.order.pop_front()
+        cache.order.push_back(key);
+        if cache.order.len() > limits::PAGE_HINTS
+            && let Some(oldest) = cache.order.pop_front()
         {
-            kept.hints.remove(&oldest);
+            cache.hints.remove(&oldest);
         }
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, HintCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use skep_raft::wire::meta::v1::{Entry, EntryPage, FolderSums};
+    use skep_metadata::wire::meta::v1::{Entry, EntryPage, FolderSums};
 
     use super::{PageHint, PageHints, PageKey};
     use crate::auth::authenticator::SignedIn;
@@ -186,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hint_is_of_one_state_of_one_folder() {
+    fn a_hint_is_valid_for_one_state_of_one_folder() {
         let hint = PageHint::after(&page(1, 7, &["a", "b"]), 9).expect("the page has members");
         assert_eq!((hint.after.as_str(), hint.total), ("b", 9));
         assert!(hint.holds_for(&page(1, 7, &["c"])));
@@ -196,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_hints_go() {
+    fn the_oldest_hints_are_evicted() {
         let hints = PageHints::default();
         let hint = PageHint::after(&page(1, 7, &["a"]), 1).expect("the page has a member");
         let most = u64::try_from(limits::PAGE_HINTS).expect("few");

@@ -1,9 +1,11 @@
-//! Copies of what was: a file or folder as it stood at an instant, made again at a place of now. The contents are shared, nothing is copied.
+//! Copies a file or folder as it was at a past instant into the current tree. Contents are shared,
+//! so no bytes are copied.
 //!
-//! Invariant: what comes to be is all of the instant or nothing. What was noted on the entries is not known any more and is not copied.
+//! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history and are
+//! not copied.
 
 use bytes::Bytes;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     BatchStep, CreateFolder, DeleteEntry, Entry, EntryPath, HoldsStill, Precondition, TreeBatch,
     UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
 };
@@ -12,18 +14,18 @@ use super::content::may_hold;
 use super::recycle::{bin_root, note_of_place};
 use super::transfer::{TransferRequest, Transferred};
 use super::tree::{StatRequest, absent_or_fault, is_folder};
-use super::{Service, id_bytes};
+use super::{Service, id_bytes, required};
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 
-/// How often a copy is planned anew because its target changed meanwhile.
+/// The maximum number of attempts while the target keeps changing.
 const TRIES: usize = 8;
 
 impl Service {
-    /// Copies within a datasource what stood at a place in the past.
+    /// Copies an entry from a past instant, within one datasource.
     pub(super) async fn copy_from_past(
         &self,
         mut from: Authorized<ReadContent, Place>,
@@ -31,31 +33,32 @@ impl Service {
         request: TransferRequest,
         context: &RequestContext,
     ) -> Result<Transferred, Failure> {
-        let was = self.stood_there(&mut from, context).await?;
+        let was = self.past_entry(&mut from, context).await?;
         if request.condition.as_ref().is_some_and(|condition| !may_hold(condition, &was)) {
             let why = format!(
-                "{}: what stood there then is not what the request names",
+                "{}: the entry at that instant does not match the request's condition",
                 from.subject().path()
             );
             return Err(Failure::new(ErrorCode::PreconditionFailed, why));
         }
         let below = if is_folder(&was) && !request.shallow {
-            self.all_below(&mut from, context).await?
+            self.past_descendants(&mut from, context).await?
         } else {
             Vec::new()
         };
         for _ in 0..TRIES {
             let context = context.continued();
-            let there = self.stat_if_there(&mut to, StatRequest::default(), &context).await?;
+            let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;
             if there.is_some() && !request.overwrite {
                 return Err(Failure::new(
                     ErrorCode::AlreadyExists,
-                    format!("{}: something of this name exists already", to.subject().path()),
+                    format!("{}: this name is already in use", to.subject().path()),
                 ));
             }
             let (steps, at) = self.steps(
                 to.subject(),
-                (&was, &below),
+                &was,
+                &below,
                 there.as_ref(),
                 request.target_condition.as_ref(),
             );
@@ -66,36 +69,31 @@ impl Service {
                 .await
             {
                 Ok(proposed) => {
-                    let entry = proposed
-                        .done
-                        .steps
-                        .into_iter()
-                        .nth(at)
-                        .and_then(|done| done.entry)
-                        .unwrap_or_default();
+                    let root = proposed.done.steps.into_iter().nth(at);
+                    let entry = required(root.and_then(|done| done.entry), "entry")?;
                     return Ok(Transferred { entry, created: there.is_none() });
                 }
                 Err(failure) if failure.code == ErrorCode::VersionNotFound => {
                     return Err(self.pruned(from.subject()));
                 }
-                // Something came to the target or went from it since it was looked at.
+                // The target was created, changed or removed since it was read. Retry.
                 Err(failure) if is_race(&failure) && request.target_condition.is_none() => {}
                 Err(failure) => return Err(failure),
             }
         }
         let why = format!(
-            "{}: it is changed all the time; nothing was copied, try again",
+            "{}: the target kept changing; nothing was copied. Try again.",
             to.subject().path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    async fn stood_there(
+    async fn past_entry(
         &self,
         from: &mut Authorized<ReadContent, Place>,
         context: &RequestContext,
     ) -> Result<Entry, Failure> {
-        match self.look(from, StatRequest::default(), context).await? {
+        match self.stat_creating_home(from, StatRequest::default(), context).await? {
             Ok(entry) => Ok(entry),
             Err(absence) if absence.horizon != 0 => {
                 Err(absent_or_fault(from.subject(), Some(answer::What::Absence(absence))))
@@ -104,8 +102,9 @@ impl Service {
         }
     }
 
-    /// Everything that lay below a folder, parents before members; refused where it is more than one command makes.
-    async fn all_below(
+    /// Returns all of a folder's descendants at the instant, parents first. Fails if they do not
+    /// fit into one command.
+    async fn past_descendants(
         &self,
         from: &mut Authorized<ReadContent, Place>,
         context: &RequestContext,
@@ -113,12 +112,13 @@ impl Service {
         let mut all: Vec<WalkEntry> = Vec::new();
         loop {
             let after = all.last().map(|last| last.names.clone()).unwrap_or_default();
-            let of = (from.subject().entry(), from.subject().instant());
-            let page = self.walk_page(from, of, after, &context.continued()).await?;
+            let (path, at) = (from.subject().entry(), from.subject().instant());
+            let page = self.walk_page(from, path, at, after, &context.continued()).await?;
             all.extend(page.entries);
             if all.len() >= limits::BATCH_STEPS {
                 let why = format!(
-                    "{}: more lay below it than the {} entries that one change makes; use a copy job",
+                    "{}: it had more than the {} entries that one change can create; use a copy \
+                     job",
                     from.subject().path(),
                     limits::BATCH_STEPS
                 );
@@ -130,26 +130,29 @@ impl Service {
         }
     }
 
-    /// A page of what lay below the place of a proof at an instant; of a place that may have another name since, by its id.
+    /// Reads one page of a recursive listing of `path` at the instant `at`. The path may be
+    /// id-based, so that it survives renames.
     pub(super) async fn walk_page(
         &self,
         from: &mut Authorized<ReadContent, Place>,
-        (path, at): (EntryPath, u64),
+        path: EntryPath,
+        at: u64,
         after: Vec<String>,
         context: &RequestContext,
     ) -> Result<WalkPage, Failure> {
         let question = WalkQuery { path: Some(path), after, limit: limits::PAGE_ENTRIES, at };
-        match self.ask(from, query::What::Walk(question), context).await?.what {
+        match self.query(from, query::What::Walk(question), context).await?.what {
             Some(answer::What::Walk(page)) => Ok(page),
             other => Err(absent_or_fault(from.subject(), other)),
         }
     }
 
-    /// The steps that make it again, and which of them makes the item itself.
+    /// Returns the steps that recreate the tree, and the index of the step that creates its root.
     fn steps(
         &self,
         target: &Place,
-        (was, below): (&Entry, &[WalkEntry]),
+        was: &Entry,
+        below: &[WalkEntry],
         there: Option<&Entry>,
         condition: Option<&Precondition>,
     ) -> (Vec<batch_step::What>, usize) {
@@ -184,16 +187,16 @@ impl Service {
         }
         let at = steps.len();
         let item = id_bytes(self.draw_entry().0);
-        steps.push(self.made_again(path, item.clone(), was));
+        steps.push(self.recreate_step(path, item.clone(), was));
         for walked in below {
             let Some(entry) = &walked.entry else { continue };
             let path = EntryPath { base: item.clone(), names: walked.names.clone() };
-            steps.push(self.made_again(path, id_bytes(self.draw_entry().0), entry));
+            steps.push(self.recreate_step(path, id_bytes(self.draw_entry().0), entry));
         }
         (steps, at)
     }
 
-    fn made_again(&self, path: EntryPath, entry: Bytes, was: &Entry) -> batch_step::What {
+    fn recreate_step(&self, path: EntryPath, entry: Bytes, was: &Entry) -> batch_step::What {
         if is_folder(was) {
             return batch_step::What::CreateFolder(CreateFolder {
                 path: Some(path),

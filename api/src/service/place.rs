@@ -1,11 +1,12 @@
-//! Where a user's path leads: the workspace, its datasource, and the place in that tree. Decided over one view, without asking the tree.
+//! Resolves a user's path to a workspace, a datasource and a path in that datasource's tree. This
+//! needs only a system view and does not query the tree.
 
 use std::sync::Arc;
 
+use skep_metadata::state::rights;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{EntryPath, QuotaLimit, WorkspaceRecord};
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
-use skep_raft::state::rights;
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{EntryPath, QuotaLimit, WorkspaceRecord};
 
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::Subject;
@@ -13,12 +14,13 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::instant;
 use crate::service::user_path::UserPath;
 
-/// The name of the folder that takes what is deleted.
+/// The name of the folder that receives deleted entries.
 pub const RECYCLE_BIN: &str = "recycle_bin";
 
-/// The name of a user's own folder in a workspace with a folder for each. It is the user's id: a login may later be somebody else's.
+/// Returns the name of a user's home folder in a workspace with per-user folders. The name is the
+/// user's id, because a login can be reassigned.
 ///
-/// Public: it opens nothing.
+/// Public: it grants no access.
 #[must_use]
 pub fn home_name(user: RecordId) -> String {
     user.to_string()
@@ -32,11 +34,11 @@ pub struct Place {
     datasource: DatasourceId,
     /// The workspace's root for this user.
     root: EntryPath,
-    /// The user whose own folder the root is.
+    /// The owner of the root, if the root is a home folder.
     home_of: Option<RecordId>,
-    /// What the user's own folder may hold, where the user has a limit.
+    /// The quota of the home folder, if the user has one.
     user_quota: Option<QuotaLimit>,
-    /// The instant that is looked at, as a stamp; none: now.
+    /// The stamp of the past instant being viewed, or `None` for the present.
     at: Option<u64>,
     path: UserPath,
 }
@@ -54,7 +56,8 @@ impl Subject for Place {
         self.at.is_some()
     }
 
-    /// Of the workspace; of one with a folder for each user, of each.
+    /// Returns the workspace and user quotas. With per-user folders, both apply to each home
+    /// folder.
     fn quotas(&self) -> Vec<QuotaLimit> {
         let (bytes_max, entries_max) = (self.workspace.quota_bytes, self.workspace.quota_entries);
         let mut quotas = Vec::new();
@@ -68,8 +71,8 @@ impl Subject for Place {
 }
 
 impl Place {
-    /// Finds the place of a path that names a workspace. One that is not there is refused in the very words of one that the caller may not see: names of
-    /// workspaces cannot be guessed.
+    /// Resolves a path that starts with a workspace slug. A missing workspace produces exactly the
+    /// same error as a hidden one, so that workspace names cannot be probed.
     pub(crate) fn find(view: &SystemView, who: &SignedIn, path: UserPath) -> Result<Self, Failure> {
         let slug = path.slug().ok_or_else(|| {
             Failure::new(ErrorCode::BadRequest, "name a workspace: the path is empty")
@@ -77,7 +80,7 @@ impl Place {
         if let Some(workspace) = view.workspace_by_slug(slug)? {
             return Self::in_workspace(workspace, who, path);
         }
-        // `slug@time` is the workspace as it was.
+        // `slug@time` refers to the workspace at a past instant.
         let (plain, time) =
             slug.rsplit_once('@').ok_or_else(|| Failure::not_found(&path.to_string()))?;
         let at = instant::parse(time).map_err(|failure| failure.at(slug))?;
@@ -86,17 +89,17 @@ impl Place {
         Ok(Self::in_workspace(workspace, who, path)?.at(at))
     }
 
-    /// The same place as it was at an instant, a stamp. Only to look at.
+    /// Returns a read-only view of this place at the stamp `at`.
     pub(crate) fn at(self, at: u64) -> Self {
         Self { at: Some(at), ..self }
     }
 
-    /// The instant that is looked at for questions; 0: now.
+    /// Returns the instant to use in queries, or 0 for the present.
     pub(crate) fn instant(&self) -> u64 {
         self.at.unwrap_or(0)
     }
 
-    /// The place of a path in a workspace that was read already.
+    /// Resolves a path in a workspace whose record has already been read.
     pub(crate) fn in_workspace(
         workspace: WorkspaceRecord,
         who: &SignedIn,
@@ -145,12 +148,12 @@ impl Place {
         &self.workspace
     }
 
-    /// Whether both are in one workspace, as it was read once.
+    /// Returns true if both places share the same in-memory workspace record.
     pub(crate) fn shares_workspace(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.workspace, &other.workspace)
     }
 
-    /// Its id.
+    /// The workspace's id.
     pub(crate) fn id(&self) -> RecordId {
         self.workspace_id
     }
@@ -160,12 +163,12 @@ impl Place {
         &self.path
     }
 
-    /// True for the workspace's root itself.
+    /// Returns true for the workspace root itself.
     pub(crate) fn is_workspace_root(&self) -> bool {
         self.path.below().is_empty()
     }
 
-    /// True for the recycle bin and what lies in it.
+    /// Returns true for the recycle bin and everything in it.
     pub(crate) fn is_in_recycle_bin(&self) -> bool {
         self.path.below().first().is_some_and(|name| name == RECYCLE_BIN)
     }
@@ -183,12 +186,12 @@ impl Place {
         self.root.clone()
     }
 
-    /// How many names of an entry path belong to the root.
+    /// Returns the number of leading components of an entry path that belong to the root.
     pub(crate) fn root_depth(&self) -> usize {
         self.root.names.len()
     }
 
-    /// Whose own folder the root is, and in which workspace.
+    /// Returns the user and workspace ids if the root is a home folder.
     pub(crate) fn home(&self) -> Option<(RecordId, RecordId)> {
         self.home_of.map(|user| (user, self.workspace_id))
     }
@@ -200,7 +203,7 @@ impl Place {
         entry
     }
 
-    /// A place in the same workspace.
+    /// Returns another place in the same workspace.
     pub(crate) fn with_path(&self, path: UserPath) -> Self {
         debug_assert_eq!(path.slug(), self.path.slug(), "a place does not change its workspace");
         Self {
@@ -212,7 +215,7 @@ impl Place {
         }
     }
 
-    /// The last name; none for the workspace's root.
+    /// Returns the last path component, or `None` for the workspace root.
     pub(crate) fn name(&self) -> Option<&str> {
         self.path.below().last().map(String::as_str)
     }
@@ -221,8 +224,8 @@ impl Place {
 #[cfg(test)]
 pub(crate) mod tests {
     use bytes::Bytes;
+    use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceRoot};
     use skep_placement::ids::{EntryId, RecordId};
-    use skep_raft::wire::meta::v1::{WorkspaceRecord, WorkspaceRoot};
 
     use super::Place;
     use crate::auth::authenticator::SignedIn;
@@ -262,7 +265,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_folder_for_each_user_has_the_name_of_its_id() {
+    fn a_home_folder_is_named_after_the_user_id() {
         let place = place(true, "files/a");
         let home = super::home_name(SignedIn::operator().identity().user);
         assert_eq!(place.entry().names, [home.as_str(), "a"]);

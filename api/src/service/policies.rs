@@ -1,45 +1,48 @@
-//! Versioning policies: which versions of files are kept. Administrators make, change and delete their own, and see beforehand what one would free.
+//! Versioning policies determine which file versions are kept. Administrators can create, update
+//! and delete custom policies, and preview how much space one would free.
 //!
-//! Invariant: clients name a policy by its Uuid, which never changes; what the cluster stores it under is its own affair. A preview changes nothing.
+//! Invariants: clients refer to a policy by its immutable Uuid and never see its internal record
+//! id. A preview changes nothing.
 
 use std::collections::BTreeMap;
 
-use skep_placement::ids::{DatasourceId, GroupId, RecordId};
-use skep_raft::state::policy::Rules;
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::state::policy::Rules;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     ClusterCommand, DeletePolicy, PartlyDropped, PruneAnswer, PruneQuery, PutPolicy, Query,
     VersioningPolicyRecord, answer, cluster_command, command, query,
 };
+use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
-use super::datasources::datasource_named;
+use super::lookup::{datasource_named, policy_named};
 use super::{Service, id_bytes, is_outdated};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 
-/// What a policy would prune of a datasource now, were it in force.
+/// The effect that a policy would have if it were applied to a datasource now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PrunePreview {
-    /// Files looked at.
+    /// The number of files scanned.
     pub files: u64,
-    /// Versions that would go.
+    /// The number of versions that would be pruned.
     pub versions: u64,
-    /// Bytes of them.
+    /// The total size of those versions.
     pub bytes: u64,
-    /// Bytes of contents that no version would name any more.
+    /// The size of the contents that would become unreferenced.
     pub bytes_freed: u64,
 }
 
-/// Adds up the pages of a preview: a content is freed when all versions that name it go, on whichever pages they are.
+/// Sums the pages of a preview. A content is freed only if all versions that reference it are
+/// pruned, and those may be on different pages.
 #[derive(Debug, Default)]
-struct Tally {
+struct PreviewTally {
     preview: PrunePreview,
     partly: BTreeMap<u64, u64>,
 }
 
-impl Tally {
+impl PreviewTally {
     fn add(&mut self, page: &PruneAnswer) {
         self.preview.files += page.files;
         self.preview.versions += page.versions;
@@ -57,7 +60,7 @@ impl Tally {
 }
 
 impl Service {
-    /// Lists the policies, those that every cluster has first.
+    /// Lists the policies, built-in ones first.
     ///
     /// # Errors
     /// [`ErrorCode::Internal`] for a damaged record.
@@ -69,10 +72,12 @@ impl Service {
         Ok(view.policies()?)
     }
 
-    /// Makes a policy, or changes the one of its Uuid; the files of datasources that have it are looked at anew. True if it is new.
+    /// Creates a policy, or updates the one with the same Uuid and reapplies it to the datasources
+    /// that use it. Returns true if the policy is new.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] with the field that cannot be, [`ErrorCode::Forbidden`] for one that every cluster has; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::BadRequest`] naming the invalid field, [`ErrorCode::Forbidden`] for a built-in
+    /// policy; [`ErrorCode::Unknown`].
     pub async fn put_policy(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -101,10 +106,11 @@ impl Service {
         }
     }
 
-    /// Deletes a policy that no datasource has.
+    /// Deletes an unused policy.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`]; [`ErrorCode::NotEmpty`] with the datasource that has it; [`ErrorCode::Forbidden`] for one that every cluster has.
+    /// [`ErrorCode::NotFound`]; [`ErrorCode::NotEmpty`] naming a datasource that uses it;
+    /// [`ErrorCode::Forbidden`] for a built-in policy.
     pub async fn delete_policy(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -118,15 +124,17 @@ impl Service {
             .map(|_done| ())
     }
 
-    /// Counts what a policy would prune of a datasource now, page by page.
+    /// Counts what a policy would prune from a datasource now.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] with the field that cannot be, [`ErrorCode::NotFound`] for an unknown datasource; [`ErrorCode::Unavailable`].
+    /// [`ErrorCode::BadRequest`] naming the invalid field, [`ErrorCode::NotFound`] for an unknown
+    /// datasource; [`ErrorCode::Unavailable`].
     pub async fn preview_policy(
         &self,
         _proof: Authorized<Administer, Cluster>,
         view: &SystemView,
-        (policy, datasource): (VersioningPolicyRecord, &str),
+        policy: VersioningPolicyRecord,
+        datasource: &str,
         context: &RequestContext,
     ) -> Result<PrunePreview, Failure> {
         check_rules(&policy)?;
@@ -138,7 +146,7 @@ impl Service {
             at,
             ..PruneQuery::default()
         };
-        let mut tally = Tally::default();
+        let mut tally = PreviewTally::default();
         loop {
             let asked = Query { what: Some(query::What::Prune(question.clone())) };
             let answer =
@@ -146,7 +154,9 @@ impl Service {
             let Some(answer::What::Prune(page)) = answer.what else {
                 return Err(Failure::new(
                     ErrorCode::Internal,
-                    format!("{datasource}: the metadata answered another question"),
+                    format!(
+                        "{datasource}: the metadata query returned an unexpected type of answer"
+                    ),
                 ));
             };
             tally.add(&page);
@@ -157,32 +167,19 @@ impl Service {
         }
     }
 
-    /// Proposes a change of the cluster's own records.
+    /// Proposes a cluster command to the system group.
     pub(crate) async fn propose_cluster(
         &self,
         proof: &Authorized<Administer, Cluster>,
         what: cluster_command::What,
         context: &RequestContext,
-    ) -> Result<skep_raft::wire::meta::v1::Done, Failure> {
+    ) -> Result<skep_metadata::wire::meta::v1::Done, Failure> {
         let what = command::What::Cluster(ClusterCommand { what: Some(what) });
         self.propose(proof, GroupId::SYSTEM, what, context).await.map(|proposed| proposed.done)
     }
 }
 
-/// The policy of a Uuid.
-pub(crate) fn policy_named(
-    view: &SystemView,
-    uuid: &str,
-) -> Result<VersioningPolicyRecord, Failure> {
-    let found = view.policies()?.into_iter().find(|policy| policy.uuid == uuid);
-    found.ok_or_else(|| {
-        let why =
-            format!("there is no versioning policy {uuid:?}; GET /a/config/versioning lists them");
-        Failure::new(ErrorCode::NotFound, why)
-    })
-}
-
-/// The Uuid of the policy that a datasource names; empty where it names none.
+/// Maps a datasource's policy id to the policy's Uuid. Returns an empty string if it has no policy.
 pub(crate) fn uuid_of_policy(view: &SystemView, policy: &[u8]) -> Result<String, Failure> {
     match RecordId::try_from(policy) {
         Ok(id) => Ok(view.policy(id)?.map(|policy| policy.uuid).unwrap_or_default()),
@@ -198,9 +195,9 @@ fn check_rules(policy: &VersioningPolicyRecord) -> Result<(), Failure> {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{PartlyDropped, PruneAnswer};
+    use skep_metadata::wire::meta::v1::{PartlyDropped, PruneAnswer};
 
-    use super::Tally;
+    use super::PreviewTally;
 
     #[test]
     fn a_content_is_freed_by_the_last_page_that_drops_it() {
@@ -214,7 +211,7 @@ mod tests {
             partly,
             ..PruneAnswer::default()
         };
-        let mut tally = Tally::default();
+        let mut tally = PreviewTally::default();
         tally.add(&page(vec![partly(1, 2), partly(2, 1)]));
         assert_eq!(tally.preview.bytes_freed, 1);
         tally.add(&page(vec![partly(1, 1), partly(2, 1)]));

@@ -1,13 +1,13 @@
-//! Properties that WebDAV clients keep at entries. Source: RFC 4918, section 4.
+//! Dead properties, which WebDAV clients store on entries. Source: RFC 4918, section 4.
 //!
-//! Each is a note of everybody under a name that no other face reads or writes, so it is copied, moved and deleted with its entry. The value is the property's XML
-//! element, written so that it means the same wherever it stands.
+//! Each property is a shared note under a name that no other front end uses, so it is copied, moved
+//! and deleted with its entry. The value is the property's XML element in a self-contained form.
 //!
-//! Invariant: the changes of one request are one command: all are made or none.
+//! Invariant: all changes of one request are applied atomically, in one command.
 
 use bytes::Bytes;
-use skep_raft::state::namespace::PROPERTY_PREFIX;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::state::namespace::PROPERTY_PREFIX;
+use skep_metadata::wire::meta::v1::{
     BatchStep, Entry, EntryPath, HoldsStill, Precondition, SetMeta, SetTimes, TreeBatch,
     batch_step, tree_command,
 };
@@ -22,21 +22,21 @@ use crate::service::place::Place;
 /// The name of a property: a namespace, which may be empty, and a name without a prefix.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PropertyName {
-    /// A URI.
+    /// The XML namespace URI.
     pub namespace: String,
     /// The name of the element.
     pub local: String,
 }
 
 impl PropertyName {
-    /// The name under which the property is noted.
+    /// Returns the name of the note that stores this property.
     fn to_note(&self) -> String {
         format!("{PROPERTY_PREFIX}{{{}}}{}", self.namespace, self.local)
     }
 
-    /// The property that is noted under a name; `None` for another note.
+    /// Parses a note's name. Returns `None` if the note is not a property.
     fn of_note(name: &str) -> Option<Self> {
-        // A URI may hold a brace, the name of an element cannot.
+        // Split at the last brace: a URI may contain one, but an element name cannot.
         let (namespace, local) =
             name.strip_prefix(PROPERTY_PREFIX)?.strip_prefix('{')?.rsplit_once('}')?;
         Some(Self { namespace: namespace.to_owned(), local: local.to_owned() })
@@ -46,20 +46,20 @@ impl PropertyName {
 /// A change of one property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PropertyChange {
-    /// Which one.
+    /// The property to change.
     pub name: PropertyName,
-    /// Its XML element; `None`: it is removed.
+    /// The new XML element, or `None` to remove the property.
     pub element: Option<String>,
 }
 
-/// What one request changes of an entry, in this order.
+/// The changes that one request makes to an entry, applied in this order.
 #[derive(Clone, Debug, Default)]
 pub struct PropertyPatch {
-    /// Properties that are kept as they are sent.
+    /// Changes to properties that are stored verbatim.
     pub changes: Vec<PropertyChange>,
-    /// The new modification time in microseconds; `None`: it stays.
+    /// The new modification time in microseconds, or `None` to keep it.
     pub mtime: Option<u64>,
-    /// What must hold of the entry.
+    /// The precondition on the entry.
     pub condition: Option<Precondition>,
 }
 
@@ -67,8 +67,9 @@ impl Service {
     /// Changes properties of an entry, all or none.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::LimitReached`] for a property that is too large or one too many, [`ErrorCode::Forbidden`] for a workspace
-    /// itself, [`ErrorCode::Locked`], [`ErrorCode::PreconditionFailed`]; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::LimitReached`] for a property that is too large or one
+    /// too many, [`ErrorCode::Forbidden`] for a workspace itself, [`ErrorCode::Locked`],
+    /// [`ErrorCode::PreconditionFailed`]; [`ErrorCode::Unknown`].
     pub async fn patch_properties(
         &self,
         proof: Authorized<WriteTree, Place>,
@@ -79,7 +80,7 @@ impl Service {
         if place.is_workspace_root() {
             return Err(Failure::new(
                 ErrorCode::Forbidden,
-                format!("{}: a workspace itself is not changed here", place.path()),
+                format!("{}: a workspace root cannot be changed with this request", place.path()),
             ));
         }
         patch.changes.iter().try_for_each(check)?;
@@ -94,7 +95,7 @@ impl Service {
     }
 }
 
-/// The properties that are kept at an entry, with their XML elements.
+/// Returns an entry's stored properties with their XML elements.
 pub(crate) fn properties_of(entry: &Entry) -> impl Iterator<Item = (PropertyName, &str)> {
     entry
         .meta

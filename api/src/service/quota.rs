@@ -1,14 +1,16 @@
-//! What quotas say ahead of a change, and what they leave. The commit decides; this saves reading a body in vain, and tells people.
+//! Early quota checks and usage reports. Quotas are enforced at commit; checking early only avoids
+//! reading a body needlessly.
 //!
-//! Invariants: a place without any quota costs no question; what is refused here would be refused by the commit too, if nothing was deleted meanwhile and a
-//! datasource with a quota stores the bytes anew.
+//! Invariants: a place without quotas costs no query. The commit would also refuse any write that
+//! is refused here, unless space is freed in the meantime or, for a datasource quota, the bytes are
+//! already stored.
 
-use skep_placement::ids::PoolId;
-use skep_placement::profile::{Code, FailureDomain, Profile};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     DatasourceRecord, FolderSums, GroupTotals, QuotaLimit, StatQuery, TotalsQuery, answer, query,
 };
+use skep_placement::ids::PoolId;
+use skep_placement::profile::{Code, FailureDomain, Profile};
 
 use super::Service;
 use crate::auth::rights::{Action, Authorized, ReadTree};
@@ -16,37 +18,45 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 
-/// Files are cut into chunks of at most so many bytes.
+/// The maximum length of a chunk.
 const CHUNK_LENGTH_BYTES_MAX: u64 = skep_placement::limits::CHUNK_LENGTH_BYTES_MAX as u64;
 
-/// What a write would add.
+/// The amount by which a write would increase usage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Growth {
-    /// Bytes of the new version; none: not known yet.
+    /// The size of the new version, if known.
     pub(crate) bytes: Option<u64>,
-    /// Bytes of the version that it takes the place of.
+    /// The size of the version that it replaces.
     pub(crate) replaced: u64,
-    /// Entries that come to be.
+    /// The number of entries that it creates.
     pub(crate) entries: u64,
 }
 
-/// How much of a quota is used, in bytes.
+/// The usage of a byte quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// What counts against it.
+    /// The bytes that count against the quota.
     pub used: u64,
-    /// What may still come.
+    /// The bytes that can still be written.
     pub available: u64,
 }
 
-/// A datasource with a limit, and how much is stored for a byte of a file.
-struct Limited {
+/// A datasource that has a quota, with the erasure code that determines its storage overhead.
+struct DatasourceQuota {
     record: DatasourceRecord,
     code: Option<Code>,
 }
 
+/// The effect of a write on one counter, in bytes or in entries.
+#[derive(Clone, Copy)]
+struct UsageChange {
+    used: u64,
+    added: u64,
+    freed: u64,
+}
+
 impl Service {
-    /// Refuses what a quota of the place has no room for.
+    /// Refuses a write that would exceed any of the place's quotas.
     pub(crate) async fn refuse_over_quota<A: Action>(
         &self,
         proof: &mut Authorized<A, Place>,
@@ -67,7 +77,8 @@ impl Service {
         Ok(())
     }
 
-    /// How much is used, and left, of the quota that is nearest to its end; none where no quota in bytes is set.
+    /// Returns the usage of the byte quota with the least room left, or `None` if there is no byte
+    /// quota.
     ///
     /// # Errors
     /// [`ErrorCode::Unavailable`].
@@ -89,7 +100,7 @@ impl Service {
         {
             let totals = self.totals_of(&mut proof, context).await?;
             let left = limited.record.quota_bytes.saturating_sub(totals.stored_bytes);
-            usages.push(Usage { used: totals.logical_bytes, available: limited.plain(left) });
+            usages.push(Usage { used: totals.logical_bytes, available: limited.logical(left) });
         }
         Ok(usages.into_iter().min_by_key(|usage| usage.available))
     }
@@ -101,10 +112,10 @@ impl Service {
         context: &RequestContext,
     ) -> Result<FolderSums, Failure> {
         let question = StatQuery { path: quota.root.clone(), ..StatQuery::default() };
-        let answer = self.ask(proof, query::What::Stat(question), context).await?;
+        let answer = self.query(proof, query::What::Stat(question), context).await?;
         match answer.what {
             Some(answer::What::Entry(entry)) => Ok(entry.sums.unwrap_or_default()),
-            // A folder that is not there yet holds nothing.
+            // A folder that does not exist yet uses nothing.
             _ => Ok(FolderSums::default()),
         }
     }
@@ -114,28 +125,36 @@ impl Service {
         proof: &mut Authorized<A, Place>,
         context: &RequestContext,
     ) -> Result<GroupTotals, Failure> {
-        match self.ask(proof, query::What::Totals(TotalsQuery {}), context).await?.what {
+        match self.query(proof, query::What::Totals(TotalsQuery {}), context).await?.what {
             Some(answer::What::Totals(totals)) => Ok(totals),
             _ => Err(Failure::new(
                 ErrorCode::Internal,
-                format!("{}: the metadata answered another question", proof.subject().path()),
+                format!(
+                    "{}: the metadata query returned an unexpected type of answer",
+                    proof.subject().path()
+                ),
             )),
         }
     }
 
-    /// The datasource of a place, if it has a limit. The local copy will do: its group enforces what it was told.
-    fn limited(&self, place: &Place, bytes: Option<u64>) -> Result<Option<Limited>, Failure> {
+    /// Returns the place's datasource if it has a quota. A stale view suffices, because the
+    /// datasource's group enforces the quota.
+    fn limited(
+        &self,
+        place: &Place,
+        bytes: Option<u64>,
+    ) -> Result<Option<DatasourceQuota>, Failure> {
         let view = self.metadata().system_stale();
         let record = view
             .datasource(place.datasource())?
             .filter(|record| record.quota_bytes != 0 || record.quota_entries != 0);
         let Some(record) = record else { return Ok(None) };
         let code = code_of(&view, &record, bytes.unwrap_or(u64::MAX))?;
-        Ok(Some(Limited { record, code }))
+        Ok(Some(DatasourceQuota { record, code }))
     }
 }
 
-/// The code of a chunk of a file so long.
+/// Returns the erasure code used for the chunks of a file of this size.
 fn code_of(
     view: &SystemView,
     record: &DatasourceRecord,
@@ -151,32 +170,33 @@ fn code_of(
         .map(|code| Code::for_chunk(Profile { code, domain }, bytes.min(CHUNK_LENGTH_BYTES_MAX))))
 }
 
-impl Limited {
-    /// Bytes stored for bytes of a file.
+impl DatasourceQuota {
+    /// Converts logical bytes to stored bytes.
     fn stored(&self, bytes: u64) -> u64 {
         self.code
             .map_or(bytes, |code| scaled(bytes, u64::from(code.total()), u64::from(code.data())))
     }
 
-    /// Bytes of a file for bytes stored.
-    fn plain(&self, stored: u64) -> u64 {
+    /// Converts stored bytes to logical bytes.
+    fn logical(&self, stored: u64) -> u64 {
         self.code
             .map_or(stored, |code| scaled(stored, u64::from(code.data()), u64::from(code.total())))
     }
 
-    /// What is stored before stays: an old version is kept by its policy.
+    /// Checks the datasource's quotas. A replaced version frees nothing, because the versioning
+    /// policy may keep it.
     fn fits(&self, totals: &GroupTotals, growth: Growth) -> Result<(), Failure> {
         let adds = growth.bytes.map_or(0, |bytes| self.stored(bytes));
-        within(
+        check_limit(
             "the datasource",
             "stored bytes",
-            (totals.stored_bytes, adds, 0),
+            UsageChange { used: totals.stored_bytes, added: adds, freed: 0 },
             self.record.quota_bytes,
         )?;
-        within(
+        check_limit(
             "the datasource",
             "entries",
-            (totals.entries, growth.entries, 0),
+            UsageChange { used: totals.entries, added: growth.entries, freed: 0 },
             self.record.quota_entries,
         )
     }
@@ -189,43 +209,49 @@ fn scaled(bytes: u64, above: u64, below: u64) -> u64 {
 
 fn fits(quota: &QuotaLimit, sums: &FolderSums, growth: Growth) -> Result<(), Failure> {
     if let Some(bytes) = growth.bytes {
-        within(&quota.name, "bytes", (sums.bytes, bytes, growth.replaced), quota.bytes_max)?;
+        check_limit(
+            &quota.name,
+            "bytes",
+            UsageChange { used: sums.bytes, added: bytes, freed: growth.replaced },
+            quota.bytes_max,
+        )?;
     }
-    within(
+    check_limit(
         &quota.name,
         "entries",
-        (sums.files.saturating_add(sums.folders), growth.entries, 0),
+        UsageChange {
+            used: sums.files.saturating_add(sums.folders),
+            added: growth.entries,
+            freed: 0,
+        },
         quota.entries_max,
     )
 }
 
-/// Refuses what grows beyond a limit; 0: there is none.
-fn within(
-    whose: &str,
-    what: &str,
-    (used, adds, takes): (u64, u64, u64),
-    most: u64,
-) -> Result<(), Failure> {
-    let would_hold = used.saturating_sub(takes).saturating_add(adds);
+/// Refuses a change that increases usage beyond `most`. A limit of 0 means unlimited.
+fn check_limit(whose: &str, what: &str, change: UsageChange, most: u64) -> Result<(), Failure> {
+    let UsageChange { used, added, freed } = change;
+    let would_hold = used.saturating_sub(freed).saturating_add(added);
     if most == 0 || would_hold <= most || would_hold <= used {
         return Ok(());
     }
     let why = format!(
-        "the quota is used up ({whose} would hold {would_hold} {what}; its quota is {most}, of which {used} are used); delete something or ask for more"
+        "the quota is used up ({whose} would hold {would_hold} {what}; its quota is {most}, of \
+         which {used} are used); delete something or ask for more"
     );
     Err(Failure::new(ErrorCode::QuotaExceeded, why))
 }
 
 #[cfg(test)]
 mod tests {
+    use skep_metadata::wire::meta::v1::{DatasourceRecord, FolderSums, GroupTotals, QuotaLimit};
     use skep_placement::profile::Code;
-    use skep_raft::wire::meta::v1::{DatasourceRecord, FolderSums, GroupTotals, QuotaLimit};
 
-    use super::{Growth, Limited, fits};
+    use super::{DatasourceQuota, Growth, fits};
     use crate::error_code::ErrorCode;
 
     #[test]
-    fn what_grows_beyond_a_quota_is_refused_and_what_shrinks_is_not() {
+    fn growth_beyond_a_quota_is_refused_but_shrinking_is_allowed() {
         let quota = QuotaLimit {
             bytes_max: 100,
             entries_max: 3,
@@ -245,11 +271,15 @@ mod tests {
             fits(&quota, &sums, growth(1, 0, 1)).expect_err("refused").detail.contains("4 entries")
         );
         let over = FolderSums { bytes: 500, ..sums };
-        assert_eq!(fits(&quota, &over, growth(5, 6, 0)), Ok(()), "what is over already may shrink");
+        assert_eq!(
+            fits(&quota, &over, growth(5, 6, 0)),
+            Ok(()),
+            "usage above the quota may shrink"
+        );
         assert_eq!(
             fits(&quota, &sums, Growth::default()),
             Ok(()),
-            "of what is not known nothing is refused"
+            "an unknown size is not refused"
         );
         assert_eq!(fits(&QuotaLimit::default(), &over, growth(9_000, 0, 9)), Ok(()), "no limit");
     }
@@ -257,7 +287,7 @@ mod tests {
     #[test]
     fn a_datasource_counts_what_is_stored() {
         let record = DatasourceRecord { quota_bytes: 1_000, ..DatasourceRecord::default() };
-        let limited = Limited { record, code: Code::new(2, 1).ok() };
+        let limited = DatasourceQuota { record, code: Code::new(2, 1).ok() };
         let totals = GroupTotals { stored_bytes: 400, ..GroupTotals::default() };
         let growth = |bytes| Growth { bytes: Some(bytes), replaced: 10_000, entries: 1 };
         assert_eq!(limited.fits(&totals, growth(400)), Ok(()));
@@ -265,6 +295,6 @@ mod tests {
             limited.fits(&totals, growth(401)).expect_err("refused").code,
             ErrorCode::QuotaExceeded
         );
-        assert_eq!(limited.plain(600), 400);
+        assert_eq!(limited.logical(600), 400);
     }
 }

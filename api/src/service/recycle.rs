@@ -1,11 +1,11 @@
-//! Taking something out of the recycle bin again.
+//! Restores entries from the recycle bin.
 
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     BatchStep, Command, CreateFolder, Entry, EntryPath, MoveEntry, TreeBatch, TreeCommand,
     batch_step, command, tree_command,
 };
 
-use super::{Service, command_of, id_bytes};
+use super::{Service, command_of, id_bytes, required};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
@@ -13,24 +13,26 @@ use crate::service::place::Place;
 use crate::service::tree::StatRequest;
 use crate::service::user_path::UserPath;
 
-/// The note that recycling leaves: the path it had, as a JSON text.
+/// The note that holds a recycled entry's original path, as a JSON string.
 const NOTE: &str = "pydio:recycle_restore";
 
-/// The note that what lies at a place gets when it goes to the recycle bin.
+/// Returns the note value that records this place as an entry's original path.
 pub(crate) fn note_of_place(place: &Place) -> String {
     serde_json::Value::String(place.path().to_string()).to_string()
 }
 
-/// The folder whose recycle bin takes what stands at a place when it is replaced; none where it is deleted for good.
+/// Returns the folder whose recycle bin receives a replaced entry, or `None` if the workspace
+/// deletes permanently.
 pub(crate) fn bin_root(place: &Place) -> Option<EntryPath> {
     (!place.workspace().skip_recycle).then(|| place.root())
 }
 
 impl Service {
-    /// Where something in a recycle bin came from; gives the proof back for taking it out.
+    /// Returns a recycled entry's original path. Also hands back the proof, for use in the restore.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`]; [`ErrorCode::BadRequest`] for what does not lie in a bin, or is a part of what was recycled.
+    /// [`ErrorCode::NotFound`]; [`ErrorCode::BadRequest`] if the entry is not in a recycle bin, or
+    /// is inside a recycled folder.
     pub async fn recycled_from(
         &self,
         mut proof: Authorized<WriteTree, Place>,
@@ -40,11 +42,11 @@ impl Service {
         if !proof.subject().is_in_recycle_bin() {
             return Err(Failure::new(
                 ErrorCode::BadRequest,
-                format!("{shown}: it does not lie in a recycle bin"),
+                format!("{shown}: it is not in a recycle bin"),
             ));
         }
         let entry =
-            self.stat_if_there(&mut proof, StatRequest { with_meta: true }, context).await?;
+            self.stat_if_exists(&mut proof, StatRequest { with_meta: true }, context).await?;
         let entry = entry.ok_or_else(|| Failure::not_found(&shown))?;
         let note = entry
             .meta
@@ -52,16 +54,21 @@ impl Service {
             .find(|note| note.namespace == NOTE)
             .and_then(|note| serde_json::from_str::<String>(&note.json).ok());
         let note = note.ok_or_else(|| {
-            let why = format!("{shown}: nothing is noted of where it came from; restore the folder it was recycled with, or move it");
+            let why = format!(
+                "{shown}: its original path is not recorded; restore the folder it was recycled \
+                 with, or move it"
+            );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
         Ok((proof, note.parse()?))
     }
 
-    /// Moves something from a recycle bin to where it came from, with the folders above it that are missing, by one command.
+    /// Moves an entry from the recycle bin to its original path and creates missing parents, in one
+    /// command.
     ///
     /// # Errors
-    /// [`ErrorCode::AlreadyExists`] if something has the name now, [`ErrorCode::AcrossDatasources`], [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::AlreadyExists`] if the name is now taken, [`ErrorCode::AcrossDatasources`],
+    /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
     pub async fn restore_recycled(
         &self,
         from: Authorized<WriteTree, Place>,
@@ -71,7 +78,7 @@ impl Service {
         let (bin, place) = (from.subject().clone(), to.subject().clone());
         if bin.datasource() != place.datasource() {
             let why = format!(
-                "{} came from {}, which lies in another datasource now; move it",
+                "{} came from {}, which is now in another datasource; move it instead",
                 bin.path(),
                 place.path()
             );
@@ -107,12 +114,7 @@ impl Service {
         let proposed = self.metadata().propose(place.group(), command, context.deadline()).await;
         let proposed =
             proposed.map_err(|error| Failure::from(error).at(&place.path().to_string()))?;
-        Ok(proposed
-            .done
-            .steps
-            .into_iter()
-            .next_back()
-            .and_then(|done| done.entry)
-            .unwrap_or_default())
+        let moved = proposed.done.steps.into_iter().next_back();
+        required(moved.and_then(|done| done.entry), "entry")
     }
 }

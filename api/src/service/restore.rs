@@ -1,10 +1,13 @@
-//! Bringing a file or folder back to an instant, by one command: what has changed becomes a new version that shares the old content, what is gone is made
-//! again, what is new goes. Nothing is copied.
+//! Restores a file or folder to a past instant in one command. Changed files get a new version that
+//! shares the old content, deleted entries are recreated, and newer entries are removed. No bytes
+//! are copied.
 //!
-//! Invariant: afterwards the path shows what it showed then. Where it showed nothing, nothing is changed. The command is refused if anything below has changed since it was planned, and planned anew; so it is all of the instant or nothing.
+//! Invariant: the restore is atomic, and afterwards the path shows what it showed at that instant.
+//! If the path did not exist then, nothing is changed. If the subtree changes after planning, the
+//! command is rejected and planned again.
 
-use skep_raft::undo::undo;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::undo::undo;
+use skep_metadata::wire::meta::v1::{
     BatchStep, Command, CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind, HoldsStill,
     Precondition, TreeBatch, TreeCommand, answer, batch_step, command, query, tree_command,
 };
@@ -17,52 +20,55 @@ use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::place::{Place, RECYCLE_BIN};
 
-/// How often a restore is planned anew because something changed meanwhile.
+/// The maximum number of attempts while the subtree keeps changing.
 const TRIES: usize = 8;
 
-/// What a restore did, or would do.
+/// The changes that a restore made, or would make.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Restored {
-    /// Files and folders made again.
+    /// The number of recreated files and folders.
     pub made: u64,
-    /// Files that got an older content as a new version.
+    /// The number of files that got their old content as a new version.
     pub reverted: u64,
-    /// Entries moved back to where they were.
+    /// The number of entries moved back.
     pub moved: u64,
-    /// Entries that were not there and went, folders counted as one.
+    /// The number of newer entries removed. A folder counts as one.
     pub removed: u64,
-    /// Names that were compared.
+    /// The number of names compared.
     pub looked_at: u64,
 }
 
 impl Service {
-    /// Brings the place of the proof back to an instant, a stamp; or only says what that would change.
+    /// Restores a place to the stamp `at`. With `dry_run`, only reports what would change.
     ///
     /// # Errors
-    /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if a content is not kept any more, [`ErrorCode::TooLarge`] if more differs than one command can
-    /// change, [`ErrorCode::Conflict`] if it is changed all the time; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if a content was pruned,
+    /// [`ErrorCode::TooLarge`] if the differences do not fit into one command,
+    /// [`ErrorCode::Conflict`] if the subtree keeps changing; [`ErrorCode::Unknown`].
     pub async fn restore(
         &self,
         mut proof: Authorized<WriteTree, Place>,
-        (at, only_say): (u64, bool),
+        at: u64,
+        dry_run: bool,
         context: &RequestContext,
     ) -> Result<Restored, Failure> {
         super::instant::check_past(at, self.now_micros())?;
         let place = proof.subject().clone();
         let mut moves = true;
-        // What a command has perhaps done whose outcome is not known: the next comparison tells.
-        let mut perhaps = None;
+        // The result of an attempt with an unknown outcome. The next comparison shows whether it
+        // was applied.
+        let mut maybe_applied = None;
         for _ in 0..TRIES {
             let context = context.continued();
             let question =
                 DiffQuery { path: Some(place.entry()), at, moves, ..DiffQuery::default() };
             let page = self.differences(&mut proof, question, &context).await?;
             let (steps, restored) = self.plan(&place, &page)?;
-            // The first step changes nothing.
-            if only_say || steps.len() <= 1 {
-                return Ok(perhaps.unwrap_or(restored));
+            // The first step is only a precondition.
+            if dry_run || steps.len() <= 1 {
+                return Ok(maybe_applied.unwrap_or(restored));
             }
-            // The comparison of a large folder takes its time, which is not the command's.
+            // Restart the deadline, because comparing a large folder may have used it up.
             let context = context.continued();
             let index = proof
                 .index_for_proposal(self.metadata(), self.now_micros(), context.deadline())
@@ -77,7 +83,7 @@ impl Service {
             let proposed =
                 self.metadata().propose(place.group(), command, context.deadline()).await;
             if let Err(error) = &proposed
-                && self.let_root_go(place.group(), error, &context).await
+                && self.release_orphaned_root(place.group(), error, &context).await
             {
                 continue;
             }
@@ -85,28 +91,29 @@ impl Service {
                 Ok(_done) => return Ok(restored),
                 Err(failure) if failure.code == ErrorCode::PreconditionFailed => {}
                 Err(failure) if failure.code == ErrorCode::Unknown => {
-                    tracing::info!(%failure, "a restoration may have been made; comparing again");
-                    perhaps = Some(restored);
+                    tracing::info!(%failure, "a restore may have been applied; comparing again");
+                    maybe_applied = Some(restored);
                 }
-                // What cannot be moved back, or only in more steps than a command has, is made again.
-                Err(failure) if moves && is_of_moves(failure.code) => moves = false,
+                // If entries cannot be moved back, or that takes too many steps, recreate them
+                // instead.
+                Err(failure) if moves && may_be_caused_by_moves(failure.code) => moves = false,
                 Err(failure) => return Err(failure.at(&place.path().to_string())),
             }
         }
-        if perhaps.is_some() {
+        if maybe_applied.is_some() {
             return Err(Failure::new(
                 ErrorCode::Unknown,
-                format!("{}: whether it was restored is not known; try again", place.path()),
+                format!("{}: the outcome of the restore is unknown; try again", place.path()),
             ));
         }
         let why = format!(
-            "{}: it is changed all the time; nothing was restored, try again",
+            "{}: it kept changing during the restore; nothing was restored. Try again.",
             place.path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// What differs at or below the place of a proof.
+    /// Queries the differences in the subtree of the proof's place.
     pub(super) async fn differences(
         &self,
         proof: &mut Authorized<WriteTree, Place>,
@@ -116,12 +123,13 @@ impl Service {
         let question =
             DiffQuery { limit: u32::try_from(limits::BATCH_STEPS).unwrap_or(u32::MAX), ..question };
         let at = question.at;
-        match self.ask(proof, query::What::Diff(question), context).await?.what {
+        match self.query_creating_home(proof, query::What::Diff(question), context).await?.what {
             Some(answer::What::Diff(page)) => Ok(page),
             Some(answer::What::Absence(absence)) if absence.horizon == 0 => {
                 let (path, then) = (proof.subject().path(), super::instant::show(at));
                 let why = format!(
-                    "{path}: nothing was there at {then}, so there is nothing to bring back, and what is there now stays"
+                    "{path}: nothing was there at {then}, so there is nothing to restore; the \
+                     current entry was kept"
                 );
                 Err(Failure::new(ErrorCode::NotFound, why))
             }
@@ -129,7 +137,7 @@ impl Service {
         }
     }
 
-    /// The steps that undo the differences.
+    /// Plans the batch that undoes the differences.
     fn plan(&self, place: &Place, page: &DiffPage) -> Result<(Vec<BatchStep>, Restored), Failure> {
         let as_compared = match &page.folder {
             Some(folder) => {
@@ -152,8 +160,8 @@ impl Service {
         }
         if page.total > u64::try_from(page.differences.len()).unwrap_or(u64::MAX) {
             let why = format!(
-                "{}: {} entries differ from then, more than the {} that one change may touch; begin the job restore-instant, which brings more \
-                 back (`skep restore` does with --as)",
+                "{}: {} entries differ from that instant, more than the {} that one change may \
+                 touch; start a restore-instant job instead (`skep restore` does so with --as)",
                 place.path(),
                 page.total,
                 limits::BATCH_STEPS
@@ -166,7 +174,7 @@ impl Service {
         Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
     }
 
-    /// The steps that undo differences at or below a place; what they come to is added.
+    /// Returns the steps that undo differences under a place, and adds their counts to `restored`.
     pub(super) fn undo(
         &self,
         place: &Place,
@@ -189,8 +197,8 @@ impl Service {
     }
 }
 
-/// Whether a command may have been refused for what it moves.
-fn is_of_moves(code: ErrorCode) -> bool {
+/// Returns true if a batch's move steps may have caused this error.
+fn may_be_caused_by_moves(code: ErrorCode) -> bool {
     use ErrorCode as E;
     matches!(
         code,
@@ -204,12 +212,12 @@ fn is_of_moves(code: ErrorCode) -> bool {
     )
 }
 
-/// Whether names lead into the recycle bin, which is never restored with its workspace.
+/// Returns true for a path into the recycle bin, which is never restored with its workspace.
 pub(super) fn is_bin(place: &Place, names: &[String]) -> bool {
     place.is_workspace_root() && names.first().is_some_and(|name| name == RECYCLE_BIN)
 }
 
-/// Whether a record is a folder's.
+/// Returns true if the record describes a folder.
 pub(super) fn is_folder(record: &CurrentRecord) -> bool {
     record.kind == i32::from(EntryKind::Folder)
 }

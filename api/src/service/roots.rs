@@ -1,19 +1,22 @@
-//! Letting folders go that were the roots of workspaces which are not there any more.
+//! Releases folders that were the roots of deleted workspaces.
 //!
-//! A group keeps a marked root for its workspace and cannot know when that is deleted: whoever is refused for a root looks.
+//! A datasource's group protects each folder that is marked as a workspace root, but cannot see
+//! when the workspace is deleted. So a request that such a mark blocks checks whether the mark is
+//! orphaned.
 
-use skep_placement::ids::{GroupId, RecordId};
-use skep_raft::errors::ProposeError;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     Actor, HeldRoot, Rejection, ReleaseRoot, TreeCommand, command, tree_command,
 };
+use skep_placement::ids::{GroupId, RecordId};
+use skep_raft::errors::ProposeError;
 
 use super::{Service, command_of};
 use crate::request_context::RequestContext;
 
 impl Service {
-    /// Lets a root go for which a command was refused, if its workspace is not there any more. Whether the command may be tried again.
-    pub(super) async fn let_root_go(
+    /// Releases the root that blocked a command, if its workspace no longer exists. Returns true if
+    /// the command should be retried.
+    pub(super) async fn release_orphaned_root(
         &self,
         group: GroupId,
         error: &ProposeError,
@@ -25,15 +28,17 @@ impl Service {
         let Ok(workspace) = RecordId::try_from(held.workspace.as_ref()) else { return false };
         let Ok(view) = self.metadata().system(context.deadline()).await else { return false };
         let is_gone = view.workspace(workspace).is_ok_and(|workspace| workspace.is_none());
-        is_gone && self.release_root(group, (held.clone(), false), context).await
+        is_gone && self.release_root(group, held.clone(), false, context).await
     }
 
-    /// Lets the root of a workspace go that is not there any more; of one that is known to have been there, at once. Whether it went; one that did not goes when
-    /// somebody is refused for it.
+    /// Releases the root of a workspace that does not exist. If the workspace is known to have
+    /// existed (`was_made`), there is no grace period. Returns true on success. Otherwise the root
+    /// is released when it next blocks a command.
     pub(super) async fn release_root(
         &self,
         group: GroupId,
-        (held, was_made): (HeldRoot, bool),
+        held: HeldRoot,
+        was_made: bool,
         context: &RequestContext,
     ) -> bool {
         let release = ReleaseRoot { entry: held.entry, workspace: held.workspace, was_made };
@@ -44,7 +49,7 @@ impl Service {
         match self.metadata().propose(group, command, context.deadline()).await {
             Ok(_done) => true,
             Err(error) => {
-                tracing::debug!(%error, "the root of a workspace that is gone is kept a while");
+                tracing::debug!(%error, "could not release the root of a deleted workspace yet");
                 false
             }
         }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use skep_placement::ids::{EntryId, GroupId, RecordId, Stamp};
-use skep_raft::state::rights::{self, Identity, Resource, decide};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::state::rights::{self, Identity, Resource, decide};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     DeleteToken, ExtendToken, IdentityCommand, PutToken, TokenKind, TokenRecord, UserRecord,
     command, identity_command,
 };
+use skep_placement::ids::{EntryId, GroupId, RecordId, Stamp};
 
 use super::identity::record_id;
 use super::{Service, command_of, id_bytes};
@@ -21,36 +21,38 @@ use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 
-/// A token to make.
+/// The settings of a new token.
 #[derive(Clone, Debug, Default)]
 pub struct TokenRequest {
-    /// For people.
+    /// A human-readable label.
     pub label: String,
-    /// Lives so long; none: for ever.
+    /// The token's lifetime, or `None` if it never expires.
     pub lifetime: Option<Duration>,
-    /// Each use lets it live so long again.
+    /// A sliding lifetime, which restarts when the token is used.
     pub sliding: Option<Duration>,
-    /// `node:<uuid>:r` or `:rw`; none: all rights of the user.
+    /// Scopes of the form `node:<uuid>:r` or `node:<uuid>:rw`. If empty, the token has all of the
+    /// user's rights.
     pub scopes: Vec<String>,
 }
 
-/// A token just made. The secret is shown once.
+/// A newly created token. Its secret is shown only once.
 #[derive(Clone, Debug)]
 pub struct NewToken {
-    /// Its id, for taking it back.
+    /// The id with which the token can be revoked.
     pub id: RecordId,
-    /// What the client sends.
+    /// The value that the client sends.
     pub secret: Secret,
-    /// When it ends; none: never.
+    /// The expiry time, or `None` if the token never expires.
     pub expires_at: Option<Stamp>,
 }
 
 impl Service {
-    /// Opens a session for somebody who just signed in by a password. Checking the password takes time, so the proof is decided anew, and the session is only made
-    /// if the account is still the one whose password was checked.
+    /// Opens a session after a password sign-in. Checking a password takes time, so the proof is
+    /// renewed, and the session is created only if the account has not changed since the check.
     ///
     /// # Errors
-    /// [`ErrorCode::Unauthorized`] if the account has changed; [`ErrorCode::Unavailable`], [`ErrorCode::Unknown`].
+    /// [`ErrorCode::Unauthorized`] if the account has changed; [`ErrorCode::Unavailable`],
+    /// [`ErrorCode::Unknown`].
     pub async fn open_session(
         &self,
         proof: Authorized<ChangeAccount, Account>,
@@ -66,15 +68,15 @@ impl Service {
         let what = command::What::Identity(IdentityCommand {
             what: Some(identity_command::What::PutToken(put)),
         });
-        // A secret is told once.
+        // Drop the idempotency key: the secret is not stored, so the response cannot be replayed.
         let proposed = self.propose(&proof, GroupId::SYSTEM, what, &context.once()).await?;
-        Ok(NewToken { id, secret, expires_at: Some(ends(proposed.stamp, lifetime)) })
+        Ok(NewToken { id, secret, expires_at: Some(expiry(proposed.stamp, lifetime)) })
     }
 
-    /// Ends the session or takes back the token that a request came with.
+    /// Revokes the session or token that authenticated this request.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] if it came without one; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::BadRequest`] if the request used neither; [`ErrorCode::Unknown`].
     pub async fn close_session(
         &self,
         proof: Authorized<ChangeAccount, Account>,
@@ -88,10 +90,11 @@ impl Service {
         self.delete_record(&proof, record.id, proof.subject().0, context).await
     }
 
-    /// Makes a personal access token for an account, one's own.
+    /// Creates a personal access token for the caller's own account.
     ///
     /// # Errors
-    /// [`ErrorCode::LimitReached`], [`ErrorCode::BadRequest`] for a malformed scope; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::LimitReached`], [`ErrorCode::BadRequest`] for a malformed scope;
+    /// [`ErrorCode::Unknown`].
     pub async fn create_token(
         &self,
         proof: Authorized<ChangeAccount, Account>,
@@ -100,10 +103,10 @@ impl Service {
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
         let user = proof.subject().0;
-        self.put_personal(&proof, view, (user, request), context).await
+        self.put_personal(&proof, view, user, request, context).await
     }
 
-    /// Makes a personal access token for anybody, by an administrator.
+    /// Creates a personal access token for any user, for administrators.
     ///
     /// # Errors
     /// As [`Service::create_token`].
@@ -111,13 +114,14 @@ impl Service {
         &self,
         proof: Authorized<Administer, Cluster>,
         view: &SystemView,
-        (user, request): (RecordId, TokenRequest),
+        user: RecordId,
+        request: TokenRequest,
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
-        self.put_personal(&proof, view, (user, request), context).await
+        self.put_personal(&proof, view, user, request, context).await
     }
 
-    /// Lists the personal access tokens of an account, without their secrets, which nobody has.
+    /// Lists an account's personal access tokens. Their secrets are not stored.
     ///
     /// # Errors
     /// [`ErrorCode::Internal`] for a damaged record.
@@ -142,7 +146,7 @@ impl Service {
         personal_tokens(view, user)
     }
 
-    /// Takes a token of one's own account back.
+    /// Revokes one of the caller's own tokens.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
@@ -155,7 +159,7 @@ impl Service {
         self.delete_record(&proof, id_bytes(token.0), proof.subject().0, context).await
     }
 
-    /// Takes anybody's token back, by an administrator.
+    /// Revokes any user's token, for administrators.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
@@ -172,7 +176,8 @@ impl Service {
         self.propose_identity(&proof, what, context).await
     }
 
-    /// Lets a sliding token live longer, once it is past the middle of its window, so that using it costs a write only rarely.
+    /// Extends a sliding token, but only in the second half of its window, so that most uses cost
+    /// no write.
     pub(crate) async fn extend_if_sliding(
         &self,
         who: &SignedIn,
@@ -197,7 +202,8 @@ impl Service {
         &self,
         proof: &Authorized<A, S>,
         view: &SystemView,
-        (user, request): (RecordId, TokenRequest),
+        user: RecordId,
+        request: TokenRequest,
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
         let account = view.user(user)?.ok_or_else(|| Failure::not_found(&user.to_string()))?;
@@ -229,7 +235,7 @@ impl Service {
         Ok(NewToken {
             id,
             secret,
-            expires_at: lifetime.map(|lifetime| ends(proposed.stamp, lifetime)),
+            expires_at: lifetime.map(|lifetime| expiry(proposed.stamp, lifetime)),
         })
     }
 
@@ -265,11 +271,12 @@ fn personal_tokens(view: &SystemView, user: RecordId) -> Result<Vec<TokenRecord>
         .collect())
 }
 
-fn ends(from: Stamp, lifetime: Duration) -> Stamp {
+fn expiry(from: Stamp, lifetime: Duration) -> Stamp {
     Stamp(from.0.saturating_add(u64::try_from(lifetime.as_micros()).unwrap_or(u64::MAX)))
 }
 
-/// Refuses a scope that would open nothing: it names a workspace that the user may open, by its id or that of its root.
+/// Rejects a scope that would grant nothing. A scope must name a workspace that the user may read,
+/// by the workspace's id or its root's id.
 fn check_scope(view: &SystemView, user: &UserRecord, scope: &str) -> Result<(), Failure> {
     let node = node_of(scope)?;
     let identity = Identity {
@@ -300,12 +307,13 @@ fn check_scope(view: &SystemView, user: &UserRecord, scope: &str) -> Result<(), 
         }
     }
     let why = format!(
-        "Scopes: {scope} names no workspace that the user may open; a token for a single file or folder is not possible"
+        "Scopes: {scope} names no workspace that the user may open; a token for a single file \
+         or folder is not possible"
     );
     Err(Failure::new(ErrorCode::BadRequest, why))
 }
 
-/// A scope names a node by its UUID and what may be done to it.
+/// Parses a scope and returns the UUID that it names.
 fn node_of(scope: &str) -> Result<RecordId, Failure> {
     let named = scope
         .strip_prefix("node:")

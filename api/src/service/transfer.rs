@@ -1,7 +1,8 @@
-//! Copy and move within one datasource: one command, all or nothing. What lies across datasources or is too large for a command is a job's.
+//! Copies and moves within one datasource, atomically in one command. Transfers that cross
+//! datasources or are too large for one command run as jobs.
 
+use skep_metadata::wire::meta::v1::{CopyEntry, Entry, MoveEntry, Precondition, tree_command};
 use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1::{CopyEntry, Entry, MoveEntry, Precondition, tree_command};
 
 use super::recycle::{bin_root, note_of_place};
 use super::tree::entry_of;
@@ -11,25 +12,25 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 
-/// How something is copied or moved.
+/// The options for a copy or move.
 #[derive(Clone, Debug, Default)]
 pub struct TransferRequest {
-    /// What stands at the target gives way: to the recycle bin, unless its workspace has none.
+    /// Replaces an existing target, which is moved to the recycle bin if the workspace has one.
     pub overwrite: bool,
-    /// A folder without its members; copies only.
+    /// Copies a folder without its members. Ignored for moves.
     pub shallow: bool,
-    /// What must hold for the source.
+    /// The precondition on the source.
     pub condition: Option<Precondition>,
-    /// What must hold for the target.
+    /// The precondition on the target.
     pub target_condition: Option<Precondition>,
 }
 
-/// What was copied or moved.
+/// The result of a copy or move.
 #[derive(Clone, Debug)]
 pub struct Transferred {
     /// The entry at its new place.
     pub entry: Entry,
-    /// Nothing stood there before.
+    /// True if the target did not exist before.
     pub created: bool,
 }
 
@@ -37,8 +38,9 @@ impl Service {
     /// Renames or moves within a datasource.
     ///
     /// # Errors
-    /// [`ErrorCode::AcrossDatasources`] for what needs a job; [`ErrorCode::NotFound`], [`ErrorCode::AlreadyExists`], [`ErrorCode::ParentNotFound`],
-    /// [`ErrorCode::IntoItself`], [`ErrorCode::PreconditionFailed`]; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::AcrossDatasources`] for what needs a job; [`ErrorCode::NotFound`],
+    /// [`ErrorCode::AlreadyExists`], [`ErrorCode::ParentNotFound`], [`ErrorCode::IntoItself`],
+    /// [`ErrorCode::PreconditionFailed`]; [`ErrorCode::Unknown`].
     pub async fn move_entry(
         &self,
         from: Authorized<WriteTree, Place>,
@@ -67,7 +69,8 @@ impl Service {
         transferred(proposed, &place)
     }
 
-    /// Copies within a datasource; contents are shared, not copied. What lies in the past is copied as it was.
+    /// Copies within a datasource by sharing contents. A source at a past instant is copied as it
+    /// was then.
     ///
     /// # Errors
     /// As [`Service::move_entry`], and [`ErrorCode::TooLarge`] for a folder that needs a job.
@@ -107,11 +110,11 @@ fn check_ends(from: &Place, to: &Place) -> Result<(), Failure> {
     if from.is_workspace_root() || to.is_workspace_root() {
         return Err(Failure::new(
             ErrorCode::Forbidden,
-            "a workspace itself is not copied, moved or replaced",
+            "a workspace root cannot be copied, moved or replaced",
         ));
     }
     if from.datasource() != to.datasource() {
-        let why = format!("{} and {} lie in different datasources", from.path(), to.path());
+        let why = format!("{} and {} are in different datasources", from.path(), to.path());
         return Err(Failure::new(ErrorCode::AcrossDatasources, why));
     }
     Ok(())

@@ -1,12 +1,12 @@
-//! Looking at and changing a tree: stat, versions, make a folder, delete.
+//! Basic tree operations: stat, list versions, create a folder, delete and set times.
 
 use bytes::Bytes;
-use skep_placement::ids::EntryId;
-use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     Absence, Answer, CreateFolder, DeleteEntry, Entry, EntryKind, Precondition, Query, SetTimes,
     StatQuery, TreeCommand, VersionPage, VersionsQuery, answer, command, query, tree_command,
 };
+use skep_placement::ids::EntryId;
+use skep_raft::handle::Proposed;
 
 use super::{Service, id_bytes};
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteTree};
@@ -16,54 +16,54 @@ use crate::request_context::RequestContext;
 use crate::service::place::Place;
 use crate::service::recycle::note_of_place;
 
-/// What is wanted of a stat.
+/// The options for a stat.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StatRequest {
-    /// Also what is noted on the entry by namespaces.
+    /// Includes the entry's notes.
     pub with_meta: bool,
 }
 
-/// How a folder is made.
+/// The options for creating a folder.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FolderRequest {
-    /// Missing parents are made.
+    /// Creates missing parents.
     pub recursive: bool,
-    /// An existing folder is no failure.
+    /// Succeeds if the folder already exists.
     pub existing_ok: bool,
-    /// Microseconds; 0: now.
+    /// The modification time in microseconds, or 0 for the current time.
     pub mtime: u64,
 }
 
-/// How an entry is deleted.
+/// The options for deleting an entry.
 #[derive(Clone, Debug, Default)]
 pub struct DeleteRequest {
-    /// Not to the recycle bin.
+    /// Bypasses the recycle bin.
     pub permanently: bool,
-    /// What must hold.
+    /// The precondition on the entry.
     pub condition: Option<Precondition>,
 }
 
-/// What was deleted.
+/// The result of a deletion.
 #[derive(Clone, Debug)]
 pub struct Deleted {
-    /// As it was, or as it lies in the bin now.
+    /// The entry as it was before a permanent deletion, or as it now is in the recycle bin.
     pub entry: Entry,
-    /// It did not go to the bin.
+    /// True if the entry bypassed the recycle bin.
     pub permanently: bool,
 }
 
 impl Service {
-    /// Looks at one entry.
+    /// Returns one entry. Creates the user's home folder on first use.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] if there is none; [`ErrorCode::Unavailable`].
+    /// [`ErrorCode::NotFound`] if it does not exist; [`ErrorCode::Unavailable`].
     pub async fn stat(
         &self,
         mut proof: Authorized<ReadTree, Place>,
         request: StatRequest,
         context: &RequestContext,
     ) -> Result<Entry, Failure> {
-        match self.look(&mut proof, request, context).await? {
+        match self.stat_creating_home(&mut proof, request, context).await? {
             Ok(entry) => Ok(entry),
             Err(absence) if absence.horizon != 0 => {
                 Err(absent_or_fault(proof.subject(), Some(answer::What::Absence(absence))))
@@ -72,10 +72,12 @@ impl Service {
         }
     }
 
-    /// Lists the versions of a file, newest first, those with numbers lower than `before` (0: from the newest).
+    /// Lists a file's versions with numbers below `before`, newest first. If `before` is 0, starts
+    /// at the newest version.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::BadRequest`] for a place in the past.
+    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::BadRequest`] for a place in
+    /// the past.
     pub async fn versions(
         &self,
         mut proof: Authorized<ReadTree, Place>,
@@ -84,7 +86,7 @@ impl Service {
     ) -> Result<VersionPage, Failure> {
         if proof.subject().instant() != 0 {
             let why = format!(
-                "{}: versions are listed of a file as it is now; name it without the time",
+                "{}: versions cannot be listed at a past instant; use the path without the time",
                 proof.subject().path()
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
@@ -94,17 +96,19 @@ impl Service {
             before,
             limit: limits::PAGE_ENTRIES,
         };
-        let answer = self.ask(&mut proof, query::What::Versions(question), context).await?;
+        let answer =
+            self.query_creating_home(&mut proof, query::What::Versions(question), context).await?;
         match answer.what {
             Some(answer::What::Versions(page)) => Ok(page),
             other => Err(absent_or_fault(proof.subject(), other)),
         }
     }
 
-    /// Makes a folder.
+    /// Creates a folder.
     ///
     /// # Errors
-    /// [`ErrorCode::AlreadyExists`], [`ErrorCode::ParentNotFound`], [`ErrorCode::NotAFolder`], quota and limits; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::AlreadyExists`], [`ErrorCode::ParentNotFound`], [`ErrorCode::NotAFolder`],
+    /// quota and limit errors; [`ErrorCode::Unknown`].
     pub async fn create_folder(
         &self,
         mut proof: Authorized<WriteTree, Place>,
@@ -115,7 +119,7 @@ impl Service {
         if place.is_workspace_root() {
             return Err(Failure::new(
                 ErrorCode::AlreadyExists,
-                format!("{}: the workspace exists already", place.path()),
+                format!("{}: the workspace already exists", place.path()),
             ));
         }
         self.ensure_home(&mut proof, context).await?;
@@ -133,11 +137,13 @@ impl Service {
         entry_of(proposed, &place)
     }
 
-    /// Deletes a file or a whole folder, to the recycle bin of its workspace unless told otherwise or it lies there already. When this returns nobody sees it
-    /// at its place any more.
+    /// Deletes a file or a whole folder. It is moved to the workspace's recycle bin, unless the
+    /// deletion is permanent or it is already in the bin. Once this returns, no reader sees it at
+    /// its old path.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::PreconditionFailed`], [`ErrorCode::Forbidden`] for a workspace itself; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::PreconditionFailed`], [`ErrorCode::Forbidden`] for a
+    /// workspace root; [`ErrorCode::Unknown`].
     pub async fn delete(
         &self,
         proof: Authorized<WriteTree, Place>,
@@ -148,26 +154,32 @@ impl Service {
         if place.is_workspace_root() {
             return Err(Failure::new(
                 ErrorCode::Forbidden,
-                format!("{}: a workspace is not deleted as a folder", place.path()),
+                format!("{}: a workspace cannot be deleted like a folder", place.path()),
             ));
         }
+        let command = self.delete_command(&place, request);
+        let permanently = command.permanently;
+        let proposed =
+            self.propose_tree(&proof, tree_command::What::DeleteEntry(command), context).await?;
+        Ok(Deleted { entry: entry_of(proposed, &place)?, permanently })
+    }
+
+    /// Builds the command that deletes an entry or moves it to the recycle bin.
+    pub(super) fn delete_command(&self, place: &Place, request: DeleteRequest) -> DeleteEntry {
         let permanently =
             request.permanently || place.is_in_recycle_bin() || place.workspace().skip_recycle;
-        let command = DeleteEntry {
+        DeleteEntry {
             path: Some(place.entry()),
             permanently,
             recycle_root: (!permanently).then(|| place.root()),
             bin: if permanently { Bytes::new() } else { id_bytes(self.draw_entry().0) },
-            recycle_note_json: if permanently { String::new() } else { note_of_place(&place) },
+            recycle_note_json: if permanently { String::new() } else { note_of_place(place) },
             condition: request.condition,
             recursive_forbidden: false,
-        };
-        let proposed =
-            self.propose_tree(&proof, tree_command::What::DeleteEntry(command), context).await?;
-        Ok(Deleted { entry: proposed.done.entry.unwrap_or_default(), permanently })
+        }
     }
 
-    /// Sets an entry's time of change, microseconds since the Unix epoch.
+    /// Sets an entry's modification time, in microseconds since the Unix epoch.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
@@ -184,18 +196,19 @@ impl Service {
         entry_of(proposed, &place)
     }
 
-    /// The entry at the place of a proof, if there is one.
-    pub(crate) async fn stat_if_there<A: Action>(
+    /// Returns the entry at the proof's place, if it exists. Creates a missing home folder.
+    pub(crate) async fn stat_if_exists<A: Action>(
         &self,
         proof: &mut Authorized<A, Place>,
         request: StatRequest,
         context: &RequestContext,
     ) -> Result<Option<Entry>, Failure> {
-        Ok(self.look(proof, request, context).await?.ok())
+        Ok(self.stat_creating_home(proof, request, context).await?.ok())
     }
 
-    /// The entry at the place of a proof, or how far the way leads.
-    pub(crate) async fn look<A: Action>(
+    /// Returns the entry at the proof's place, or an [`Absence`] that reports how much of the path
+    /// exists.
+    pub(crate) async fn stat_creating_home<A: Action>(
         &self,
         proof: &mut Authorized<A, Place>,
         request: StatRequest,
@@ -208,7 +221,7 @@ impl Service {
             at: proof.subject().instant(),
             user,
         };
-        let answer = self.ask(proof, query::What::Stat(question), context).await?;
+        let answer = self.query_creating_home(proof, query::What::Stat(question), context).await?;
         match answer.what {
             Some(answer::What::Entry(entry)) => Ok(Ok(entry)),
             Some(answer::What::Absence(absence)) => Ok(Err(absence)),
@@ -216,9 +229,9 @@ impl Service {
         }
     }
 
-    /// Asks the datasource of a place. Where what was read was written under later rights than the proof's, the proof is decided anew; where a user's own
-    /// folder is missing it is made first.
-    pub(crate) async fn ask<A: Action>(
+    /// Queries the place's datasource. Never writes. Renews the proof if the data was written under
+    /// newer rights than the proof has seen.
+    pub(crate) async fn query<A: Action>(
         &self,
         proof: &mut Authorized<A, Place>,
         what: query::What,
@@ -226,49 +239,14 @@ impl Service {
     ) -> Result<Answer, Failure> {
         let group = proof.subject().group();
         let question = Query { what: Some(what) };
-        let mut answer = self.metadata().query(group, question.clone(), context.deadline()).await?;
-        if home_is_missing(proof.subject(), &answer) && proof.subject().instant() == 0 {
-            self.make_home(proof, context).await?;
-            answer = self.metadata().query(group, question, context.deadline()).await?;
-        }
+        let answer = self.metadata().query(group, question, context.deadline()).await?;
         if answer.rights_index > proof.index() {
             proof.renew_in_place(self.metadata(), self.now_micros(), context.deadline()).await?;
         }
         Ok(answer)
     }
 
-    /// Makes the user's own folder before a change below it, once.
-    pub(crate) async fn ensure_home<A: Action>(
-        &self,
-        proof: &mut Authorized<A, Place>,
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        match proof.subject().home() {
-            Some(home) if !self.home_is_known(home) => self.make_home(proof, context).await,
-            _ => Ok(()),
-        }
-    }
-
-    async fn make_home<A: Action>(
-        &self,
-        proof: &Authorized<A, Place>,
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        let command = CreateFolder {
-            path: Some(proof.subject().root()),
-            entry: id_bytes(self.draw_entry().0),
-            existing_ok: true,
-            ..CreateFolder::default()
-        };
-        self.propose_tree(proof, tree_command::What::CreateFolder(command), &context.aside())
-            .await?;
-        if let Some(home) = proof.subject().home() {
-            self.home_exists(home);
-        }
-        Ok(())
-    }
-
-    /// Proposes a change of the tree that the proof is about.
+    /// Proposes a tree command to the datasource of the proof's place.
     pub(crate) async fn propose_tree<A: Action>(
         &self,
         proof: &Authorized<A, Place>,
@@ -286,21 +264,14 @@ impl Service {
         proposed.map_err(|failure| failure.at(&place.path().to_string()))
     }
 
-    /// Ids for parents that may be missing.
+    /// Generates ids for the parents that a recursive command may have to create.
     pub(crate) fn parent_ids(&self, place: &Place, recursive: bool) -> Vec<Bytes> {
         let parents = if recursive { place.path().below().len().saturating_sub(1) } else { 0 };
         (0..parents).map(|_| id_bytes(self.draw_entry().0)).collect()
     }
 }
 
-fn home_is_missing(place: &Place, answer: &Answer) -> bool {
-    let Some(answer::What::Absence(absence)) = &answer.what else { return false };
-    place.home().is_some()
-        && !absence.not_a_folder
-        && usize::try_from(absence.depth).is_ok_and(|depth| depth < place.root_depth())
-}
-
-/// What an answer without the thing asked for means.
+/// Converts an answer that lacks the requested data into a failure.
 pub(crate) fn absent_or_fault(place: &Place, what: Option<answer::What>) -> Failure {
     let shown = place.path().to_string();
     match what {
@@ -323,24 +294,24 @@ pub(crate) fn absent_or_fault(place: &Place, what: Option<answer::What>) -> Fail
         Some(answer::What::Absence(_)) => Failure::not_found(&shown),
         _ => Failure::new(
             ErrorCode::Internal,
-            format!("{shown}: the metadata answered another question"),
+            format!("{shown}: the metadata query returned an unexpected type of answer"),
         ),
     }
 }
 
-/// True if an absence says that the entry is there, but not of the kind asked about.
+/// Returns true if the whole path exists, which means that the entry has the wrong kind.
 fn is_whole_path(place: &Place, depth: u64) -> bool {
     usize::try_from(depth)
         .is_ok_and(|depth| depth == place.root_depth() + place.path().below().len())
 }
 
-/// Why something cannot be put at a place whose way leads only so far; none if its parent is there.
+/// Returns the reason why an absent entry cannot be created, or `None` if its parent exists.
 pub(crate) fn parent_fault(place: &Place, absence: &Absence) -> Option<Failure> {
     let shown = place.path().to_string();
     if absence.not_a_folder {
         return Some(Failure::new(
             ErrorCode::NotAFolder,
-            format!("{shown}: a name on the way is a file, not a folder"),
+            format!("{shown}: a component of the path is a file, not a folder"),
         ));
     }
     let names = place.root_depth() + place.path().below().len();
@@ -348,7 +319,7 @@ pub(crate) fn parent_fault(place: &Place, absence: &Absence) -> Option<Failure> 
     (found + 1 < names).then(|| {
         Failure::new(
             ErrorCode::ParentNotFound,
-            format!("{shown}: the folder to put it into does not exist; make it first"),
+            format!("{shown}: the parent folder does not exist; create it first"),
         )
     })
 }
@@ -357,7 +328,10 @@ pub(crate) fn entry_of(proposed: Proposed, place: &Place) -> Result<Entry, Failu
     let missing = || {
         Failure::new(
             ErrorCode::Internal,
-            format!("{}: the change was made but its entry was not answered", place.path()),
+            format!(
+                "{}: the change was applied but its entry is missing from the result",
+                place.path()
+            ),
         )
     };
     proposed.done.entry.ok_or_else(missing)
@@ -373,7 +347,7 @@ pub(crate) fn entry_id(entry: &Entry) -> EntryId {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::Absence;
+    use skep_metadata::wire::meta::v1::Absence;
 
     use super::parent_fault;
     use crate::auth::authenticator::SignedIn;
@@ -381,7 +355,7 @@ mod tests {
     use crate::service::place::{Place, tests::workspace};
 
     #[test]
-    fn a_missing_parent_is_told_from_a_missing_entry() {
+    fn a_missing_parent_differs_from_a_missing_entry() {
         let path = "files/a/b".parse().expect("a path");
         let place = Place::in_workspace(workspace("files", false), &SignedIn::operator(), path)
             .expect("a place");

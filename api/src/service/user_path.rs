@@ -1,10 +1,11 @@
-//! Paths as users see them: a workspace's slug, then names. No leading slash; the root above all workspaces is empty.
+//! Paths as users see them: a workspace slug followed by names, without a leading slash. The empty
+//! path is the root above all workspaces.
 
 use super::name::name_of;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-/// A checked path; every name is one that can exist.
+/// A path whose components are all valid names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UserPath {
     names: Vec<String>,
@@ -13,7 +14,8 @@ pub struct UserPath {
 impl std::str::FromStr for UserPath {
     type Err = Failure;
 
-    /// Parses `slug/dir/file`; slashes at both ends are trimmed, empty names in between are refused.
+    /// Parses `slug/dir/file`; slashes at both ends are trimmed, empty names in between are
+    /// refused.
     fn from_str(text: &str) -> Result<Self, Failure> {
         let trimmed = text.trim_matches('/');
         if trimmed.is_empty() {
@@ -37,7 +39,7 @@ impl std::fmt::Display for UserPath {
 }
 
 impl UserPath {
-    /// The slug of the workspace; none at the root above them.
+    /// Returns the workspace slug, or `None` for the empty path.
     pub(crate) fn slug(&self) -> Option<&str> {
         self.names.first().map(String::as_str)
     }
@@ -52,25 +54,25 @@ impl UserPath {
         self.names.last().map(String::as_str)
     }
 
-    /// The path one name up; none at the root.
+    /// Returns the parent path, or `None` for the empty path.
     pub(crate) fn parent(&self) -> Option<Self> {
         let (_, rest) = self.names.split_last()?;
         Some(Self { names: rest.to_vec() })
     }
 
-    /// The path one name down.
+    /// Validates `name` and returns the path of that child.
     pub(crate) fn child(&self, name: &str) -> Result<Self, Failure> {
         let mut names = self.names.clone();
         names.push(name_of(name)?);
         Ok(Self { names })
     }
 
-    /// True if the path is `other` or lies below it.
+    /// Returns true if the path is `other` or one of its descendants.
     pub(crate) fn is_within(&self, other: &Self) -> bool {
         self.names.starts_with(&other.names)
     }
 
-    /// All names from the slug down.
+    /// Returns all components, including the slug.
     pub(crate) fn names(&self) -> &[String] {
         &self.names
     }
@@ -101,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_cannot_be_are_refused() {
+    fn invalid_names_are_refused() {
         for text in [
             "a//b",
             "a/./b",
@@ -136,7 +138,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(200))]
         #[test]
-        fn what_is_printed_parses_to_the_same(names in proptest::collection::vec("[^/\0]{1,40}", 0..6)) {
+        fn paths_round_trip(names in proptest::collection::vec("[^/\0]{1,40}", 0..6)) {
             let text = names.join("/");
             if let Ok(path) = text.parse::<UserPath>() {
                 prop_assert_eq!(path.to_string().parse::<UserPath>().expect("printed"), path);

@@ -1,35 +1,37 @@
-//! The versions of a file: going back to one, describing and deleting one; and entries by their ids.
+//! Reverts to, describes and deletes file versions. Also locates entries by id.
 //!
-//! Reading them is [`Service::versions`] and [`Service::open_file`] with a version.
+//! To read versions, use [`Service::versions`] and [`Service::open_file`].
 
-use skep_placement::ids::{EntryId, VersionId};
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     DeleteVersion, DescribeVersion, Entry, LocateQuery, Precondition, Query, UseVersion,
     VersionRecord, answer, query, tree_command,
 };
+use skep_placement::ids::{EntryId, VersionId};
 
 use super::tree::entry_of;
-use super::{Service, id_bytes};
+use super::{Service, id_bytes, required};
 use crate::auth::rights::{Authorized, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 
-/// A file after one of its versions was used, described or deleted.
+/// The result of reverting to, describing or deleting a version.
 #[derive(Clone, Debug)]
 pub struct VersionChange {
-    /// The file as it is now.
+    /// The file after the change.
     pub entry: Entry,
-    /// The version: the new one that uses the old one's content, the one described, or the one that is gone.
+    /// The version that was created, described or deleted.
     pub version: VersionRecord,
 }
 
 impl Service {
-    /// Makes a version's content the current one again, as a new version that shares it. Nothing is copied.
+    /// Makes a version's content the current one again, as a new version that shares it. Nothing is
+    /// copied.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::VersionNotFound`], [`ErrorCode::Gone`] for one that was pruned,
-    /// [`ErrorCode::PreconditionFailed`], quota; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::VersionNotFound`],
+    /// [`ErrorCode::Gone`] for one that was pruned, [`ErrorCode::PreconditionFailed`], quota;
+    /// [`ErrorCode::Unknown`].
     pub async fn revert(
         &self,
         proof: Authorized<WriteContent, Place>,
@@ -47,14 +49,15 @@ impl Service {
         self.change_version(proof, tree_command::What::UseVersion(command), context).await
     }
 
-    /// Sets what people say of a version; an empty text takes it away.
+    /// Sets a version's description. An empty string removes it.
     ///
     /// # Errors
     /// As [`Service::revert`].
     pub async fn describe_version(
         &self,
         proof: Authorized<WriteContent, Place>,
-        (version, description): (VersionId, String),
+        version: VersionId,
+        description: String,
         context: &RequestContext,
     ) -> Result<VersionChange, Failure> {
         let path = Some(proof.subject().entry());
@@ -77,7 +80,8 @@ impl Service {
         self.change_version(proof, tree_command::What::DeleteVersion(command), context).await
     }
 
-    /// The names of an entry from its datasource's root, and its ancestors; none if it is not linked.
+    /// Returns an entry's path from the datasource root and its ancestors' ids, or `None` if it is
+    /// not linked into the tree.
     pub(crate) async fn locate(
         &self,
         datasource: skep_placement::ids::DatasourceId,
@@ -111,7 +115,7 @@ impl Service {
                 _ => failure,
             }
         })?;
-        let version = proposed.done.version.clone().unwrap_or_default();
+        let version = required(proposed.done.version.clone(), "version")?;
         Ok(VersionChange { entry: entry_of(proposed, proof.subject())?, version })
     }
 }

@@ -1,15 +1,15 @@
-//! Workspaces: what a user sees of them, and how an administrator makes them.
+//! Lists workspaces for users, and creates, updates and deletes them for administrators.
 
 use std::collections::BTreeMap;
 
-use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
-use skep_raft::state::rights::{Action as ActionValue, Resource, decide};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::state::rights::{Action as ActionValue, Resource, decide};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     CreateFolder, DeleteWorkspace, EntryPath, HeldRoot, Permission, PutWorkspace, RootOf,
     TreeCommand, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, WorkspaceScope, command,
     tree_command, workspace_command,
 };
+use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
 
 use super::name::check_name;
 use super::user_path::UserPath;
@@ -18,29 +18,30 @@ use crate::auth::rights::{Account, Administer, Authorized, Cluster, ReadAccount}
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::service::lookup::{datasource_named, workspace_named};
 
 /// A workspace as one user sees it.
 #[derive(Clone, Debug)]
 pub struct SeenWorkspace {
     /// The workspace.
     pub record: WorkspaceRecord,
-    /// The user may also write.
+    /// True if the user may also write.
     pub writable: bool,
 }
 
 impl SeenWorkspace {
-    /// `r` or `rw`.
+    /// Returns the user's permissions as `r` or `rw`.
     #[must_use]
     pub(crate) fn permissions(&self) -> &'static str {
         if self.writable { "rw" } else { "r" }
     }
 
-    /// Its id as a UUID.
+    /// Returns the workspace's id as a UUID.
     pub(crate) fn uuid(&self) -> String {
         RecordId::try_from(self.record.id.as_ref()).unwrap_or_default().to_string()
     }
 
-    /// ADMIN, ROOM or LINK.
+    /// Returns the scope as `ADMIN`, `ROOM` or `LINK`.
     pub(crate) fn scope(&self) -> &'static str {
         match self.record.scope() {
             WorkspaceScope::Room => "ROOM",
@@ -50,44 +51,46 @@ impl SeenWorkspace {
     }
 }
 
-/// What a new workspace is.
+/// The settings of a new workspace.
 #[derive(Clone, Debug, Default)]
 pub struct WorkspaceRequest {
-    /// Unique; a name of a path.
+    /// The unique name that starts the workspace's paths.
     pub slug: String,
     /// The name of its datasource.
     pub datasource: String,
-    /// The folder of the datasource that it shows, made if it is missing. Empty: a new folder of its own, named after the slug. `/`: the whole datasource.
+    /// The datasource folder to expose, which is created if missing. If empty, a new folder is
+    /// named after the slug. `/` exposes the whole datasource.
     pub folder: String,
-    /// It may show files that another workspace shows, too, so that a right on either opens them.
+    /// Allows overlap with another workspace, so that a right on either gives access to the shared
+    /// files.
     pub may_overlap: bool,
-    /// Each user gets a folder of its own.
+    /// Gives each user a separate home folder.
     pub folder_per_user: bool,
-    /// All that can be changed later.
+    /// The settings that can also be changed later.
     pub set: WorkspaceChange,
 }
 
-/// Changes of a workspace; none: stays.
+/// An update to a workspace. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct WorkspaceChange {
-    /// For people.
+    /// The display name.
     pub label: Option<String>,
-    /// For people.
+    /// A human-readable description.
     pub description: Option<String>,
-    /// Of every user without a grant; unspecified: nothing.
+    /// The permission of users without a grant. `Unspecified` means no access.
     pub default_permission: Option<Permission>,
-    /// Logical bytes at most, of a workspace with a folder for each user in each; 0: no limit.
+    /// The limit on logical bytes, per home folder if the workspace has them. 0 means unlimited.
     pub quota_bytes: Option<u64>,
-    /// Entries at most; 0: no limit.
+    /// The limit on entries. 0 means unlimited.
     pub quota_entries: Option<u64>,
-    /// What is deleted is deleted for good.
+    /// Makes deletions permanent instead of using the recycle bin.
     pub skip_recycle: Option<bool>,
-    /// What clients keep with it, a JSON text each; an empty one is taken away.
+    /// Client-defined attributes with JSON values. An empty value removes the attribute.
     pub attributes: BTreeMap<String, String>,
 }
 
 impl WorkspaceChange {
-    /// The record with what is changed.
+    /// Applies the update to a record.
     fn of(&self, was: WorkspaceRecord) -> Result<WorkspaceRecord, Failure> {
         let mut attributes = was.attributes;
         for (name, text) in self.attributes.clone() {
@@ -160,11 +163,13 @@ impl Service {
         Ok(view.workspaces()?)
     }
 
-    /// Makes a workspace over a folder of a datasource. Nobody finds its files through another workspace, unless the request allows that.
+    /// Creates a workspace on a folder of a datasource. It must not overlap another workspace,
+    /// unless the request allows that.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] for an unknown datasource; [`ErrorCode::AlreadyExists`] for a slug in use, an overlap, or a folder that is there already and was not
-    /// named; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`] for an unknown datasource; [`ErrorCode::AlreadyExists`] for a slug
+    /// in use, an overlap, or an existing folder that the request did not name;
+    /// [`ErrorCode::Unknown`].
     pub async fn create_workspace(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -173,16 +178,9 @@ impl Service {
         context: &RequestContext,
     ) -> Result<RecordId, Failure> {
         check_name(&request.slug).map_err(|failure| failure.at("the slug"))?;
-        let unknown = || {
-            Failure::new(
-                ErrorCode::NotFound,
-                format!("there is no datasource named {}", request.datasource),
-            )
-        };
-        let datasource =
-            DatasourceId(view.datasource_by_name(&request.datasource)?.ok_or_else(unknown)?.id);
+        let datasource = DatasourceId(datasource_named(view, &request.datasource)?.id);
         let id = RecordId(self.draw_id());
-        let root = self.root(&proof, (datasource, id), &request, context).await?;
+        let root = self.root(&proof, datasource, id, &request, context).await?;
         let bare = WorkspaceRecord {
             id: id_bytes(id.0),
             label: request.slug.clone(),
@@ -200,15 +198,18 @@ impl Service {
         Ok(id)
     }
 
-    /// Changes a workspace. Quotas hold from the next change on; what is over already may shrink. What others change at the same time lasts, too.
+    /// Updates a workspace without overwriting concurrent updates. New quotas apply from the next
+    /// write, and a workspace that already exceeds them may still shrink.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] for an unknown slug, [`ErrorCode::TooLarge`] for attributes beyond the limits; [`ErrorCode::Conflict`] if others never stop
-    /// changing it; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`] for an unknown slug, [`ErrorCode::TooLarge`] if the attributes
+    /// exceed the limits; [`ErrorCode::Conflict`] if conflicts persist until the deadline;
+    /// [`ErrorCode::Unknown`].
     pub async fn change_workspace(
         &self,
         proof: Authorized<Administer, Cluster>,
-        (slug, change): (&str, WorkspaceChange),
+        slug: &str,
+        change: WorkspaceChange,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         loop {
@@ -228,7 +229,7 @@ impl Service {
         }
     }
 
-    /// Takes a workspace away; its files stay in the datasource.
+    /// Deletes a workspace. Its files remain in the datasource.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
@@ -246,7 +247,8 @@ impl Service {
             let held = HeldRoot { entry: root.entry, workspace: id_bytes(workspace.0) };
             self.release_root(
                 DatasourceId(root.datasource).into(),
-                (held, true),
+                held,
+                true,
                 &context.continued(),
             )
             .await;
@@ -254,11 +256,12 @@ impl Service {
         Ok(())
     }
 
-    /// Makes the folder that a workspace is to show, one folder after the other to learn their ids.
+    /// Creates a workspace's root folder, one level at a time to learn the ancestors' ids.
     async fn root(
         &self,
         proof: &Authorized<Administer, Cluster>,
-        (datasource, workspace): (DatasourceId, RecordId),
+        datasource: DatasourceId,
+        workspace: RecordId,
         request: &WorkspaceRequest,
         context: &RequestContext,
     ) -> Result<WorkspaceRoot, Failure> {
@@ -289,7 +292,10 @@ impl Service {
                     if is_taken { folder_is_taken(request) } else { failure }
                 })?;
             let made = made.done.entry.ok_or_else(|| {
-                Failure::new(ErrorCode::Internal, "the folder was made but its id was not answered")
+                Failure::new(
+                    ErrorCode::Internal,
+                    "the folder was created but its id is missing from the result",
+                )
             })?;
             above.push(std::mem::replace(&mut entry, made.entry));
         }
@@ -312,7 +318,8 @@ impl Service {
     }
 }
 
-/// Files that somebody left in a folder are shown only to an administrator who names it.
+/// Builds the failure for a default folder that already exists. Existing files are exposed only if
+/// the administrator names their folder explicitly.
 fn folder_is_taken(request: &WorkspaceRequest) -> Failure {
     let why = format!(
         "the datasource {} has a folder {} already; name it to show its files, or name another one",
@@ -321,28 +328,22 @@ fn folder_is_taken(request: &WorkspaceRequest) -> Failure {
     Failure::new(ErrorCode::AlreadyExists, why)
 }
 
-/// The workspace of a slug.
-pub(crate) fn workspace_named(view: &SystemView, slug: &str) -> Result<WorkspaceRecord, Failure> {
-    view.workspace_by_slug(slug)?
-        .ok_or_else(|| Failure::new(ErrorCode::NotFound, format!("there is no workspace {slug}")))
-}
-
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{Permission, WorkspaceRecord};
+    use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord};
 
     use super::WorkspaceChange;
     use crate::error_code::ErrorCode;
 
     #[test]
-    fn what_is_not_named_stays() {
+    fn omitted_fields_stay_unchanged() {
         let was = WorkspaceRecord {
             label: "Plans".to_owned(),
             quota_bytes: 7,
             skip_recycle: true,
             ..WorkspaceRecord::default()
         };
-        let same = WorkspaceChange::default().of(was.clone()).expect("nothing is wrong");
+        let same = WorkspaceChange::default().of(was.clone()).expect("the change is valid");
         assert_eq!(same, was);
         let change = WorkspaceChange {
             quota_bytes: Some(0),
@@ -350,7 +351,7 @@ mod tests {
             attributes: [("a".to_owned(), "1".to_owned())].into(),
             ..WorkspaceChange::default()
         };
-        let changed = change.of(was).expect("nothing is wrong");
+        let changed = change.of(was).expect("the change is valid");
         assert_eq!(
             (changed.quota_bytes, changed.skip_recycle, changed.default_permission()),
             (0, true, Permission::Read)
@@ -359,7 +360,7 @@ mod tests {
             attributes: [("a".to_owned(), String::new())].into(),
             ..WorkspaceChange::default()
         };
-        assert!(taken.of(changed).expect("nothing is wrong").attributes.is_empty());
+        assert!(taken.of(changed).expect("the change is valid").attributes.is_empty());
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! The pages as HTML. Everything that users wrote is escaped by `maud`; nothing here decides.
+//! The HTML templates. They contain no business logic, and `maud` escapes all user input.
 
 use maud::{DOCTYPE, Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use skep_raft::wire::meta::v1::Entry;
+use skep_metadata::wire::meta::v1::Entry;
 
 use super::PAGE;
 use crate::dav::http_date;
@@ -13,18 +13,18 @@ use crate::service::tree::is_folder;
 use crate::service::user_path::UserPath;
 use crate::service::workspaces::SeenWorkspace;
 
-/// What every page of somebody signed in shows.
+/// The session data that every page of a signed-in user needs.
 pub(super) struct Frame<'a> {
     pub(super) login: &'a str,
     pub(super) admin: bool,
-    /// Of the session, for forms.
+    /// The session's CSRF token, for forms.
     pub(super) proof: String,
 }
 
-/// A page of a folder.
+/// One page of a folder listing.
 pub(super) struct Folder<'a> {
     pub(super) path: &'a UserPath,
-    /// Of the workspace.
+    /// The display name of the workspace.
     pub(super) label: &'a str,
     pub(super) entries: &'a [Entry],
     pub(super) from: u32,
@@ -66,7 +66,7 @@ fn framed(frame: &Frame<'_>, title: &str, content: &Markup) -> Markup {
     )
 }
 
-/// The form to sign in.
+/// Renders the sign-in form, with an optional error message.
 pub(super) fn sign_in(refused: Option<&str>) -> Markup {
     document(
         "Sign in",
@@ -75,8 +75,16 @@ pub(super) fn sign_in(refused: Option<&str>) -> Markup {
                 h1 { "Skep" }
                 @if let Some(why) = refused { p.wrong role="alert" { (why) "." } }
                 form.stacked method="post" action="/web/login" {
-                    label { "Login" input name="login" autocomplete="username" autocapitalize="none" required autofocus; }
-                    label { "Password" input name="password" type="password" autocomplete="current-password" required; }
+                    label {
+                        "Login"
+                        input name="login" autocomplete="username" autocapitalize="none"
+                            required autofocus;
+                    }
+                    label {
+                        "Password"
+                        input name="password" type="password" autocomplete="current-password"
+                            required;
+                    }
                     button { "Sign in" }
                 }
             }
@@ -84,7 +92,7 @@ pub(super) fn sign_in(refused: Option<&str>) -> Markup {
     )
 }
 
-/// A failure as a sentence.
+/// Renders an error page.
 pub(super) fn failure(failure: &Failure) -> Markup {
     document(
         failure.code.title(),
@@ -92,25 +100,31 @@ pub(super) fn failure(failure: &Failure) -> Markup {
             main.narrow {
                 h1 { (failure.code.title()) }
                 p.wrong role="alert" { (failure.detail) "." }
-                @if let Some(seconds) = failure.retry_after_seconds() { p { "Try again in " (seconds) " s." } }
-                p { a href="/" { "To the start" } }
+                @if let Some(seconds) = failure.retry_after_seconds() {
+                    p { "Try again in " (seconds) " s." }
+                }
+                p { a href="/" { "Back to the home page" } }
             }
         },
     )
 }
 
-/// The list of workspaces.
+/// Renders the list of workspaces.
 pub(super) fn workspaces(frame: &Frame<'_>, seen: &[SeenWorkspace]) -> Markup {
     framed(
         frame,
         "Workspaces",
         &html! {
             h1 { "Workspaces" }
-            @if seen.is_empty() { p { "You have no rights on any workspace yet; an administrator can give you some." } }
+            @if seen.is_empty() {
+                p { "You cannot access any workspace yet. Ask an administrator for access." }
+            }
             ul.list {
                 @for workspace in seen {
                     li {
-                        a.name href=(workspace_href(&workspace.record.slug)) { (workspace.record.label) }
+                        a.name href=(workspace_href(&workspace.record.slug)) {
+                            (workspace.record.label)
+                        }
                         span.facts { @if workspace.writable { "read and write" } @else { "read" } }
                     }
                 }
@@ -119,7 +133,7 @@ pub(super) fn workspaces(frame: &Frame<'_>, seen: &[SeenWorkspace]) -> Markup {
     )
 }
 
-/// A folder with its members.
+/// Renders a folder listing.
 pub(super) fn folder(frame: &Frame<'_>, shown: &Folder<'_>) -> Markup {
     let title = shown.path.below().last().map_or(shown.label, String::as_str);
     framed(
@@ -143,10 +157,14 @@ fn breadcrumbs(shown: &Folder<'_>) -> Markup {
     html! {
         nav.crumbs aria-label="Path" {
             a href="/" { "Workspaces" }
-            @if names.is_empty() { span { (shown.label) } } @else { a href=(workspace_href(slug)) { (shown.label) } }
+            @if names.is_empty() { span { (shown.label) } }
+            @else { a href=(workspace_href(slug)) { (shown.label) } }
             @for (place, name) in names.iter().enumerate() {
                 @if place + 1 == names.len() { span { (name) } }
-                @else { a href=(href("browse", shown.path.names().get(..place + 2).unwrap_or_default())) { (name) } }
+                @else {
+                    @let ancestor = shown.path.names().get(..place + 2).unwrap_or_default();
+                    a href=(href("browse", ancestor)) { (name) }
+                }
             }
         }
     }
@@ -162,8 +180,9 @@ fn tools(frame: &Frame<'_>, path: &UserPath) -> Markup {
             }
             form method="post" action=(href("folder", path.names())) {
                 input type="hidden" name="proof" value=(frame.proof);
-                input name="name" placeholder="New folder" required maxlength="255" aria-label="Name of the new folder";
-                button { "Make folder" }
+                input name="name" placeholder="New folder" required maxlength="255"
+                    aria-label="Name of the new folder";
+                button { "Create folder" }
             }
         }
     }
@@ -194,15 +213,19 @@ fn paging(shown: &Folder<'_>) -> Markup {
     html! {
         @if shown.from > 0 || next < shown.total {
             nav.paging {
-                @if shown.from > 0 { a href={ (here) "?from=" (shown.from.saturating_sub(PAGE)) } { "Before" } }
-                span { (u64::from(shown.from) + 1) "–" (next.min(shown.total)) " of " (shown.total) }
-                @if next < shown.total { a href={ (here) "?from=" (next) } { "After" } }
+                @if shown.from > 0 {
+                    a href={ (here) "?from=" (shown.from.saturating_sub(PAGE)) } { "Previous" }
+                }
+                span {
+                    (u64::from(shown.from) + 1) "–" (next.min(shown.total)) " of " (shown.total)
+                }
+                @if next < shown.total { a href={ (here) "?from=" (next) } { "Next" } }
             }
         }
     }
 }
 
-/// The state of the cluster.
+/// Renders the cluster status.
 pub(super) fn nodes(frame: &Frame<'_>, status: &ClusterStatus) -> Markup {
     framed(
         frame,
@@ -210,36 +233,75 @@ pub(super) fn nodes(frame: &Frame<'_>, status: &ClusterStatus) -> Markup {
         &html! {
             h1 { "Nodes" }
             @for warning in &status.warnings { p.wrong { (warning) } }
-            (table(&["Node", "Zone", "State", "API", "Version"], status.nodes.iter().map(|node| {
-                let state = if node.alive { node.state.clone() } else { format!("{}, silent", node.state) };
-                vec![format!("{} {}", node.id, node.name), node.zone.clone(), state, node.api.clone(), node.version.clone()]
-            })))
+            (node_table(status))
             h2 { "Devices" }
-            (table(&["Device", "Node", "State", "Free", "Of", "Live"], status.devices.iter().map(|device| {
-                let size = |value| bytes(value);
-                vec![format!("{} {}", device.id, device.label), device.node.to_string(), device.state.clone(), size(device.free_bytes),
-                    size(device.total_bytes), size(device.live_bytes)]
-            })))
+            (device_table(status))
             h2 { "Groups" }
-            (table(&["Group", "Leader", "Voters", "Lag"], status.groups.iter().map(|group| {
-                let leader = group.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
-                let voters = group.voters.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
-                vec![group.name.clone(), leader, voters, group.lag.to_string()]
-            })))
+            (group_table(status))
             h2 { "Datasources" }
-            (table(&["Datasource", "Entries", "Logical", "Stored"], status.datasources.iter().map(|source| {
-                if source.available {
-                    vec![source.name.clone(), source.entries.to_string(), bytes(source.logical_bytes), bytes(source.stored_bytes)]
-                } else {
-                    vec![source.name.clone(), "not available now".to_owned(), String::new(), String::new()]
-                }
-            })))
+            (datasource_table(status))
             p {
-                (status.repair_queue) " chunks wait for repair, " (status.below_profile) " are below their profile; "
-                (bytes(status.awaiting_collection_bytes)) " wait for collection; " (status.jobs.len()) " jobs."
+                (status.repair_queue) " chunks await repair, "
+                (status.below_profile) " are below their profile; "
+                (bytes(status.awaiting_collection_bytes)) " await collection; "
+                (status.jobs.len()) " jobs."
             }
         },
     )
+}
+
+fn node_table(status: &ClusterStatus) -> Markup {
+    let rows = status.nodes.iter().map(|node| {
+        let state =
+            if node.alive { node.state.clone() } else { format!("{}, not responding", node.state) };
+        vec![
+            format!("{} {}", node.id, node.name),
+            node.zone.clone(),
+            state,
+            node.api.clone(),
+            node.version.clone(),
+        ]
+    });
+    table(&["Node", "Zone", "State", "API", "Version"], rows)
+}
+
+fn device_table(status: &ClusterStatus) -> Markup {
+    let rows = status.devices.iter().map(|device| {
+        vec![
+            format!("{} {}", device.id, device.label),
+            device.node.to_string(),
+            device.state.clone(),
+            bytes(device.free_bytes),
+            bytes(device.total_bytes),
+            bytes(device.live_bytes),
+        ]
+    });
+    table(&["Device", "Node", "State", "Free", "Total", "Live"], rows)
+}
+
+fn group_table(status: &ClusterStatus) -> Markup {
+    let rows = status.groups.iter().map(|group| {
+        let leader = group.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
+        let voters = group.voters.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+        vec![group.name.clone(), leader, voters, group.lag.to_string()]
+    });
+    table(&["Group", "Leader", "Voters", "Lag"], rows)
+}
+
+fn datasource_table(status: &ClusterStatus) -> Markup {
+    let rows = status.datasources.iter().map(|source| {
+        if source.available {
+            vec![
+                source.name.clone(),
+                source.entries.to_string(),
+                bytes(source.logical_bytes),
+                bytes(source.stored_bytes),
+            ]
+        } else {
+            vec![source.name.clone(), "not available now".to_owned(), String::new(), String::new()]
+        }
+    });
+    table(&["Datasource", "Entries", "Logical", "Stored"], rows)
 }
 
 fn table(heads: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Markup {
@@ -253,7 +315,7 @@ fn table(heads: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Markup {
     }
 }
 
-/// The address of a folder's page.
+/// Returns the URL path of a folder's page.
 pub(super) fn browse_href(path: &UserPath) -> String {
     if path.slug().is_none() { "/".to_owned() } else { href("browse", path.names()) }
 }
@@ -288,12 +350,12 @@ fn time(micros: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{Entry, EntryKind};
+    use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
     use super::{Folder, Frame, browse_href, bytes, folder, sign_in};
 
     #[test]
-    fn what_users_wrote_cannot_become_markup() {
+    fn user_input_is_escaped() {
         let entry = Entry {
             name: "<script>\"&.txt".to_owned(),
             kind: EntryKind::File.into(),
@@ -317,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_not_be_changed_has_no_forms_to_change_it() {
+    fn read_only_folder_has_no_edit_forms() {
         let frame = Frame { login: "alice", admin: false, proof: "p".to_owned() };
         let path = "ws".parse().expect("a path");
         let entry =
@@ -336,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_fit_a_phone_and_need_nothing_from_elsewhere() {
+    fn pages_are_responsive_and_self_contained() {
         let page = sign_in(Some("wrong")).into_string();
         assert!(
             page.contains("width=device-width")
@@ -347,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_read_by_people() {
+    fn sizes_are_human_readable() {
         assert_eq!(
             (bytes(0), bytes(999), bytes(1_000)),
             ("0 B".to_owned(), "999 B".to_owned(), "1.0 KB".to_owned())

@@ -1,15 +1,18 @@
-//! Refuses forms that another site sent, by what browsers say of a request; the cookie's SameSite and the form's proof stand behind it.
+//! Rejects cross-site form submissions, based on the `Sec-Fetch-Site` and `Origin` headers.
+//!
+//! The `SameSite` cookie attribute and the form's proof are further lines of defence.
 
 use http::HeaderMap;
 use http::header::{HOST, ORIGIN};
 
 use crate::error_code::{ErrorCode, Failure};
 
-/// Checks where a form comes from. A client that says nothing is no browser and has no cookie to misuse.
+/// Checks the origin of a form. A client that sends neither header is not a browser, so it has no
+/// cookie that another site could abuse.
 pub(super) fn check(headers: &HeaderMap) -> Result<(), Failure> {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let foreign =
-        || Err(Failure::new(ErrorCode::Forbidden, "the form was sent by a page of another site"));
+        || Err(Failure::new(ErrorCode::Forbidden, "the form was submitted from another site"));
     match text("sec-fetch-site") {
         Some("same-origin" | "none") => return Ok(()),
         Some(_) => return foreign(),
@@ -35,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn only_pages_of_this_server_send_forms() {
+    fn cross_site_forms_are_rejected() {
         assert!(allowed(&[]));
         assert!(allowed(&[("sec-fetch-site", "same-origin")]));
         assert!(!allowed(&[("sec-fetch-site", "cross-site")]));

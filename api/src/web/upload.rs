@@ -1,7 +1,7 @@
-//! Uploads from a form: each file goes on as it comes, piece by piece.
+//! Multipart form uploads. Each file is streamed to storage as it arrives.
 //!
-//! Invariant: the parser of forms holds at most [`AHEAD_BYTES`] and one piece, whatever the form is like. By itself it would read as much as comes, and the
-//! head of a field to its end.
+//! Invariant: the multipart parser buffers at most [`AHEAD_BYTES`] plus one piece, for any input.
+//! Without this limit it would read all available data, and field headers of any length.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,28 +23,29 @@ use crate::rest::body::{Leftover, streamed};
 use crate::service::content::PutRequest;
 use crate::service::user_path::UserPath;
 
-/// Pieces that wait between the form and the write.
+/// The capacity of the channel between the parser and the writer.
 const PIECES_WAITING: usize = 2;
-/// Files of one form.
+/// The maximum number of files in one form.
 const FILES: usize = 1_000;
 
-/// Bytes that the parser may take in before it finds a field or a piece of one.
+/// The maximum number of bytes that the parser may consume without producing a field or data.
 const AHEAD_BYTES: usize = 128 * 1024;
-/// Bytes of the proof of a session.
+/// The maximum length of the `proof` field, in bytes.
 const PROOF_BYTES: usize = 1_024;
 
-/// What the parser of a form has taken in since it last found something.
+/// The number of bytes that the parser has consumed since it last produced output.
 #[derive(Clone, Default)]
-struct Ahead(Arc<AtomicUsize>);
+struct ReadAhead(Arc<AtomicUsize>);
 
-impl Ahead {
-    /// Passes on an answer of the parser, which has found something.
+impl ReadAhead {
+    /// Resets the counter because the parser has produced `answer`, and returns that.
     fn found<T>(&self, answer: T) -> T {
         self.0.store(0, Ordering::Relaxed);
         answer
     }
 
-    /// The bytes for the parser, which gets none while it has enough to look at. If it finds nothing in that, the form is refused.
+    /// Wraps the parser's input. At the limit, the stream pauses once to let the parser process its
+    /// buffer, and fails if the parser still produces nothing.
     fn limit(
         &self,
         mut body: ByteStream,
@@ -73,7 +74,7 @@ impl Ahead {
     }
 }
 
-/// Puts the files of a form into a folder. The proof comes before the first file.
+/// Stores the files of a form in a folder. The `proof` field must precede the first file.
 pub(super) async fn upload(
     State(app): State<App>,
     Path(path): Path<String>,
@@ -85,7 +86,7 @@ pub(super) async fn upload(
     let folder: UserPath = path.parse()?;
     let (parts, body) = request.into_parts();
     let (body, leftover) = Leftover::split(streamed(body));
-    let ahead = Ahead::default();
+    let ahead = ReadAhead::default();
     let request = Request::from_parts(parts, Body::from_stream(ahead.limit(body)));
     if let Err(failure) = store_all(&visitor, &folder, request, &ahead).await {
         leftover.discard().await;
@@ -98,7 +99,7 @@ async fn store_all(
     visitor: &Visitor,
     folder: &UserPath,
     request: Request,
-    ahead: &Ahead,
+    ahead: &ReadAhead,
 ) -> Result<(), Failure> {
     let mut form =
         Multipart::from_request(request, &()).await.map_err(|error| bad(&error.body_text()))?;
@@ -113,7 +114,7 @@ async fn store_all(
                 proven = true;
             }
             Some("file") if proven && stored < FILES => {
-                // A form whose file was left empty sends one without a name.
+                // If no file was selected, browsers send a field with an empty file name.
                 let Some(name) = field.file_name().map(file_name).filter(|name| !name.is_empty())
                 else {
                     continue;
@@ -124,13 +125,11 @@ async fn store_all(
             Some("file") if proven => {
                 return Err(Failure::new(
                     ErrorCode::TooLarge,
-                    format!("one form carries at most {FILES} files"),
+                    format!("a form may contain at most {FILES} files"),
                 ));
             }
             _ => {
-                return Err(bad(
-                    "the form has a field that is not known here, or its proof does not come first",
-                ));
+                return Err(bad("the form has an unknown field, or proof is not its first field"));
             }
         }
     }
@@ -138,7 +137,7 @@ async fn store_all(
 }
 
 /// Reads a field of at most [`PROOF_BYTES`].
-async fn short_text(mut field: Field<'_>, ahead: &Ahead) -> Result<String, Failure> {
+async fn short_text(mut field: Field<'_>, ahead: &ReadAhead) -> Result<String, Failure> {
     let mut text = Vec::new();
     while let Some(piece) =
         ahead.found(field.chunk().await).map_err(|error| bad(&error.body_text()))?
@@ -146,25 +145,26 @@ async fn short_text(mut field: Field<'_>, ahead: &Ahead) -> Result<String, Failu
         if text.len() + piece.len() > PROOF_BYTES {
             return Err(Failure::new(
                 ErrorCode::TooLarge,
-                format!("proof: this field has at most {PROOF_BYTES} bytes"),
+                format!("proof: this field may have at most {PROOF_BYTES} bytes"),
             ));
         }
         text.extend_from_slice(&piece);
     }
-    String::from_utf8(text).map_err(|_other| bad("proof: this is no text"))
+    String::from_utf8(text).map_err(|_other| bad("proof: must be UTF-8"))
 }
 
-/// The name without the folders that some browsers send with it.
+/// Strips the directory path that some browsers send with a file name.
 fn file_name(sent: &str) -> String {
     sent.rsplit(['/', '\\']).next().unwrap_or_default().to_owned()
 }
 
-/// Stores one file. The field can only be read while the form is held, so it is pumped beside the write.
+/// Stores one file. The field borrows the form and cannot become an owned stream, so it is copied
+/// into a channel concurrently with the write.
 async fn store(
     visitor: &Visitor,
     path: &UserPath,
     field: Field<'_>,
-    ahead: &Ahead,
+    ahead: &ReadAhead,
 ) -> Result<(), Failure> {
     let caller = &visitor.caller;
     let proof = caller.at::<WriteContent>(path)?;
@@ -182,8 +182,12 @@ async fn store(
     put.map(|_put| ())
 }
 
-/// Passes the pieces of a field on, until its end or until nobody takes them.
-async fn pump(mut field: Field<'_>, sender: mpsc::Sender<Result<Bytes, BodyError>>, ahead: &Ahead) {
+/// Forwards the data of a field until it ends or the receiver is dropped.
+async fn pump(
+    mut field: Field<'_>,
+    sender: mpsc::Sender<Result<Bytes, BodyError>>,
+    ahead: &ReadAhead,
+) {
     loop {
         let (piece, last) = match ahead.found(field.chunk().await) {
             Ok(Some(piece)) => (Ok(piece), false),
@@ -205,14 +209,14 @@ mod tests {
     use bytes::Bytes;
     use futures_util::{StreamExt, stream};
 
-    use super::{AHEAD_BYTES, Ahead, file_name};
+    use super::{AHEAD_BYTES, ReadAhead, file_name};
     use crate::ports::BodyError;
 
     #[tokio::test]
-    async fn a_parser_that_finds_nothing_gets_no_more() {
+    async fn read_ahead_is_limited() {
         let piece = Bytes::from(vec![b'a'; AHEAD_BYTES / 2]);
         let endless = stream::repeat_with(move || Ok(piece.clone()));
-        let ahead = Ahead::default();
+        let ahead = ReadAhead::default();
         let mut limited = Box::pin(ahead.limit(Box::pin(endless)));
         for _ in 0..10 {
             assert!(matches!(limited.next().await, Some(Ok(_))));
@@ -224,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_sent_with_a_name_are_left_out() {
+    fn directories_are_stripped_from_file_names() {
         assert_eq!(file_name("C:\\Users\\a\\plan.pdf"), "plan.pdf");
         assert_eq!(file_name("dir/plan.pdf"), "plan.pdf");
         assert_eq!(file_name("plan.pdf"), "plan.pdf");

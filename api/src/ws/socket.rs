@@ -1,7 +1,11 @@
-//! One open event socket: what the client says, what it is told, and how it ends.
+//! The message loop of one event socket.
 //!
-//! Invariants: nothing is told before the client has said who it is, and nothing more than a minute after its right has ended. Until then it takes
-//! none of the slots of signed-in users, and nothing that it sends gives it more time.
+//! Invariants:
+//!
+//! - No event is sent before the client has authenticated, or more than a minute after it has lost
+//!   access.
+//! - An unauthenticated client takes none of the slots for signed-in users, and cannot extend its
+//!   deadline by sending messages.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -11,48 +15,48 @@ use serde::Deserialize;
 use skep_placement::ids::RecordId;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::End;
-use super::following::{Following, Heard};
+use super::CloseReason;
+use super::subscription::{Subscription, SubscriptionEvent};
 use crate::app::App;
 use crate::auth::credentials::Credentials;
-use crate::budget::Held;
+use crate::budget::BudgetPermit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 use crate::rest::wire::log;
 
-/// What a client sends.
+/// A message from the client.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Sent {
+struct ClientMessage {
     #[serde(rename = "@type")]
     kind: String,
     jwt: String,
 }
 
-/// What a socket counts as.
-enum Slot {
-    /// One of those whose clients have not said who they are.
-    Greeted { _slot: Held<IpAddr> },
-    /// One of a user's.
-    Of { user: RecordId, _slot: Held<RecordId> },
+/// The budget slot that a socket occupies.
+enum SocketSlot {
+    /// A slot for clients that have not authenticated yet.
+    Anonymous { _slot: BudgetPermit<IpAddr> },
+    /// One of a user's feed slots.
+    User { user: RecordId, _slot: BudgetPermit<RecordId> },
 }
 
 pub(super) struct Socket {
     app: App,
     context: RequestContext,
     socket: WebSocket,
-    slot: Slot,
-    following: Option<Following>,
-    /// When the client must have said who it is.
+    slot: SocketSlot,
+    subscription: Option<Subscription>,
+    /// The deadline for the client's `subscribe` message.
     subscribe_by: Instant,
-    heard_at: Instant,
+    last_received: Instant,
 }
 
-/// What happens next.
-enum Next {
-    Sent(Option<Result<Message, axum::Error>>),
-    Told(Heard),
+/// The event that woke up the message loop.
+enum SocketWakeup {
+    Received(Option<Result<Message, axum::Error>>),
+    Event(SubscriptionEvent),
     Tick,
     Stopping,
 }
@@ -62,7 +66,7 @@ impl Socket {
         app: App,
         context: RequestContext,
         socket: WebSocket,
-        greeting: Held<IpAddr>,
+        greeting: BudgetPermit<IpAddr>,
     ) -> Self {
         let now = Instant::now();
         let subscribe_by = now + limits::SOCKET_SUBSCRIBE_WAIT;
@@ -70,14 +74,14 @@ impl Socket {
             app,
             context,
             socket,
-            slot: Slot::Greeted { _slot: greeting },
-            following: None,
+            slot: SocketSlot::Anonymous { _slot: greeting },
+            subscription: None,
             subscribe_by,
-            heard_at: now,
+            last_received: now,
         }
     }
 
-    /// Serves the client until either end has enough.
+    /// Serves the client until either side closes the socket.
     pub(super) async fn run(mut self) {
         let end = match self.serve().await {
             Ok(end) => end,
@@ -86,64 +90,65 @@ impl Socket {
                 self.app.refusals().note(&failure, &self.context, "GET /ws/event".to_owned());
                 let error = serde_json::json!({"@type": "error", "error": failure.to_string()});
                 self.send(Message::Text(error.to_string().into())).await;
-                End::Refused
+                CloseReason::Refused
             }
         };
         let frame = CloseFrame { code: end.code(), reason: "".into() };
         self.send(Message::Close(Some(frame))).await;
     }
 
-    async fn serve(&mut self) -> Result<End, Failure> {
+    async fn serve(&mut self) -> Result<CloseReason, Failure> {
         let draining = self.app.draining().clone();
-        let mut tick = interval(limits::FEED_SIGN_OF_LIFE);
+        let mut tick = interval(limits::FEED_HEARTBEAT);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let next = tokio::select! {
-                sent = self.socket.recv() => Next::Sent(sent),
-                told = heard(&mut self.following) => Next::Told(told),
-                _time = tick.tick() => Next::Tick,
-                () = draining.cancelled() => Next::Stopping,
+                sent = self.socket.recv() => SocketWakeup::Received(sent),
+                event = next_event(&mut self.subscription) => SocketWakeup::Event(event),
+                _time = tick.tick() => SocketWakeup::Tick,
+                () = draining.cancelled() => SocketWakeup::Stopping,
             };
-            let goes_on = match next {
-                Next::Stopping => return Ok(End::Stopping),
-                Next::Sent(None | Some(Ok(Message::Close(_)))) => return Ok(End::Gone),
-                Next::Sent(Some(Err(error))) => {
+            let stays_open = match next {
+                SocketWakeup::Stopping => return Ok(CloseReason::Stopping),
+                SocketWakeup::Received(None | Some(Ok(Message::Close(_)))) => {
+                    return Ok(CloseReason::Gone);
+                }
+                SocketWakeup::Received(Some(Err(error))) => {
                     return Err(Failure::new(
                         ErrorCode::BadRequest,
-                        format!("a message of this socket is not understood: {error}"),
+                        format!("invalid WebSocket message: {error}"),
                     ));
                 }
-                Next::Sent(Some(Ok(message))) => {
-                    self.heard_at = Instant::now();
-                    self.take(message).await?;
+                SocketWakeup::Received(Some(Ok(message))) => {
+                    self.last_received = Instant::now();
+                    self.handle_message(message).await?;
                     true
                 }
-                Next::Told(Heard::Event(text)) => self.send(Message::Text(text.into())).await,
-                Next::Told(Heard::Ended(failure)) => return Err(failure),
-                Next::Tick => self.sign_of_life().await?,
+                SocketWakeup::Event(SubscriptionEvent::Event(text)) => {
+                    self.send(Message::Text(text.into())).await
+                }
+                SocketWakeup::Event(SubscriptionEvent::Ended(failure)) => return Err(failure),
+                SocketWakeup::Tick => self.heartbeat().await?,
             };
-            if !goes_on {
-                return Ok(End::Gone);
+            if !stays_open {
+                return Ok(CloseReason::Gone);
             }
         }
     }
 
-    async fn take(&mut self, message: Message) -> Result<(), Failure> {
+    async fn handle_message(&mut self, message: Message) -> Result<(), Failure> {
         let text = match message {
             Message::Text(text) => text,
             Message::Binary(_) => {
                 return Err(Failure::new(
                     ErrorCode::BadRequest,
-                    "messages of this socket are JSON texts",
+                    "binary messages are not supported; send JSON as text",
                 ));
             }
             Message::Ping(_) | Message::Pong(_) | Message::Close(_) => return Ok(()),
         };
-        let sent: Sent = serde_json::from_str(text.as_str()).map_err(|error| {
-            Failure::new(
-                ErrorCode::BadRequest,
-                format!("a message of this socket is a JSON object: {error}"),
-            )
+        let sent: ClientMessage = serde_json::from_str(text.as_str()).map_err(|error| {
+            Failure::new(ErrorCode::BadRequest, format!("a message must be a JSON object: {error}"))
         })?;
         match sent.kind.as_str() {
             "subscribe" => {
@@ -152,49 +157,53 @@ impl Socket {
                 })?;
                 let caller = self.app.caller_by(&credentials, &self.context.continued()).await?;
                 let user = caller.user();
-                if !matches!(&self.slot, Slot::Of { user: holder, .. } if *holder == user) {
-                    self.slot = Slot::Of { user, _slot: self.app.open_feed(user)? };
+                if !matches!(&self.slot, SocketSlot::User { user: holder, .. } if *holder == user) {
+                    self.slot = SocketSlot::User { user, _slot: self.app.open_feed(user)? };
                 }
-                self.following = Some(Following::begin(caller).await?);
+                self.subscription = Some(Subscription::start(caller).await?);
                 Ok(())
             }
             "unsubscribe" => {
-                if self.following.take().is_some() {
+                if self.subscription.take().is_some() {
                     self.subscribe_by = Instant::now() + limits::SOCKET_SILENCE;
                 }
                 Ok(())
             }
             other => {
                 let why = format!(
-                    "@type {other:?} is not known here; send subscribe with a jwt, or unsubscribe"
+                    "@type {other:?} is unknown; send subscribe with a jwt, or unsubscribe"
                 );
                 Err(Failure::new(ErrorCode::BadRequest, why))
             }
         }
     }
 
-    /// Pings, and looks whether the client is still there, has said who it is, and may still be told. Whether it goes on.
-    async fn sign_of_life(&mut self) -> Result<bool, Failure> {
-        if let Some(following) = &mut self.following {
-            following.look_again().await?;
+    /// Checks that the client has subscribed in time, still has access and still responds, and then
+    /// pings it. Returns false if the socket should be closed.
+    async fn heartbeat(&mut self) -> Result<bool, Failure> {
+        if let Some(subscription) = &mut self.subscription {
+            subscription.refresh().await?;
         } else if Instant::now() > self.subscribe_by {
-            return Err(Failure::new(ErrorCode::BodyTooSlow, "subscribe: no token came in time"));
+            return Err(Failure::new(
+                ErrorCode::BodyTooSlow,
+                "subscribe: timed out waiting for a token",
+            ));
         }
-        let is_heard = self.heard_at.elapsed() < limits::SOCKET_SILENCE;
-        Ok(is_heard && self.send(Message::Ping(bytes::Bytes::new())).await)
+        let is_responsive = self.last_received.elapsed() < limits::SOCKET_SILENCE;
+        Ok(is_responsive && self.send(Message::Ping(bytes::Bytes::new())).await)
     }
 
-    /// Sends; a client that does not read is gone. Whether it was sent.
+    /// Sends a message. Returns false if that fails or the client does not read it in time.
     async fn send(&mut self, message: Message) -> bool {
         const SEND_WAIT: Duration = limits::SOCKET_SEND_WAIT;
         matches!(timeout(SEND_WAIT, self.socket.send(message)).await, Ok(Ok(())))
     }
 }
 
-/// What the followers say next; nothing while nobody is followed.
-async fn heard(following: &mut Option<Following>) -> Heard {
-    match following {
-        Some(following) => following.heard().await,
+/// Waits for the next message of the subscription. Never completes if there is no subscription.
+async fn next_event(subscription: &mut Option<Subscription>) -> SubscriptionEvent {
+    match subscription {
+        Some(subscription) => subscription.next_event().await,
         None => std::future::pending().await,
     }
 }

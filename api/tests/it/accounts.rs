@@ -1,4 +1,4 @@
-//! Accounts, sessions and tokens: what ends stays ended, and what two administrators change at once lasts.
+//! Tests accounts, sessions and tokens: revocation, rate limits and concurrent updates.
 
 use std::net::SocketAddr;
 
@@ -12,29 +12,33 @@ use skep_placement::ids::GroupId;
 use crate::harness::{Node, PASSWORD};
 
 async fn user(node: &Node, token: &str, login: &str) -> Value {
-    node.rest(token, ("GET", &format!("/a/user/{login}")), &Value::Null).await.json()
+    node.rest(token, "GET", &format!("/a/user/{login}"), &Value::Null).await.json()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changes_of_one_record_that_are_made_at_once_all_last() {
+async fn concurrent_updates_of_one_record_are_not_lost() {
     let node = Node::start().await;
     let token = node.token().await;
     node.session_of("carol").await;
-    let plans = json!({"Label": "Plans", "RootNodes": {"r": {"Path": "pydiods1/plans"}}, "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}"});
-    assert_eq!(node.rest(&token, ("PUT", "/a/workspace/plans"), &plans).await.status, 200);
-    let (of_user, of_workspace) = (("PUT", "/a/user/carol"), ("PUT", "/a/workspace/plans"));
+    let plans = json!({
+        "Label": "Plans",
+        "RootNodes": {"r": {"Path": "pydiods1/plans"}},
+        "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}",
+    });
+    assert_eq!(node.rest(&token, "PUT", "/a/workspace/plans", &plans).await.status, 200);
+    let (user_path, workspace_path) = ("/a/user/carol", "/a/workspace/plans");
     for round in 0..5 {
         let name = format!("Carol {round}");
         let changes = [
-            (of_user, json!({"Attributes": {"displayName": name}})),
-            (of_user, json!({"Attributes": {"locks": "[\"logout\"]"}})),
-            (of_user, json!({"Attributes": {"email": name}})),
-            (of_workspace, json!({"Description": name})),
-            (of_workspace, json!({"Attributes": "{\"DEFAULT_RIGHTS\":\"\"}"})),
-            (of_workspace, json!({"Label": name})),
+            (user_path, json!({"Attributes": {"displayName": name}})),
+            (user_path, json!({"Attributes": {"locks": "[\"logout\"]"}})),
+            (user_path, json!({"Attributes": {"email": name}})),
+            (workspace_path, json!({"Description": name})),
+            (workspace_path, json!({"Attributes": "{\"DEFAULT_RIGHTS\":\"\"}"})),
+            (workspace_path, json!({"Label": name})),
         ];
         for answer in
-            join_all(changes.iter().map(|(request, body)| node.rest(&token, *request, body))).await
+            join_all(changes.iter().map(|(path, body)| node.rest(&token, "PUT", path, body))).await
         {
             assert_eq!(answer.status, 200, "{}", answer.text());
         }
@@ -43,7 +47,7 @@ async fn changes_of_one_record_that_are_made_at_once_all_last() {
             (&carol["displayName"], &carol["email"], &carol["locks"]),
             (&json!(name), &json!(name), &json!("[\"logout\"]"))
         );
-        let listed = node.rest(&token, ("POST", "/a/workspace"), &json!({})).await.json();
+        let listed = node.rest(&token, "POST", "/a/workspace", &json!({})).await.json();
         let plans = listed["Workspaces"]
             .as_array()
             .and_then(|all| all.iter().find(|one| one["Slug"] == "plans"))
@@ -56,41 +60,41 @@ async fn changes_of_one_record_that_are_made_at_once_all_last() {
             "{plans}"
         );
         let back = json!({"Attributes": {"locks": ""}});
-        assert_eq!(node.rest(&token, of_user, &back).await.status, 200);
+        assert_eq!(node.rest(&token, "PUT", user_path, &back).await.status, 200);
         let back = json!({"Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}"});
-        assert_eq!(node.rest(&token, of_workspace, &back).await.status, 200);
+        assert_eq!(node.rest(&token, "PUT", workspace_path, &back).await.status, 200);
     }
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_administrator_who_resets_a_password_ends_all_tokens_of_the_user() {
+async fn password_reset_revokes_all_tokens() {
     let node = Node::start().await;
     let admin = node.token().await;
     let session = node.session_of("alice").await;
     let made =
-        node.rest(&session, ("POST", "/a/auth/token/personal"), &json!({"Label": "old"})).await;
+        node.rest(&session, "POST", "/a/auth/token/personal", &json!({"Label": "old"})).await;
     assert_eq!(made.status, 200, "{}", made.text());
     let personal = made.json()["AccessToken"].as_str().expect("a token").to_owned();
     let status = async |token: &str| {
-        node.rest(token, ("GET", "/a/user/alice"), &Value::Null).await.status.as_u16()
+        node.rest(token, "GET", "/a/user/alice", &Value::Null).await.status.as_u16()
     };
 
     let own = json!({"Password": "another horse", "OldPassword": PASSWORD});
-    assert_eq!(node.rest(&session, ("PUT", "/a/user/alice"), &own).await.status, 200);
+    assert_eq!(node.rest(&session, "PUT", "/a/user/alice", &own).await.status, 200);
     assert_eq!(
         (status(&session).await, status(&personal).await),
         (401, 200),
-        "her devices go on after her own change"
+        "changing one's own password keeps personal tokens"
     );
     let reset = json!({"Password": "a third horse"});
-    assert_eq!(node.rest(&admin, ("PUT", "/a/user/alice"), &reset).await.status, 200);
+    assert_eq!(node.rest(&admin, "PUT", "/a/user/alice", &reset).await.status, 200);
     assert_eq!(status(&personal).await, 401);
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_token_with_a_scope_opens_what_it_names_and_writes_nothing_unless_it_may() {
+async fn scoped_token_writes_only_with_write_scope() {
     let node = Node::start().await;
     let alice = node.session_of("alice").await;
     node.write("common-files/a.txt", "text").await;
@@ -98,7 +102,7 @@ async fn a_token_with_a_scope_opens_what_it_names_and_writes_nothing_unless_it_m
         node.stat(&alice, path).await["Uuid"].as_str().expect("an id").to_owned()
     };
     let make = async |scope: String| {
-        node.rest(&alice, ("POST", "/a/auth/token/personal"), &json!({"Scopes": [scope]})).await
+        node.rest(&alice, "POST", "/a/auth/token/personal", &json!({"Scopes": [scope]})).await
     };
     let one_file = make(format!("node:{}:r", uuid("common-files/a.txt").await)).await;
     assert!(
@@ -111,18 +115,23 @@ async fn a_token_with_a_scope_opens_what_it_names_and_writes_nothing_unless_it_m
         let made = make(format!("node:{}:{rights}", uuid("common-files").await)).await;
         let token = made.json()["AccessToken"].as_str().expect("a token").to_owned();
         let file = uuid("common-files/a.txt").await;
-        let note = json!({"MetaDatas": [{"NodeUuid": file, "Namespace": "usermeta-tags", "JsonValue": "\"x\""}], "Operation": "PUT"});
+        let note = json!({
+            "MetaDatas": [{"NodeUuid": file, "Namespace": "usermeta-tags", "JsonValue": "\"x\""}],
+            "Operation": "PUT",
+        });
         let writes = [
             ("/a/user-meta/tags/usermeta-tags", json!({"Tag": format!("by-{rights}")})),
             ("/a/user-meta/update", note),
             (
                 "/a/tree/create",
-                json!({"Nodes": [{"Path": format!("common-files/by-{rights}"), "Type": "COLLECTION"}]}),
+                json!({
+                    "Nodes": [{"Path": format!("common-files/by-{rights}"), "Type": "COLLECTION"}],
+                }),
             ),
         ];
         for (path, body) in writes {
             let method = if path.ends_with("update") { "PUT" } else { "POST" };
-            let answer = node.rest(&token, (method, path), &body).await;
+            let answer = node.rest(&token, method, path, &body).await;
             assert_eq!(
                 answer.status == 200,
                 may_write,
@@ -136,8 +145,8 @@ async fn a_token_with_a_scope_opens_what_it_names_and_writes_nothing_unless_it_m
     node.stop().await;
 }
 
-/// A sign-in from an address.
-async fn sign_in(node: &Node, (login, password): (&str, &str), address: [u8; 4]) -> u16 {
+/// Signs in from `address` and returns the status code.
+async fn sign_in(node: &Node, login: &str, password: &str, address: [u8; 4]) -> u16 {
     let body = json!({"AuthInfo": {"type": "credentials", "login": login, "password": password}})
         .to_string();
     let mut request = Request::builder()
@@ -150,16 +159,15 @@ async fn sign_in(node: &Node, (login, password): (&str, &str), address: [u8; 4])
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn passwords_that_are_guessed_at_once_are_limited_like_others() {
+async fn concurrent_password_guesses_are_rate_limited() {
     let node = Node::start().await;
     for login in ["bob", "carol"] {
         node.session_of(login).await;
     }
     let guesses: Vec<String> = (0..100).map(|number| format!("wrong-{number}")).collect();
     let guesses =
-        join_all(guesses.iter().map(|guess| sign_in(&node, ("bob", guess), [192, 0, 2, 1])));
-    let (guesses, other) =
-        tokio::join!(guesses, sign_in(&node, ("carol", PASSWORD), [192, 0, 2, 2]));
+        join_all(guesses.iter().map(|guess| sign_in(&node, "bob", guess, [192, 0, 2, 1])));
+    let (guesses, other) = tokio::join!(guesses, sign_in(&node, "carol", PASSWORD, [192, 0, 2, 2]));
     let checked = guesses.iter().filter(|status| **status == 401).count();
     assert_eq!(
         (checked, guesses.len() - checked),
@@ -167,11 +175,15 @@ async fn passwords_that_are_guessed_at_once_are_limited_like_others() {
     );
     assert_eq!(other, 200);
     assert_eq!(
-        sign_in(&node, ("bob", PASSWORD), [192, 0, 2, 1]).await,
+        sign_in(&node, "bob", PASSWORD, [192, 0, 2, 1]).await,
         429,
-        "closed to where the guesses came from"
+        "the guessing address is blocked"
     );
-    assert_eq!(sign_in(&node, ("bob", PASSWORD), [192, 0, 2, 2]).await, 200, "and to nobody else");
+    assert_eq!(
+        sign_in(&node, "bob", PASSWORD, [192, 0, 2, 2]).await,
+        200,
+        "other addresses are not blocked"
+    );
     node.stop().await;
 }
 
@@ -180,12 +192,9 @@ async fn nobody_is_locked_out_by_others_behind_the_same_address() {
     let node = Node::start().await;
     node.session_of("carol").await;
     for number in 0..105 {
-        assert_eq!(
-            sign_in(&node, (&format!("nobody{number}"), "wrong"), [192, 0, 2, 1]).await,
-            401
-        );
+        assert_eq!(sign_in(&node, &format!("nobody{number}"), "wrong", [192, 0, 2, 1]).await, 401);
     }
-    assert_eq!(sign_in(&node, ("carol", PASSWORD), [192, 0, 2, 1]).await, 200);
+    assert_eq!(sign_in(&node, "carol", PASSWORD, [192, 0, 2, 1]).await, 200);
     node.stop().await;
 }
 
@@ -216,18 +225,18 @@ async fn clients_behind_a_trusted_proxy_count_by_their_own_addresses() {
     assert_eq!(
         sign_in(PASSWORD, "192.0.2.1, 192.0.2.2").await,
         200,
-        "another client, whatever it says itself"
+        "a client cannot spoof its address"
     );
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_leave_few_lines_in_the_audit() {
+async fn unauthenticated_refusals_are_aggregated_in_the_audit_log() {
     let node = Node::start().await;
     let before = node.audit(GroupId::SYSTEM).await.len();
     for number in 0..500 {
         let path = format!("/a/user/{number}-{}", "x".repeat(500));
-        assert_eq!(node.rest("invalid-token", ("GET", &path), &Value::Null).await.status, 401);
+        assert_eq!(node.rest("invalid-token", "GET", &path, &Value::Null).await.status, 401);
     }
     let lines = node.audit(GroupId::SYSTEM).await.split_off(before);
     assert_eq!(

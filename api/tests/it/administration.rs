@@ -1,4 +1,4 @@
-//! What administrators set: versioning policies, datasources, workspaces, quotas; and what comes of it.
+//! Tests the administration of versioning policies, datasources, workspaces and quotas.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,28 +15,31 @@ use tokio_util::sync::CancellationToken;
 use crate::harness::{Node, PASSWORD};
 use crate::jobs::run;
 
-/// A policy that keeps one old version and nothing of what is deleted, from one second on.
+/// Returns a policy that, after one second, keeps one old version and nothing of deleted files.
 fn strict() -> Value {
     json!({
-        "Name": "Strict", "KeepPeriods": [{"IntervalStart": "0", "MaxNumber": 1}], "NodeDeletedStrategy": "KeepNone",
-        "MaxSizePerFile": "-1", "KeepAllSeconds": "1",
+        "Name": "Strict",
+        "KeepPeriods": [{"IntervalStart": "0", "MaxNumber": 1}],
+        "NodeDeletedStrategy": "KeepNone",
+        "MaxSizePerFile": "-1",
+        "KeepAllSeconds": "1",
     })
 }
 
 async fn set_workspace(node: &Node, token: &str, slug: &str, attributes: &Value) {
     let body = json!({"Attributes": attributes.to_string()});
-    let set = node.rest(token, ("PUT", &format!("/a/workspace/{slug}")), &body).await;
+    let set = node.rest(token, "PUT", &format!("/a/workspace/{slug}"), &body).await;
     assert_eq!(set.status, 200, "{}", set.text());
 }
 
 async fn set_datasource(node: &Node, token: &str, body: &Value) {
-    let set = node.rest(token, ("POST", "/a/config/datasource/pydiods1"), body).await;
+    let set = node.rest(token, "POST", "/a/config/datasource/pydiods1", body).await;
     assert_eq!(set.status, 200, "{}", set.text());
 }
 
 async fn versions(node: &Node, token: &str, path: &str) -> usize {
     let answer = node
-        .rest(token, ("POST", "/a/tree/stats"), &json!({"NodePaths": [path], "Versions": true}))
+        .rest(token, "POST", "/a/tree/stats", &json!({"NodePaths": [path], "Versions": true}))
         .await;
     assert_eq!(answer.status, 200, "{}", answer.text());
     answer.json()["Nodes"].as_array().map(Vec::len).expect("nodes")
@@ -47,10 +50,10 @@ async fn put(node: &Node, path: &str, bytes: usize) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn policies_are_listed_made_changed_and_deleted() {
+async fn policies_are_listed_created_updated_and_deleted() {
     let node = Node::start().await;
     let token = node.token().await;
-    let listed = node.rest(&token, ("GET", "/a/config/versioning"), &Value::Null).await.json();
+    let listed = node.rest(&token, "GET", "/a/config/versioning", &Value::Null).await.json();
     let uuids: Vec<&str> = listed["Policies"]
         .as_array()
         .expect("policies")
@@ -64,7 +67,7 @@ async fn policies_are_listed_made_changed_and_deleted() {
     );
 
     let path = "/a/config/versioning/mine";
-    let made = node.rest(&token, ("POST", path), &strict()).await;
+    let made = node.rest(&token, "POST", path, &strict()).await;
     assert_eq!(
         (made.status.as_u16(), &made.json()["Uuid"]),
         (200, &json!("mine")),
@@ -73,27 +76,69 @@ async fn policies_are_listed_made_changed_and_deleted() {
     );
     let mut changed = strict();
     changed["Description"] = json!("changed");
-    assert_eq!(node.rest(&token, ("POST", path), &changed).await.status, 200);
-    let got = node.rest(&token, ("GET", path), &Value::Null).await.json();
+    assert_eq!(node.rest(&token, "POST", path, &changed).await.status, 200);
+    let got = node.rest(&token, "GET", path, &Value::Null).await.json();
     assert_eq!(
         (&got["Description"], &got["MaxTotalSize"], &got["KeepAllSeconds"]),
         (&json!("changed"), &json!("-1"), &json!("1"))
     );
-    let all = node.rest(&token, ("GET", "/a/config/versioning"), &Value::Null).await.json();
+    let all = node.rest(&token, "GET", "/a/config/versioning", &Value::Null).await.json();
     assert_eq!(all["Policies"].as_array().map(Vec::len), Some(4), "one more, not two");
 
+    check_invalid_policy_requests(&node, &token, path).await;
+
+    set_datasource(&node, &token, &json!({"VersioningPolicyName": "mine"})).await;
+    let in_use = node.rest(&token, "DELETE", path, &Value::Null).await;
+    assert!(in_use.status == 409 && in_use.text().contains("pydiods1"), "{}", in_use.text());
+    set_datasource(&node, &token, &json!({"VersioningPolicyName": "default-policy"})).await;
+    assert_eq!(node.rest(&token, "DELETE", path, &Value::Null).await.status, 200);
+    assert_eq!(node.rest(&token, "DELETE", path, &Value::Null).await.status, 404);
+
+    let alice = json!({"Password": PASSWORD, "Attributes": {"displayName": "Alice"}});
+    assert_eq!(node.rest(&token, "PUT", "/a/user/alice", &alice).await.status, 200);
+    let session =
+        json!({"AuthInfo": {"type": "credentials", "login": "alice", "password": PASSWORD}});
+    let session = node.rest("none", "POST", "/a/frontend/session", &session).await.json();
+    let hers = session["JWT"].as_str().expect("a token");
+    for (method, path) in [
+        ("GET", "/a/config/versioning"),
+        ("POST", "/a/config/versioning/x"),
+        ("GET", "/a/config/datasource"),
+    ] {
+        assert_eq!(
+            node.rest(hers, method, path, &Value::Null).await.status,
+            403,
+            "{method} {path}"
+        );
+    }
+    assert_eq!(node.rest(hers, "PUT", "/a/workspace/common-files", &json!({})).await.status, 403);
+    let seen = node.rest(hers, "POST", "/a/workspace", &json!({})).await.json();
+    assert_eq!(
+        (&seen["Total"], &seen["Workspaces"][0]["Slug"]),
+        (&json!(2), &json!("common-files"))
+    );
+    node.stop().await;
+}
+
+/// Checks that invalid policies, changes to built-in ones and unknown ids are rejected.
+async fn check_invalid_policy_requests(node: &Node, token: &str, path: &str) {
     for (bad, field) in [
         (
             json!({"KeepPeriods": [{"IntervalStart": "soon", "MaxNumber": 1}]}),
             "KeepPeriods.IntervalStart",
         ),
         (
-            json!({"KeepPeriods": [{"IntervalStart": "1d", "MaxNumber": 1}, {"IntervalStart": "3h", "MaxNumber": 1}]}),
+            json!({
+                "KeepPeriods": [
+                    {"IntervalStart": "1d", "MaxNumber": 1},
+                    {"IntervalStart": "3h", "MaxNumber": 1},
+                ],
+            }),
             "KeepPeriods",
         ),
         (json!({"Uuid": "other"}), "Uuid"),
     ] {
-        let refused = node.rest(&token, ("POST", path), &bad).await;
+        let refused = node.rest(token, "POST", path, &bad).await;
         assert_eq!(refused.status, 400, "{bad}");
         assert!(
             refused.json()["Detail"].as_str().is_some_and(|why| why.contains(field)),
@@ -102,49 +147,19 @@ async fn policies_are_listed_made_changed_and_deleted() {
         );
     }
     assert_eq!(
-        node.rest(&token, ("POST", "/a/config/versioning/keep-all"), &strict()).await.status,
-        403
+        node.rest(token, "POST", "/a/config/versioning/keep-all", &strict()).await.status,
+        403,
+        "built-in policies are read-only"
     );
     assert_eq!(
-        node.rest(&token, ("GET", "/a/config/versioning/none"), &Value::Null).await.status,
-        404
+        node.rest(token, "GET", "/a/config/versioning/none", &Value::Null).await.status,
+        404,
+        "unknown policy"
     );
-
-    set_datasource(&node, &token, &json!({"VersioningPolicyName": "mine"})).await;
-    let in_use = node.rest(&token, ("DELETE", path), &Value::Null).await;
-    assert!(in_use.status == 409 && in_use.text().contains("pydiods1"), "{}", in_use.text());
-    set_datasource(&node, &token, &json!({"VersioningPolicyName": "default-policy"})).await;
-    assert_eq!(node.rest(&token, ("DELETE", path), &Value::Null).await.status, 200);
-    assert_eq!(node.rest(&token, ("DELETE", path), &Value::Null).await.status, 404);
-
-    let alice = json!({"Password": PASSWORD, "Attributes": {"displayName": "Alice"}});
-    assert_eq!(node.rest(&token, ("PUT", "/a/user/alice"), &alice).await.status, 200);
-    let session =
-        json!({"AuthInfo": {"type": "credentials", "login": "alice", "password": PASSWORD}});
-    let session = node.rest("none", ("POST", "/a/frontend/session"), &session).await.json();
-    let hers = session["JWT"].as_str().expect("a token");
-    for (method, path) in [
-        ("GET", "/a/config/versioning"),
-        ("POST", "/a/config/versioning/x"),
-        ("GET", "/a/config/datasource"),
-    ] {
-        assert_eq!(
-            node.rest(hers, (method, path), &Value::Null).await.status,
-            403,
-            "{method} {path}"
-        );
-    }
-    assert_eq!(node.rest(hers, ("PUT", "/a/workspace/common-files"), &json!({})).await.status, 403);
-    let seen = node.rest(hers, ("POST", "/a/workspace"), &json!({})).await.json();
-    assert_eq!(
-        (&seen["Total"], &seen["Workspaces"][0]["Slug"]),
-        (&json!(2), &json!("common-files"))
-    );
-    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_changed_policy_frees_what_a_preview_said() {
+async fn pruning_matches_the_preview() {
     let node = Node::start().await;
     let token = node.token().await;
     for round in 0..5_u8 {
@@ -154,18 +169,60 @@ async fn a_changed_policy_frees_what_a_preview_said() {
             assert!(answer.status.is_success(), "{}", answer.text());
         }
     }
+    assert_eq!(node.rest(&token, "POST", "/a/config/versioning/mine", &strict()).await.status, 200);
+    check_previews(&node, &token).await;
+
+    let before = node.totals().await;
+    set_datasource(&node, &token, &json!({"VersioningPolicyName": "mine"})).await;
+    let after = node.until(|totals| totals.versions == before.versions - 9).await;
     assert_eq!(
-        node.rest(&token, ("POST", "/a/config/versioning/mine"), &strict()).await.status,
-        200
+        after.condemned_bytes - before.condemned_bytes,
+        90_009,
+        "the previewed bytes are freed after the grace period"
     );
+    assert_eq!(versions(&node, &token, "common-files/f2").await, 2);
+    assert_eq!(
+        node.dav("GET", "/dav/common-files/f0", &[], Body::empty()).await.body.len(),
+        10_004,
+        "the current one stays"
+    );
+
+    // With a total size limit, writing a new version is enough to trigger pruning.
+    let mut total = strict();
+    total["KeepPeriods"] = json!([{"IntervalStart": "0", "MaxNumber": -1}]);
+    total["MaxTotalSize"] = json!("25000");
+    assert_eq!(node.rest(&token, "POST", "/a/config/versioning/mine", &total).await.status, 200);
+    let got = node.rest(&token, "GET", "/a/config/versioning/mine", &Value::Null).await.json();
+    assert_eq!(got["MaxTotalSize"], "25000");
+    assert_eq!(put(&node, "/dav/common-files/f1", 24_000).await, 204);
+    node.until(|totals| totals.versions == after.versions - 1).await;
+    assert_eq!(
+        versions(&node, &token, "common-files/f1").await,
+        1,
+        "both old versions were pruned"
+    );
+
+    set_datasource(&node, &token, &json!({"VersioningPolicyName": ""})).await;
+    let none = node.rest(&token, "GET", "/a/config/datasource/pydiods1", &Value::Null).await.json();
+    assert_eq!(none["VersioningPolicyName"], "");
+    assert_eq!(
+        versions(&node, &token, "common-files/f0").await,
+        2,
+        "versions from the last day are kept"
+    );
+    node.stop().await;
+}
+
+/// Checks previews of stored, unsaved and invalid policies over three files with five versions.
+async fn check_previews(node: &Node, token: &str) {
     let preview = async |body: &Value| {
-        let answer = node.rest(&token, ("POST", "/a/config/versioning/mine/preview"), body).await;
+        let answer = node.rest(token, "POST", "/a/config/versioning/mine/preview", body).await;
         assert_eq!(answer.status, 200, "{}", answer.text());
         answer.json()
     };
     let expected = json!({"Files": "3", "Versions": "9", "Bytes": "90009", "BytesFreed": "90009"});
     let limit = tokio::time::Instant::now() + Duration::from_secs(20);
-    // What was current within the last second is safe.
+    // Versions that were current within the last second are protected, so wait for them to age.
     loop {
         let said = preview(&json!({"Datasource": "pydiods1"})).await;
         if said == expected {
@@ -177,98 +234,64 @@ async fn a_changed_policy_frees_what_a_preview_said() {
     let mut other = strict();
     other["KeepPeriods"] = json!([{"IntervalStart": "0", "MaxNumber": -1}]);
     let nothing = preview(&json!({"Datasource": "pydiods1", "Policy": other})).await;
-    assert_eq!(nothing, json!({"Files": "3", "Versions": "0", "Bytes": "0", "BytesFreed": "0"}));
+    assert_eq!(
+        nothing,
+        json!({"Files": "3", "Versions": "0", "Bytes": "0", "BytesFreed": "0"}),
+        "nothing is pruned"
+    );
     other["MaxTotalSize"] = json!("25000");
     let two_of_five = preview(&json!({"Datasource": "pydiods1", "Policy": other})).await;
     assert_eq!(
         two_of_five,
         json!({"Files": "3", "Versions": "9", "Bytes": "90009", "BytesFreed": "90009"}),
-        "two fit, the current one with them"
+        "two versions fit, including the current one"
     );
     let bad =
         json!({"Datasource": "pydiods1", "Policy": {"KeepPeriods": [{"IntervalStart": "x"}]}});
     assert_eq!(
-        node.rest(&token, ("POST", "/a/config/versioning/mine/preview"), &bad).await.status,
-        400
+        node.rest(token, "POST", "/a/config/versioning/mine/preview", &bad).await.status,
+        400,
+        "invalid policy"
     );
     let unknown = json!({"Datasource": "nowhere"});
     assert_eq!(
-        node.rest(&token, ("POST", "/a/config/versioning/mine/preview"), &unknown).await.status,
-        404
+        node.rest(token, "POST", "/a/config/versioning/mine/preview", &unknown).await.status,
+        404,
+        "unknown datasource"
     );
-    assert_eq!(versions(&node, &token, "common-files/f0").await, 5, "looking changes nothing");
-
-    let before = node.totals().await;
-    set_datasource(&node, &token, &json!({"VersioningPolicyName": "mine"})).await;
-    let after = node.until(|totals| totals.versions == before.versions - 9).await;
-    assert_eq!(
-        after.condemned_bytes - before.condemned_bytes,
-        90_009,
-        "what the preview said is freed after the grace period"
-    );
-    assert_eq!(versions(&node, &token, "common-files/f2").await, 2);
-    assert_eq!(
-        node.dav("GET", "/dav/common-files/f0", &[], Body::empty()).await.body.len(),
-        10_004,
-        "the current one stays"
-    );
-
-    // From now on a new version alone may be too much.
-    let mut total = strict();
-    total["KeepPeriods"] = json!([{"IntervalStart": "0", "MaxNumber": -1}]);
-    total["MaxTotalSize"] = json!("25000");
-    assert_eq!(node.rest(&token, ("POST", "/a/config/versioning/mine"), &total).await.status, 200);
-    let got = node.rest(&token, ("GET", "/a/config/versioning/mine"), &Value::Null).await.json();
-    assert_eq!(got["MaxTotalSize"], "25000");
-    assert_eq!(put(&node, "/dav/common-files/f1", 24_000).await, 204);
-    node.until(|totals| totals.versions == after.versions - 1).await;
-    assert_eq!(
-        versions(&node, &token, "common-files/f1").await,
-        1,
-        "two of ten thousand bytes had to go"
-    );
-
-    set_datasource(&node, &token, &json!({"VersioningPolicyName": ""})).await;
-    let none =
-        node.rest(&token, ("GET", "/a/config/datasource/pydiods1"), &Value::Null).await.json();
-    assert_eq!(none["VersioningPolicyName"], "");
-    assert_eq!(
-        versions(&node, &token, "common-files/f0").await,
-        2,
-        "what was current within a day stays"
-    );
-    node.stop().await;
+    assert_eq!(versions(node, token, "common-files/f0").await, 5, "a preview changes nothing");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_datasource_is_set_and_a_full_one_takes_no_more() {
+async fn datasource_quota_is_enforced() {
     let node = Node::start().await;
     let token = node.token().await;
-    let listed = node.rest(&token, ("GET", "/a/config/datasource"), &Value::Null).await.json();
+    let listed = node.rest(&token, "GET", "/a/config/datasource", &Value::Null).await.json();
     assert_eq!(
         (&listed["Total"], &listed["DataSources"][0]["Name"]),
         (&json!(2), &json!("pydiods1"))
     );
     assert_eq!(listed["DataSources"][0]["VersioningPolicyName"], "keep-all");
     assert_eq!(put(&node, "/dav/common-files/a", 50_000).await, 201);
-    let configuration = json!({"skep:quota_bytes": "100000", "skep:recycle_seconds": "60", "skep:history_seconds": "3600"});
+    let configuration = json!({
+        "skep:quota_bytes": "100000",
+        "skep:recycle_seconds": "60",
+        "skep:history_seconds": "3600",
+    });
     set_datasource(&node, &token, &json!({"StorageConfiguration": configuration})).await;
-    let got =
-        node.rest(&token, ("GET", "/a/config/datasource/pydiods1"), &Value::Null).await.json();
+    let got = node.rest(&token, "GET", "/a/config/datasource/pydiods1", &Value::Null).await.json();
     let configuration = &got["StorageConfiguration"];
     assert_eq!(
         (&configuration["skep:quota_bytes"], &configuration["skep:recycle_bytes"]),
         (&json!("100000"), &json!("0"))
     );
-    let unknown = node.rest(&token, ("POST", "/a/config/datasource/none"), &json!({})).await;
+    let unknown = node.rest(&token, "POST", "/a/config/datasource/none", &json!({})).await;
     assert_eq!(unknown.status, 404);
     let bad = json!({"StorageConfiguration": {"skep:quota_bytes": "much"}});
-    assert_eq!(
-        node.rest(&token, ("POST", "/a/config/datasource/pydiods1"), &bad).await.status,
-        400
-    );
+    assert_eq!(node.rest(&token, "POST", "/a/config/datasource/pydiods1", &bad).await.status, 400);
 
-    // The system group's word is enough to refuse early; the group itself refuses small bodies once its leader has brought the limit.
+    // The gateway rejects large bodies early, using the quota in the system group. Small bodies are
+    // rejected by the datasource's group, once its leader has copied the quota there.
     let refused = node
         .dav("PUT", "/dav/common-files/b", &[("content-length", "60000")], vec![b'x'; 60_000])
         .await;
@@ -298,7 +321,7 @@ fn quota_properties() -> &'static str {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_workspace_refuses_in_each_protocol_and_before_the_body() {
+async fn workspace_quota_is_enforced_early_in_each_protocol() {
     let node = Node::start().await;
     let token = node.token().await;
     assert_eq!(put(&node, "/dav/common-files/a", 6_000).await, 201);
@@ -311,10 +334,18 @@ async fn a_full_workspace_refuses_in_each_protocol_and_before_the_body() {
     );
     set_workspace(&node, &token, "common-files", &json!({"QUOTA": "10000"})).await;
 
-    // By REST, in the commit.
+    // REST: the write is rejected at commit.
     let contents = "y".repeat(4_500);
-    let small = json!({"Nodes": [{"Path": "common-files/n.txt", "Type": "LEAF", "MetaStore": {"Contents": json!(contents).to_string()}}]});
-    let refused = node.rest(&token, ("POST", "/a/tree/create"), &small).await;
+    let small = json!({
+        "Nodes": [
+            {
+                "Path": "common-files/n.txt",
+                "Type": "LEAF",
+                "MetaStore": {"Contents": json!(contents).to_string()},
+            },
+        ],
+    });
+    let refused = node.rest(&token, "POST", "/a/tree/create", &small).await;
     assert_eq!(
         (refused.status.as_u16(), &refused.json()["Meta"]["code"]),
         (422, &json!("quota-exceeded")),
@@ -326,7 +357,7 @@ async fn a_full_workspace_refuses_in_each_protocol_and_before_the_body() {
         "{}",
         refused.text()
     );
-    // By WebDAV, before a byte of the body is read.
+    // WebDAV: the write is rejected before the body is read.
     let read = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&read);
     let body = stream::iter((0..100).map(move |_| {
@@ -343,8 +374,8 @@ async fn a_full_workspace_refuses_in_each_protocol_and_before_the_body() {
         .await;
     assert_eq!(early.status, 507, "{}", early.text());
     assert!(read.load(Ordering::Relaxed) < 20, "{} pieces were read", read.load(Ordering::Relaxed));
-    assert_eq!(node.chunks.taken_back.load(Ordering::Relaxed), 0, "nothing was written");
-    // A new version counts what it adds.
+    assert_eq!(node.chunks.discarded.load(Ordering::Relaxed), 0, "nothing was written");
+    // A new version is charged only for the bytes that it adds.
     assert_eq!(put(&node, "/dav/common-files/a", 10_001).await, 507);
     assert_eq!(put(&node, "/dav/common-files/a", 10_000).await, 204);
     assert_eq!(put(&node, "/dav/common-files/b", 1).await, 507);
@@ -355,8 +386,18 @@ async fn a_full_workspace_refuses_in_each_protocol_and_before_the_body() {
             "{path}"
         );
     }
-    assert_eq!(put(&node, "/dav/common-files/a", 7_000).await, 204, "what is full may shrink");
+    assert_eq!(
+        put(&node, "/dav/common-files/a", 7_000).await,
+        204,
+        "shrinking is allowed at the quota"
+    );
 
+    check_reported_usage(&node, &token).await;
+    node.stop().await;
+}
+
+/// Checks that WebDAV and REST both report 7,000 of 10,000 bytes as used.
+async fn check_reported_usage(node: &Node, token: &str) {
     let usage = node
         .dav("PROPFIND", "/dav/common-files", &[("depth", "1")], quota_properties())
         .await
@@ -364,14 +405,17 @@ async fn a_full_workspace_refuses_in_each_protocol_and_before_the_body() {
     let folder = usage.split("</D:response>").next().expect("the folder first");
     assert!(folder.contains("<D:quota-available-bytes>3000</D:quota-available-bytes>"), "{usage}");
     assert!(folder.contains("<D:quota-used-bytes>7000</D:quota-used-bytes>"), "{usage}");
-    let root = node.rest(&token, ("GET", "/a/tree/stat/common-files"), &Value::Null).await.json();
+    let root = node.rest(token, "GET", "/a/tree/stat/common-files", &Value::Null).await.json();
     let meta = &root["Node"]["MetaStore"];
-    assert_eq!((&meta["ws_quota"], &meta["ws_quota_usage"]), (&json!("10000"), &json!("7000")));
-    node.stop().await;
+    assert_eq!(
+        (&meta["ws_quota"], &meta["ws_quota_usage"]),
+        (&json!("10000"), &json!("7000")),
+        "REST reports the quota"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_user_has_a_quota_of_its_own_and_jobs_are_held_to_it() {
+async fn user_quota_also_applies_to_jobs() {
     let node = Node::start().await;
     let stop = CancellationToken::new();
     let worker = tokio::spawn(Worker::new(node.app.service().clone(), NodeId(1)).run(stop.clone()));
@@ -381,18 +425,22 @@ async fn a_user_has_a_quota_of_its_own_and_jobs_are_held_to_it() {
         assert_eq!(put(&node, &format!("/dav/common-files/dir/f{file}"), 50_000).await, 201);
     }
     let quota = json!({"Attributes": {"skep:quota_bytes": "100000", "skep:quota_entries": "10"}});
-    let set = node.rest(&token, ("PUT", "/a/user/admin"), &quota).await;
+    let set = node.rest(&token, "PUT", "/a/user/admin", &quota).await;
     assert_eq!(set.json()["Attributes"]["skep:quota_bytes"], "100000", "{}", set.text());
     let bad = json!({"Attributes": {"skep:quota_bytes": "much"}});
-    assert_eq!(node.rest(&token, ("PUT", "/a/user/admin"), &bad).await.status, 400);
+    assert_eq!(node.rest(&token, "PUT", "/a/user/admin", &bad).await.status, 400);
 
     assert_eq!(put(&node, "/dav/personal-files/mine", 100_001).await, 507);
     assert_eq!(
         put(&node, "/dav/common-files/more", 100_001).await,
         201,
-        "it counts in the user's own folders alone"
+        "the quota applies only to personal folders"
     );
-    let across = json!({"nodes": ["common-files/dir"], "target": "personal-files/dir", "targetParent": false});
+    let across = json!({
+        "nodes": ["common-files/dir"],
+        "target": "personal-files/dir",
+        "targetParent": false,
+    });
     let refused = run(&node, &token, "copy", &across).await;
     assert_eq!(refused["Status"], "Error", "{refused}");
     assert!(
@@ -404,7 +452,7 @@ async fn a_user_has_a_quota_of_its_own_and_jobs_are_held_to_it() {
     assert_eq!(
         node.dav("GET", "/dav/personal-files/dir/f0", &[], Body::empty()).await.status,
         404,
-        "nothing of it is there"
+        "no partial copy remains"
     );
     let moved = run(&node, &token, "move", &across).await;
     assert_eq!(moved["Status"], "Error", "{moved}");
@@ -417,23 +465,27 @@ async fn a_user_has_a_quota_of_its_own_and_jobs_are_held_to_it() {
         json!({"nodes": ["common-files/dir/f0"], "target": "personal-files", "targetParent": true});
     assert_eq!(run(&node, &token, "move", &one).await["Status"], "Finished");
     let none = json!({"Attributes": {"skep:quota_bytes": ""}});
-    assert_eq!(node.rest(&token, ("PUT", "/a/user/admin"), &none).await.status, 200);
+    assert_eq!(node.rest(&token, "PUT", "/a/user/admin", &none).await.status, 200);
     assert_eq!(
         run(&node, &token, "copy", &across).await["Status"],
         "Finished",
         "without the quota"
     );
     stop.cancel();
-    worker.await.expect("the worker ends");
+    worker.await.expect("the worker stops");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_workspace_without_a_bin_deletes_for_good() {
+async fn workspace_without_recycle_bin_deletes_permanently() {
     let node = Node::start().await;
     let token = node.token().await;
-    let wanted = json!({"Label": "Plans", "RootNodes": {"r": {"Path": "pydiods1/plans"}}, "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}"});
-    let made = node.rest(&token, ("PUT", "/a/workspace/plans"), &wanted).await;
+    let wanted = json!({
+        "Label": "Plans",
+        "RootNodes": {"r": {"Path": "pydiods1/plans"}},
+        "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}",
+    });
+    let made = node.rest(&token, "PUT", "/a/workspace/plans", &wanted).await;
     assert_eq!(
         (made.status.as_u16(), &made.json()["Label"]),
         (200, &json!("Plans")),
@@ -441,7 +493,7 @@ async fn a_workspace_without_a_bin_deletes_for_good() {
         made.text()
     );
     assert_eq!(
-        node.rest(&token, ("PUT", "/a/workspace/rootless"), &json!({"Label": "x"})).await.status,
+        node.rest(&token, "PUT", "/a/workspace/rootless", &json!({"Label": "x"})).await.status,
         400
     );
     for path in ["kept", "gone"] {
@@ -455,7 +507,7 @@ async fn a_workspace_without_a_bin_deletes_for_good() {
 
     set_workspace(&node, &token, "plans", &json!({"SKIP_RECYCLE": true, "META_LAYOUT": "grid"}))
         .await;
-    let shown = node.rest(&token, ("GET", "/a/tree/stat/plans"), &Value::Null).await.json();
+    let shown = node.rest(&token, "GET", "/a/tree/stat/plans", &Value::Null).await.json();
     assert_eq!(shown["Node"]["MetaStore"]["ws_skip_recycle"], "true");
     assert_eq!(node.dav("DELETE", "/dav/plans/gone", &[], Body::empty()).await.status, 204);
     assert_eq!(
@@ -474,9 +526,26 @@ async fn a_workspace_without_a_bin_deletes_for_good() {
         .await;
     assert_eq!(over.status, 204, "{}", over.text());
     let replaced = node.dav("GET", "/dav/plans/recycle_bin/under", &[], Body::empty()).await;
-    assert_eq!(replaced.status, 404, "what is replaced goes for good, too");
-    let listed =
-        node.rest(&token, ("POST", "/a/workspace"), &json!({"CountOnly": true})).await.json();
+    assert_eq!(replaced.status, 404, "overwritten files bypass the bin too");
+    check_listed_attributes(&node, &token).await;
+
+    assert_eq!(node.rest(&token, "DELETE", "/a/workspace/plans", &Value::Null).await.status, 200);
+    assert_eq!(
+        node.dav("GET", "/dav/plans/recycle_bin/kept", &[], Body::empty()).await.status,
+        404
+    );
+    assert_eq!(node.rest(&token, "PUT", "/a/workspace/plans", &wanted).await.status, 200);
+    assert_eq!(
+        node.dav("GET", "/dav/plans/recycle_bin/kept", &[], Body::empty()).await.status,
+        200,
+        "its files stay"
+    );
+    node.stop().await;
+}
+
+/// Checks that the workspace `plans` is listed with both its old and its new attributes.
+async fn check_listed_attributes(node: &Node, token: &str) {
+    let listed = node.rest(token, "POST", "/a/workspace", &json!({"CountOnly": true})).await.json();
     let plans = listed["Workspaces"]
         .as_array()
         .and_then(|all| all.iter().find(|workspace| workspace["Slug"] == "plans"))
@@ -485,24 +554,12 @@ async fn a_workspace_without_a_bin_deletes_for_good() {
         serde_json::from_str(plans["Attributes"].as_str().expect("a text")).expect("JSON");
     assert_eq!(
         (&attributes["SKIP_RECYCLE"], &attributes["META_LAYOUT"]),
-        (&json!(true), &json!("grid"))
+        (&json!(true), &json!("grid")),
+        "new attributes are stored"
     );
     assert_eq!(
         (&plans["Label"], &attributes["DEFAULT_RIGHTS"]),
         (&json!("Plans"), &json!("rw")),
-        "what is not named stays"
+        "omitted fields are unchanged"
     );
-
-    assert_eq!(node.rest(&token, ("DELETE", "/a/workspace/plans"), &Value::Null).await.status, 200);
-    assert_eq!(
-        node.dav("GET", "/dav/plans/recycle_bin/kept", &[], Body::empty()).await.status,
-        404
-    );
-    assert_eq!(node.rest(&token, ("PUT", "/a/workspace/plans"), &wanted).await.status, 200);
-    assert_eq!(
-        node.dav("GET", "/dav/plans/recycle_bin/kept", &[], Body::empty()).await.status,
-        200,
-        "its files stay"
-    );
-    node.stop().await;
 }

@@ -1,19 +1,20 @@
-//! The audit: whatever is refused leaves one line, wherever it was decided; who, from where, what, on what.
+//! Tests that each refusal leaves one audit line with the user, address, action and subject,
+//! whether the gateway or a group refused the request.
 
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
-use skep_placement::ids::GroupId;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     Actor, AuditRecord, Command, EntryPath, LockKind, SetLock, TreeCommand, command, tree_command,
 };
+use skep_placement::ids::GroupId;
 
 use crate::harness::Node;
 
 /// The group of `common-files`.
 const FILES: GroupId = GroupId(1);
 
-/// Lines of refusals in all groups: who, action, subject, outcome.
+/// Returns the audit lines of all refusals.
 async fn refusals(node: &Node) -> Vec<AuditRecord> {
     let mut lines = node.audit(GroupId::SYSTEM).await;
     lines.extend(node.audit(FILES).await);
@@ -21,7 +22,7 @@ async fn refusals(node: &Node) -> Vec<AuditRecord> {
     lines
 }
 
-/// The one refusal that has come since.
+/// Asserts that exactly one refusal was added since `before`, and returns it.
 async fn one_more(node: &Node, before: &mut usize) -> AuditRecord {
     let mut lines = refusals(node).await;
     assert_eq!(lines.len(), *before + 1, "one line for one refusal: {lines:#?}");
@@ -35,12 +36,12 @@ fn login(line: &AuditRecord) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_the_gateway_refuses_leaves_one_line() {
+async fn gateway_refusal_is_audited_once() {
     let node = Node::start().await;
     let bob = node.session_of("bob").await;
     let mut count = refusals(&node).await.len();
 
-    assert_eq!(node.rest(&bob, ("GET", "/a/skep/status?x=secret"), &Value::Null).await.status, 403);
+    assert_eq!(node.rest(&bob, "GET", "/a/skep/status?x=secret", &Value::Null).await.status, 403);
     let line = one_more(&node, &mut count).await;
     assert_eq!(
         (login(&line), line.action.as_str(), line.outcome.as_str()),
@@ -49,7 +50,7 @@ async fn what_the_gateway_refuses_leaves_one_line() {
     assert_eq!(
         (line.subject.as_str(), line.from.as_str()),
         ("GET /a/skep/status", "0.0.0.0"),
-        "without what may be secret"
+        "the query string is omitted"
     );
     assert!(line.stamp > 0 && !line.request_id.is_empty() && !line.detail.is_empty(), "{line:?}");
     assert_eq!(
@@ -59,7 +60,7 @@ async fn what_the_gateway_refuses_leaves_one_line() {
     );
 
     let wrong = json!({"AuthInfo": {"type": "credentials", "login": "bob", "password": "wrong"}});
-    assert_eq!(node.rest("none", ("POST", "/a/frontend/session"), &wrong).await.status, 401);
+    assert_eq!(node.rest("none", "POST", "/a/frontend/session", &wrong).await.status, 401);
     let line = one_more(&node, &mut count).await;
     assert_eq!(
         (login(&line), line.action.as_str(), line.outcome.as_str()),
@@ -69,14 +70,15 @@ async fn what_the_gateway_refuses_leaves_one_line() {
         line.actor.as_ref().is_some_and(|actor| actor.user.is_empty()),
         "nobody has signed in: {line:?}"
     );
-    assert_eq!(node.rest("bad-token", ("GET", "/a/user/bob"), &Value::Null).await.status, 401);
+    assert_eq!(node.rest("bad-token", "GET", "/a/user/bob", &Value::Null).await.status, 401);
     assert_eq!(one_more(&node, &mut count).await.subject, "GET /a/user/bob");
 
-    // A client's first request comes without credentials, to be told how; what is not there was not refused.
+    // Two cases are not audited: requests without credentials, which clients send to get the
+    // authentication challenge, and requests for missing entries.
     let anonymous = Request::builder().uri("/a/user/bob").body(Body::empty()).expect("a request");
     assert_eq!(node.send(anonymous).await.status, 401);
     assert_eq!(
-        node.rest(&bob, ("GET", "/a/tree/stat/common-files/none"), &Value::Null).await.status,
+        node.rest(&bob, "GET", "/a/tree/stat/common-files/none", &Value::Null).await.status,
         404
     );
     assert_eq!(refusals(&node).await.len(), count);
@@ -84,7 +86,7 @@ async fn what_the_gateway_refuses_leaves_one_line() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_condition_leaves_one_line_whoever_decided_it() {
+async fn failed_precondition_is_audited_once_by_gateway_or_group() {
     let node = Node::start().await;
     assert!(node.dav("PUT", "/dav/common-files/f", &[], "one").await.status.is_success());
     let mut count = refusals(&node).await.len();
@@ -118,13 +120,13 @@ async fn a_condition_leaves_one_line_whoever_decided_it() {
     assert_eq!(
         (line.action.as_str(), line.subject.as_str()),
         ("request", "PUT /dav/common-files/f"),
-        "the gateway saw it before"
+        "the gateway rejected it early"
     );
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lock_leaves_one_line() {
+async fn lock_conflict_is_audited_once() {
     let node = Node::start().await;
     assert!(node.dav("PUT", "/dav/common-files/f", &[], "one").await.status.is_success());
     let lock = SetLock {
@@ -153,7 +155,7 @@ async fn a_lock_leaves_one_line() {
         (login(&line), line.action.as_str(), line.outcome.as_str()),
         ("admin", "write-file", "LOCKED")
     );
-    assert!(line.detail.contains("bob"), "it says whose lock it is: {line:?}");
+    assert!(line.detail.contains("bob"), "the lock holder is named: {line:?}");
     let taken: Vec<AuditRecord> =
         node.audit(FILES).await.into_iter().filter(|line| line.action == "lock").collect();
     assert_eq!((taken.len(), taken[0].from.as_str(), login(&taken[0])), (1, "192.0.2.8", "bob"));
@@ -161,18 +163,18 @@ async fn a_lock_leaves_one_line() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_change_of_a_request_with_many_has_its_line() {
+async fn each_change_of_a_batch_is_audited() {
     let node = Node::start().await;
     let token = node.token().await;
     let nodes: Vec<Value> = (0..3)
         .map(|number| json!({"Path": format!("common-files/d{number}"), "Type": "COLLECTION"}))
         .collect();
     assert_eq!(
-        node.rest(&token, ("POST", "/a/tree/create"), &json!({"Nodes": nodes})).await.status,
+        node.rest(&token, "POST", "/a/tree/create", &json!({"Nodes": nodes})).await.status,
         200
     );
     let delete = json!({"Nodes": [{"Path": "common-files/d1"}], "RemovePermanently": true});
-    assert_eq!(node.rest(&token, ("POST", "/a/tree/delete"), &delete).await.status, 200);
+    assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &delete).await.status, 200);
     let lines = node.audit(FILES).await;
     let made: Vec<&str> = lines
         .iter()
@@ -189,7 +191,7 @@ async fn every_change_of_a_request_with_many_has_its_line() {
     assert_eq!(
         (of("delete"), of("delete").map(|entry| entry.len())),
         (of("create-folder"), Some(16)),
-        "the entry that was made is gone"
+        "both lines refer to the same entry"
     );
     node.stop().await;
 }

@@ -1,21 +1,21 @@
-//! Many changes at once: all or none, in one entry of one datasource.
+//! Tests that a batch is applied atomically, as one log entry of one datasource.
 
 use serde_json::{Value, json};
-use skep_raft::wire::meta::v1::{ChangesQuery, Query, answer, query};
+use skep_metadata::wire::meta::v1::{ChangesQuery, Query, answer, query};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
-use crate::asking::COMMON;
 use crate::harness::{Node, PASSWORD};
+use crate::shortcuts::COMMON;
 
 async fn batch(node: &Node, token: &str, operations: Vec<Value>) -> (u16, Value) {
     let answer =
-        node.rest(token, ("POST", "/a/tree/batch"), &json!({"Operations": operations})).await;
+        node.rest(token, "POST", "/a/tree/batch", &json!({"Operations": operations})).await;
     (answer.status.as_u16(), answer.json())
 }
 
-/// The log entries that made what lies in a folder.
+/// Returns the indexes of the log entries that created the members of a folder.
 async fn entries_that_made(node: &Node, folder: &str) -> BTreeSet<u64> {
     let mut made = BTreeSet::new();
     let mut asked = ChangesQuery { limit: 1_000, ..ChangesQuery::default() };
@@ -30,8 +30,10 @@ async fn entries_that_made(node: &Node, folder: &str) -> BTreeSet<u64> {
         made.extend(
             page.changes
                 .iter()
-                .filter(|told| told.path.len() > 1 && told.path[told.path.len() - 2] == folder)
-                .map(|told| told.index),
+                .filter(|reported| {
+                    reported.path.len() > 1 && reported.path[reported.path.len() - 2] == folder
+                })
+                .map(|reported| reported.index),
         );
         (asked.after_index, asked.after_sub) = (page.last_index, page.last_sub);
         if !page.more {
@@ -41,17 +43,21 @@ async fn entries_that_made(node: &Node, folder: &str) -> BTreeSet<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hundred_nodes_are_made_by_one_entry() {
+async fn a_hundred_nodes_are_created_by_one_log_entry() {
     let node = Node::start().await;
     let token = node.token().await;
     node.mkdir("common-files/many").await;
     let nodes: Vec<Value> = (0..100)
         .map(|number| match number % 2 {
             0 => json!({"Path": format!("common-files/many/{number}"), "Type": "COLLECTION"}),
-            _ => json!({"Path": format!("common-files/many/{number}"), "Type": "LEAF", "MetaStore": {"Contents": "\"text\""}}),
+            _ => json!({
+                "Path": format!("common-files/many/{number}"),
+                "Type": "LEAF",
+                "MetaStore": {"Contents": "\"text\""},
+            }),
         })
         .collect();
-    let made = node.rest(&token, ("POST", "/a/tree/create"), &json!({"Nodes": nodes})).await;
+    let made = node.rest(&token, "POST", "/a/tree/create", &json!({"Nodes": nodes})).await;
     assert_eq!(
         (made.status.as_u16(), made.json()["Children"].as_array().map(Vec::len)),
         (200, Some(100)),
@@ -63,11 +69,16 @@ async fn a_hundred_nodes_are_made_by_one_entry() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn ten_thousand_changes_are_one_and_one_more_is_refused() {
+async fn batch_is_limited_to_ten_thousand_operations() {
     let node = Node::start().await;
     let token = node.token().await;
     node.mkdir("common-files/b").await;
-    let folder = |number: usize| json!({"Type": "CREATE_FOLDER", "Path": format!("common-files/b/{number:05}")});
+    let folder = |number: usize| {
+        json!({
+            "Type": "CREATE_FOLDER",
+            "Path": format!("common-files/b/{number:05}"),
+        })
+    };
     let (status, refused) = batch(&node, &token, (0..10_001).map(folder).collect()).await;
     assert_eq!((status, &refused["Meta"]["code"]), (413, &json!("too-large")), "{refused}");
     assert!(node.names(&token, "common-files/b").await.is_empty());
@@ -79,10 +90,17 @@ async fn ten_thousand_changes_are_one_and_one_more_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_thousand_files_go_back_in_one_batch() {
+async fn a_thousand_files_are_reverted_in_one_batch() {
     let node = Node::start().await;
     let token = node.token().await;
-    let file = |number: usize, text: &str| json!({"Type": "PUT_FILE", "Path": format!("common-files/r/{number}"), "Contents": text, "Recursive": true});
+    let file = |number: usize, text: &str| {
+        json!({
+            "Type": "PUT_FILE",
+            "Path": format!("common-files/r/{number}"),
+            "Contents": text,
+            "Recursive": true,
+        })
+    };
     let (status, first) =
         batch(&node, &token, (0..1_000).map(|number| file(number, "first")).collect()).await;
     assert_eq!(status, 200, "{first}");
@@ -96,7 +114,13 @@ async fn a_thousand_files_go_back_in_one_batch() {
         batch(&node, &token, (0..1_000).map(|number| file(number, "second")).collect()).await.0,
         200
     );
-    let revert = |(number, version): (usize, &String)| json!({"Type": "REVERT", "Path": format!("common-files/r/{number}"), "VersionId": version});
+    let revert = |(number, version): (usize, &String)| {
+        json!({
+            "Type": "REVERT",
+            "Path": format!("common-files/r/{number}"),
+            "VersionId": version,
+        })
+    };
     let (status, reverted) =
         batch(&node, &token, versions.iter().enumerate().map(revert).collect()).await;
     assert_eq!(status, 200, "{reverted}");
@@ -121,7 +145,7 @@ async fn a_thousand_files_go_back_in_one_batch() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_step_that_does_not_hold_changes_nothing() {
+async fn failed_step_aborts_the_whole_batch() {
     let node = Node::start().await;
     let token = node.token().await;
     for name in ["a", "b", "c"] {
@@ -134,7 +158,12 @@ async fn one_step_that_does_not_hold_changes_nothing() {
         vec![
             json!({"Type": "DELETE", "Path": "common-files/a"}),
             json!({"Type": "MOVE", "Path": "common-files/c", "Target": "common-files/d"}),
-            json!({"Type": "PUT_FILE", "Path": "common-files/b", "Contents": "mine", "IfMatch": condition}),
+            json!({
+                "Type": "PUT_FILE",
+                "Path": "common-files/b",
+                "Contents": "mine",
+                "IfMatch": condition,
+            }),
         ]
     };
     let (status, refused) = batch(&node, &token, steps(&etag)).await;
@@ -169,23 +198,27 @@ async fn one_step_that_does_not_hold_changes_nothing() {
     node.stop().await;
 }
 
-/// Rights are decided once for the paths of a workspace: never for those of another beside it.
+/// Authorization is cached per workspace, and must never be reused for another workspace.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_workspace_of_a_batch_has_rights_of_its_own() {
+async fn each_workspace_of_a_batch_is_authorized_separately() {
     let node = Node::start().await;
     let token = node.token().await;
     let plans = |rights: &str| {
         let attributes = json!({"DEFAULT_RIGHTS": rights}).to_string();
-        json!({"Label": "Plans", "RootNodes": {"r": {"Path": "pydiods1/plans"}}, "Attributes": attributes})
+        json!({
+            "Label": "Plans",
+            "RootNodes": {"r": {"Path": "pydiods1/plans"}},
+            "Attributes": attributes,
+        })
     };
-    assert_eq!(node.rest(&token, ("PUT", "/a/workspace/plans"), &plans("r")).await.status, 200);
+    assert_eq!(node.rest(&token, "PUT", "/a/workspace/plans", &plans("r")).await.status, 200);
     assert_eq!(
-        node.rest(&token, ("PUT", "/a/user/alice"), &json!({"Password": PASSWORD})).await.status,
+        node.rest(&token, "PUT", "/a/user/alice", &json!({"Password": PASSWORD})).await.status,
         200
     );
     let session =
         json!({"AuthInfo": {"type": "credentials", "login": "alice", "password": PASSWORD}});
-    let session = node.rest("none", ("POST", "/a/frontend/session"), &session).await.json();
+    let session = node.rest("none", "POST", "/a/frontend/session", &session).await.json();
     let hers = session["JWT"].as_str().expect("a token");
 
     let paths = ["common-files/a", "plans/b", "common-files/c", "plans/d"];
@@ -198,11 +231,11 @@ async fn every_workspace_of_a_batch_has_rights_of_its_own() {
     node.write("common-files/a", "old").await;
     let (status, refused) = batch(&node, hers, moved).await;
     assert_eq!(status, 403, "{refused}");
-    let refused = node.rest(hers, ("POST", "/a/tree/create"), &nodes).await;
+    let refused = node.rest(hers, "POST", "/a/tree/create", &nodes).await;
     assert_eq!(refused.status, 403, "{}", refused.text());
     assert_eq!(node.names(&token, "common-files").await, ["a"]);
 
-    assert_eq!(node.rest(&token, ("PUT", "/a/workspace/plans"), &plans("rw")).await.status, 200);
+    assert_eq!(node.rest(&token, "PUT", "/a/workspace/plans", &plans("rw")).await.status, 200);
     let (status, done) = batch(&node, hers, operations()).await;
     assert_eq!(status, 200, "{done}");
     let shown = |node: &Value| {

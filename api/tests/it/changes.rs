@@ -1,4 +1,4 @@
-//! The change feed: pages and streams, positions that hold and those that do not.
+//! Tests the change feed: pages, streams, and valid and invalid positions.
 
 use std::time::Duration;
 
@@ -12,22 +12,26 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::{Answer, Node};
+use crate::harness::{Node, TestResponse};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
-async fn changes(node: &Node, token: &str, more: &str) -> Answer {
-    node.rest(token, ("GET", &format!("/a/changes?workspace=common-files{more}")), &Value::Null)
-        .await
+async fn changes(node: &Node, token: &str, more: &str) -> TestResponse {
+    node.rest(token, "GET", &format!("/a/changes?workspace=common-files{more}"), &Value::Null).await
 }
 
 async fn position(node: &Node, token: &str) -> String {
-    let told = changes(node, token, "").await;
-    assert_eq!((told.status.as_u16(), told.json().get("Changes")), (200, None), "{}", told.text());
-    told.json()["Position"].as_str().expect("a position").to_owned()
+    let reported = changes(node, token, "").await;
+    assert_eq!(
+        (reported.status.as_u16(), reported.json().get("Changes")),
+        (200, None),
+        "{}",
+        reported.text()
+    );
+    reported.json()["Position"].as_str().expect("a position").to_owned()
 }
 
-/// Type, where it was, where it is.
+/// Returns the type, source path and target path of each change.
 fn kinds(answer: &Value) -> Vec<(String, String, String)> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let changes = answer["Changes"].as_array().expect("changes");
@@ -56,20 +60,20 @@ async fn change_some(node: &Node) {
     let token = node.token().await;
     let delete = json!({"Nodes": [{"Path": "common-files/g"}], "RemovePermanently": true});
     assert_eq!(
-        node.rest(&token, ("POST", "/a/tree/delete"), &delete).await.status,
+        node.rest(&token, "POST", "/a/tree/delete", &delete).await.status,
         200,
-        "the file goes for good"
+        "the file is deleted permanently"
     );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_change_is_told_once_in_order_in_pages_of_any_length() {
+async fn changes_are_reported_once_and_in_order_for_any_page_size() {
     let node = Node::start().await;
     let token = node.token().await;
     let begin = position(&node, &token).await;
     change_some(&node).await;
-    let told = changes(&node, &token, &format!("&position={begin}")).await;
-    let all = told.json();
+    let reported = changes(&node, &token, &format!("&position={begin}")).await;
+    let all = reported.json();
     let expected = [
         ("CREATE", "", "common-files/d"),
         ("CREATE", "", "common-files/d/f"),
@@ -83,7 +87,7 @@ async fn every_change_is_told_once_in_order_in_pages_of_any_length() {
         "{all}"
     );
     assert_eq!(
-        told.text().matches("\"Uuid\"").count(),
+        reported.text().matches("\"Uuid\"").count(),
         expected.len(),
         "one id for each change: {all}"
     );
@@ -115,14 +119,14 @@ async fn every_change_is_told_once_in_order_in_pages_of_any_length() {
         (end["Changes"].as_array().map(Vec::len), end["Position"].as_str()),
         (Some(0), Some(at.as_str()))
     );
-    // A position of one change is as good as that of a page.
+    // A client can resume from the position of any change, not only from that of a page.
     let third = all["Changes"][2]["Position"].as_str().expect("a position");
     assert_eq!(kinds(&changes(&node, &token, &format!("&position={third}")).await.json()).len(), 2);
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn folders_above_a_change_are_named_as_they_were_then_and_by_their_ids() {
+async fn changes_carry_historical_paths_and_parent_ids() {
     let node = Node::start().await;
     let token = node.token().await;
     let begin = position(&node, &token).await;
@@ -143,26 +147,26 @@ async fn folders_above_a_change_are_named_as_they_were_then_and_by_their_ids() {
             .await;
         assert_eq!(moved.status, 201, "{}", moved.text());
     }
-    let told = changes(&node, &token, &format!("&position={begin}")).await.json();
-    let file = &told["Changes"][2]["Target"];
+    let reported = changes(&node, &token, &format!("&position={begin}")).await.json();
+    let file = &reported["Changes"][2]["Target"];
     assert_eq!(
         (&file["Path"], &file["ParentUuid"]),
         (&json!("common-files/a/file"), &above),
-        "{told}"
+        "{reported}"
     );
     let (mut events, page) = (
-        Events::open(&node, &token, (&format!("&position={begin}"), None)).await,
-        &told["Changes"],
+        Events::open(&node, &token, &format!("&position={begin}"), None).await,
+        &reported["Changes"],
     );
     events.next().await;
     for change in page.as_array().expect("changes") {
-        assert_eq!(&events.next().await.2, change, "a stream says the same");
+        assert_eq!(&events.next().await.2, change, "the stream matches the page");
     }
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn positions_that_do_not_hold_are_refused_each_with_its_reason() {
+async fn invalid_positions_are_rejected() {
     let node = Node::start().await;
     let token = node.token().await;
     let now = position(&node, &token).await;
@@ -186,8 +190,8 @@ async fn positions_that_do_not_hold_are_refused_each_with_its_reason() {
         "{}",
         gone.text()
     );
-    let anew = gone.json()["Meta"]["position"].as_str().expect("a position").to_owned();
-    assert_eq!(changes(&node, &token, &format!("&position={anew}")).await.status, 200);
+    let resume_at = gone.json()["Meta"]["position"].as_str().expect("a position").to_owned();
+    assert_eq!(changes(&node, &token, &format!("&position={resume_at}")).await.status, 200);
     for (workspace, status) in [
         ("none", 404),
         ("", 400),
@@ -195,19 +199,19 @@ async fn positions_that_do_not_hold_are_refused_each_with_its_reason() {
         ("common-files@2020-01-01T00:00:00Z", 400),
     ] {
         let refused = node
-            .rest(&token, ("GET", &format!("/a/changes?workspace={workspace}")), &Value::Null)
+            .rest(&token, "GET", &format!("/a/changes?workspace={workspace}"), &Value::Null)
             .await;
         assert_eq!(refused.status, status, "{workspace}: {}", refused.text());
     }
     assert_eq!(
-        node.rest("none", ("GET", "/a/changes?workspace=common-files"), &Value::Null).await.status,
+        node.rest("none", "GET", "/a/changes?workspace=common-files", &Value::Null).await.status,
         401
     );
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_waiting_request_is_answered_by_the_next_change() {
+async fn long_poll_returns_at_the_next_change() {
     let node = Node::start().await;
     let token = node.token().await;
     let begin = position(&node, &token).await;
@@ -215,23 +219,23 @@ async fn a_waiting_request_is_answered_by_the_next_change() {
     let nothing = changes(&node, &token, &asked).await.json();
     assert_eq!(nothing["Changes"].as_array().map(Vec::len), Some(0), "nothing happened: {nothing}");
     let at = nothing["Position"].as_str().expect("a position").to_owned();
-    let begun = Instant::now();
+    let started = Instant::now();
     let asked = format!("&position={at}&wait=60");
-    let (told, made) = tokio::join!(
+    let (reported, made) = tokio::join!(
         changes(&node, &token, &asked),
         node.dav("PUT", "/dav/common-files/new", &[], "x")
     );
     assert!(made.status.is_success());
     assert_eq!(
-        kinds(&told.json()),
+        kinds(&reported.json()),
         [("CREATE".to_owned(), String::new(), "common-files/new".to_owned())]
     );
-    assert!(begun.elapsed() < LIMIT, "it did not wait for its end");
+    assert!(started.elapsed() < LIMIT, "the poll returns before its timeout");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn notes_are_told_to_who_may_read_them() {
+async fn note_changes_require_read_access() {
     let node = Node::start().await;
     let (token, bobs) = (node.token().await, node.session_of("bob").await);
     node.write("common-files/f", "x").await;
@@ -239,19 +243,22 @@ async fn notes_are_told_to_who_may_read_them() {
     let policy = json!({"Subject": "profile:admin", "Action": "OWNER", "Effect": "allow"});
     let secret = json!({"Namespace": "usermeta-secret", "Label": "Secret", "Policies": [policy]});
     let defined = json!({"Namespaces": [secret], "Operation": "PUT"});
-    let defined = node.rest(&token, ("PUT", "/a/user-meta/namespace"), &defined).await;
+    let defined = node.rest(&token, "PUT", "/a/user-meta/namespace", &defined).await;
     assert_eq!(defined.status, 200, "{}", defined.text());
     let entry = node.stat(&token, "common-files/f").await["Uuid"].clone();
     for (namespace, value) in [("usermeta-secret", "\"x\""), ("usermeta-tags", "\"blue\"")] {
-        let note = json!({"MetaDatas": [{"NodeUuid": entry, "Namespace": namespace, "JsonValue": value}], "Operation": "PUT"});
-        let noted = node.rest(&token, ("PUT", "/a/user-meta/update"), &note).await;
+        let note = json!({
+            "MetaDatas": [{"NodeUuid": entry, "Namespace": namespace, "JsonValue": value}],
+            "Operation": "PUT",
+        });
+        let noted = node.rest(&token, "PUT", "/a/user-meta/update", &note).await;
         assert_eq!(noted.status, 200, "{}", noted.text());
     }
     for (token, seen) in
         [(&token, vec!["usermeta-secret", "usermeta-tags"]), (&bobs, vec!["usermeta-tags"])]
     {
-        let told = changes(&node, token, &format!("&position={begin}")).await.json();
-        let noted = told["Changes"]
+        let reported = changes(&node, token, &format!("&position={begin}")).await.json();
+        let noted = reported["Changes"]
             .as_array()
             .expect("changes")
             .iter()
@@ -259,13 +266,13 @@ async fn notes_are_told_to_who_may_read_them() {
         let namespaces: Vec<&str> = noted
             .map(|change| change["Metadata"]["skep:namespace"].as_str().unwrap_or_default())
             .collect();
-        assert_eq!(namespaces, seen, "{told}");
+        assert_eq!(namespaces, seen, "{reported}");
     }
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bookmarks_are_told_to_their_owner_and_changes_of_a_workspaces_root_to_who_follows_it() {
+async fn bookmark_changes_are_private_and_root_changes_are_reported() {
     let node = Node::start().await;
     let (token, bobs) = (node.token().await, node.session_of("bob").await);
     node.mkdir("common-files/d").await;
@@ -274,8 +281,11 @@ async fn bookmarks_are_told_to_their_owner_and_changes_of_a_workspaces_root_to_w
     let begin = position(&node, &token).await;
     let etag = node.stat(&token, "common-files/d").await["Etag"].clone();
     for operation in ["PUT", "DELETE"] {
-        let mark = json!({"MetaDatas": [{"NodeUuid": entry, "Namespace": "bookmark", "JsonValue": "true"}], "Operation": operation});
-        let marked = node.rest(&bobs, ("PUT", "/a/user-meta/update"), &mark).await;
+        let mark = json!({
+            "MetaDatas": [{"NodeUuid": entry, "Namespace": "bookmark", "JsonValue": "true"}],
+            "Operation": operation,
+        });
+        let marked = node.rest(&bobs, "PUT", "/a/user-meta/update", &mark).await;
         assert_eq!(marked.status, 200, "{}", marked.text());
     }
     assert_eq!(
@@ -284,40 +294,40 @@ async fn bookmarks_are_told_to_their_owner_and_changes_of_a_workspaces_root_to_w
         "for others nothing has changed"
     );
     let noted = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": "\"blue\""}]});
-    assert_eq!(node.rest(&token, ("POST", "/a/meta/set/common-files/d"), &noted).await.status, 200);
+    assert_eq!(node.rest(&token, "POST", "/a/meta/set/common-files/d", &noted).await.status, 200);
     for (token, seen) in
         [(&token, vec!["usermeta-tags"]), (&bobs, vec!["bookmark", "bookmark", "usermeta-tags"])]
     {
-        let told = changes(&node, token, &format!("&position={begin}")).await.json();
-        let all = told["Changes"].as_array().expect("changes");
+        let reported = changes(&node, token, &format!("&position={begin}")).await.json();
+        let all = reported["Changes"].as_array().expect("changes");
         let namespaces: Vec<&str> = all
             .iter()
             .map(|change| change["Metadata"]["skep:namespace"].as_str().unwrap_or_default())
             .collect();
-        assert_eq!(namespaces, seen, "{told}");
-        assert!(all.iter().all(|change| change["Type"] == "UPDATE_USER_META"), "{told}");
+        assert_eq!(namespaces, seen, "{reported}");
+        assert!(all.iter().all(|change| change["Type"] == "UPDATE_USER_META"), "{reported}");
     }
-    let told = node
-        .rest(&token, ("GET", &format!("/a/changes?workspace=team&position={begin}")), &Value::Null)
+    let reported = node
+        .rest(&token, "GET", &format!("/a/changes?workspace=team&position={begin}"), &Value::Null)
         .await
         .json();
     assert_eq!(
-        kinds(&told),
+        kinds(&reported),
         [("UPDATE_USER_META".to_owned(), String::new(), "team".to_owned())],
-        "{told}"
+        "{reported}"
     );
-    assert_eq!(told["Changes"][0]["Target"]["Type"], "COLLECTION", "{told}");
+    assert_eq!(reported["Changes"][0]["Target"]["Type"], "COLLECTION", "{reported}");
     node.stop().await;
 }
 
-/// Events of a stream: name, id, data.
+/// A reader of server-sent events, which yields their name, id and data.
 struct Events {
     body: BodyDataStream,
     read: String,
 }
 
 impl Events {
-    async fn open(node: &Node, token: &str, (query, last): (&str, Option<&str>)) -> Self {
+    async fn open(node: &Node, token: &str, query: &str, last: Option<&str>) -> Self {
         let request = Request::builder()
             .uri(format!("/a/changes?workspace=common-files{query}"))
             .header("accept", "text/event-stream");
@@ -329,7 +339,7 @@ impl Events {
         assert_eq!(
             response.headers()["content-type"],
             "text/event-stream",
-            "it is what was asked for"
+            "the response is an event stream"
         );
         Self { body: response.into_body().into_data_stream(), read: String::new() }
     }
@@ -351,7 +361,7 @@ impl Events {
             let piece = timeout(LIMIT, self.body.next())
                 .await
                 .expect("an event in time")
-                .expect("the stream goes on")
+                .expect("the stream stays open")
                 .expect("bytes");
             self.read += std::str::from_utf8(&piece).expect("events are UTF-8");
         }
@@ -359,42 +369,42 @@ impl Events {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stream_goes_on_where_its_client_was() {
+async fn stream_resumes_from_last_event_id() {
     let node = Node::start().await;
     let token = node.token().await;
-    let mut events = Events::open(&node, &token, ("", None)).await;
+    let mut events = Events::open(&node, &token, "", None).await;
     let (kind, begin, _) = events.next().await;
     assert_eq!(kind, "position");
     change_some(&node).await;
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for _ in 0..3 {
-        told.push(events.next().await);
+        reported.push(events.next().await);
     }
     drop(events);
-    let mut events = Events::open(&node, &token, ("&position=x", Some(&told[2].1))).await;
+    let mut events = Events::open(&node, &token, "&position=x", Some(&reported[2].1)).await;
     assert_eq!(
         events.next().await.1,
-        told[2].1,
-        "it stands where its client was, whatever the address says"
+        reported[2].1,
+        "Last-Event-ID overrides the position in the URL"
     );
     for _ in 0..2 {
-        told.push(events.next().await);
+        reported.push(events.next().await);
     }
     let page = changes(&node, &token, &format!("&position={begin}")).await.json();
-    let streamed: Vec<Value> = told.iter().map(|(_, _, data)| data.clone()).collect();
+    let streamed: Vec<Value> = reported.iter().map(|(_, _, data)| data.clone()).collect();
     assert_eq!(Value::from(streamed), page["Changes"]);
     assert!(
-        told.iter().all(|(kind, id, data)| kind == "change" && data["Position"] == id.as_str()),
-        "{told:?}"
+        reported.iter().all(|(kind, id, data)| kind == "change" && data["Position"] == id.as_str()),
+        "{reported:?}"
     );
-    let mut events = Events::open(&node, &token, ("&position=0.1.1", None)).await;
+    let mut events = Events::open(&node, &token, "&position=0.1.1", None).await;
     assert_eq!(events.next().await.0, "position");
     assert_eq!(events.next().await.0, "anew");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn open_streams_do_not_hold_up_a_stop() {
+async fn open_streams_do_not_delay_shutdown() {
     let node = Node::start().await;
     let token = node.token().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
@@ -410,7 +420,8 @@ async fn open_streams_do_not_hold_up_a_stop() {
     ] {
         let mut client = TcpStream::connect(address).await.expect("it listens");
         let head = format!(
-            "GET /a/changes?workspace=common-files{query} HTTP/1.1\r\nhost: here\r\nauthorization: Bearer {token}\r\naccept: {accept}\r\n\r\n"
+            "GET /a/changes?workspace=common-files{query} HTTP/1.1\r\nhost: here\r\n\
+             authorization: Bearer {token}\r\naccept: {accept}\r\n\r\n"
         );
         client.write_all(head.as_bytes()).await.expect("sent");
         let mut got = String::new();
@@ -422,11 +433,11 @@ async fn open_streams_do_not_hold_up_a_stop() {
         }
         clients.push(client);
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     stop.cancel();
-    assert_eq!(server.await.expect("the server ends"), Drained::All);
-    assert!(begun.elapsed() < LIMIT, "it waited for clients that wait");
+    assert_eq!(server.await.expect("the server stops"), Drained::All);
+    assert!(started.elapsed() < LIMIT, "shutdown must not wait for long polls");
     let mut rest = String::new();
-    clients[0].read_to_string(&mut rest).await.expect("the stream is ended, not cut");
+    clients[0].read_to_string(&mut rest).await.expect("the stream closes cleanly");
     node.stop().await;
 }

@@ -1,4 +1,4 @@
-//! WebDAV from PROPFIND to MOVE, with the errors that clients decide on.
+//! Tests the WebDAV methods, including the error statuses that clients depend on.
 
 use std::sync::atomic::Ordering;
 
@@ -92,7 +92,7 @@ async fn a_short_or_wrong_body_leaves_no_entry() {
         )
         .await;
     assert_eq!(wrong.status, 400, "{}", wrong.text());
-    assert_eq!(node.chunks.taken_back.load(Ordering::Relaxed), 1, "what was written is taken back");
+    assert_eq!(node.chunks.discarded.load(Ordering::Relaxed), 1, "the content is discarded");
     let orphan = node.dav("PUT", "/dav/common-files/none/file", &[], "x").await;
     assert_eq!(orphan.status, 409, "{}", orphan.text());
     for path in ["short", "wrong", "none"] {
@@ -104,7 +104,7 @@ async fn a_short_or_wrong_body_leaves_no_entry() {
     node.stop().await;
 }
 
-/// Of 5 bytes, which stay in the metadata, and of 70,000, which do not; as the fake chunks compute it, and as a client sends it.
+/// Covers both an inlined file and a chunked one. The fake chunk store computes the MD5.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_md5_that_a_client_sends_is_compared_and_kept() {
     let node = Node::start().await;
@@ -129,27 +129,28 @@ async fn the_md5_that_a_client_sends_is_compared_and_kept() {
         let stat = node
             .rest(
                 &token,
-                ("GET", &format!("/a/tree/stat/common-files/{name}")),
+                "GET",
+                &format!("/a/tree/stat/common-files/{name}"),
                 &serde_json::Value::Null,
             )
             .await
             .json();
         let path = format!("/n/node/{}/versions", stat["Node"]["Uuid"].as_str().expect("an id"));
-        let versions = node.rest(&token, ("POST", &path), &serde_json::json!({})).await.json();
+        let versions = node.rest(&token, "POST", &path, &serde_json::json!({})).await.json();
         let hex: String = right.iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(versions["Versions"][0]["Md5"], hex, "the version knows it: {versions}");
+        assert_eq!(versions["Versions"][0]["Md5"], hex, "the version stores the MD5: {versions}");
         assert_eq!(
             versions["Versions"].as_array().map(Vec::len),
             Some(1),
             "and is the only one: {versions}"
         );
     }
-    assert_eq!(node.chunks.taken_back.load(Ordering::Relaxed), 2, "what was refused is taken back");
+    assert_eq!(node.chunks.discarded.load(Ordering::Relaxed), 2, "rejected contents are discarded");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn folders_are_made_listed_moved_copied_and_deleted() {
+async fn folders_are_created_listed_moved_copied_and_deleted() {
     let node = Node::start().await;
     assert_eq!(node.dav("MKCOL", "/dav/common-files/dir", &[], Body::empty()).await.status, 201);
     assert_eq!(node.dav("MKCOL", "/dav/common-files/dir", &[], Body::empty()).await.status, 405);
@@ -189,53 +190,7 @@ async fn folders_are_made_listed_moved_copied_and_deleted() {
         404
     );
 
-    let to = |path: &'static str| [("destination", path)];
-    assert_eq!(
-        node.dav(
-            "MOVE",
-            "/dav/common-files/dir",
-            &to("http://here/dav/common-files/moved"),
-            Body::empty()
-        )
-        .await
-        .status,
-        201
-    );
-    assert_eq!(
-        node.dav("COPY", "/dav/common-files/moved", &to("/dav/common-files/copied"), Body::empty())
-            .await
-            .status,
-        201
-    );
-    let kept = [("destination", "/dav/common-files/copied"), ("overwrite", "F")];
-    assert_eq!(node.dav("COPY", "/dav/common-files/moved", &kept, Body::empty()).await.status, 412);
-    assert_eq!(
-        node.dav("COPY", "/dav/common-files/moved", &to("/dav/common-files/copied"), Body::empty())
-            .await
-            .status,
-        204
-    );
-    assert_eq!(
-        node.dav("GET", "/dav/common-files/copied/f%C3%BC.txt", &[], Body::empty()).await.text(),
-        "hello"
-    );
-    assert_eq!(
-        node.dav(
-            "MOVE",
-            "/dav/common-files/moved",
-            &to("/dav/common-files/moved/in"),
-            Body::empty()
-        )
-        .await
-        .status,
-        403
-    );
-    assert_eq!(
-        node.dav("MOVE", "/dav/common-files/moved", &to("/dav/common-files/a/b"), Body::empty())
-            .await
-            .status,
-        409
-    );
+    check_move_and_copy(&node).await;
 
     assert_eq!(node.dav("DELETE", "/dav/common-files/moved", &[], Body::empty()).await.status, 204);
     assert_eq!(node.dav("DELETE", "/dav/common-files/moved", &[], Body::empty()).await.status, 404);
@@ -249,8 +204,69 @@ async fn folders_are_made_listed_moved_copied_and_deleted() {
     node.stop().await;
 }
 
+/// Renames `dir` to `moved`, copies it, and checks that invalid targets are rejected.
+async fn check_move_and_copy(node: &Node) {
+    let to = |path: &'static str| [("destination", path)];
+    assert_eq!(
+        node.dav(
+            "MOVE",
+            "/dav/common-files/dir",
+            &to("http://here/dav/common-files/moved"),
+            Body::empty()
+        )
+        .await
+        .status,
+        201,
+        "rename"
+    );
+    assert_eq!(
+        node.dav("COPY", "/dav/common-files/moved", &to("/dav/common-files/copied"), Body::empty())
+            .await
+            .status,
+        201,
+        "copy"
+    );
+    let kept = [("destination", "/dav/common-files/copied"), ("overwrite", "F")];
+    assert_eq!(
+        node.dav("COPY", "/dav/common-files/moved", &kept, Body::empty()).await.status,
+        412,
+        "overwriting is forbidden"
+    );
+    assert_eq!(
+        node.dav("COPY", "/dav/common-files/moved", &to("/dav/common-files/copied"), Body::empty())
+            .await
+            .status,
+        204,
+        "overwrite"
+    );
+    assert_eq!(
+        node.dav("GET", "/dav/common-files/copied/f%C3%BC.txt", &[], Body::empty()).await.text(),
+        "hello",
+        "the copy has the content"
+    );
+    assert_eq!(
+        node.dav(
+            "MOVE",
+            "/dav/common-files/moved",
+            &to("/dav/common-files/moved/in"),
+            Body::empty()
+        )
+        .await
+        .status,
+        403,
+        "move into itself"
+    );
+    assert_eq!(
+        node.dav("MOVE", "/dav/common-files/moved", &to("/dav/common-files/a/b"), Body::empty())
+            .await
+            .status,
+        409,
+        "missing parent"
+    );
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_served_is_refused_in_the_protocols_own_way() {
+async fn unsupported_requests_get_webdav_errors() {
     let node = Node::start().await;
     let open = node
         .send(
@@ -317,7 +333,7 @@ async fn what_is_not_served_is_refused_in_the_protocols_own_way() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_own_folder_of_a_user_appears_at_first_use() {
+async fn personal_folder_is_created_on_first_use() {
     let node = Node::start().await;
     let listed =
         node.dav("PROPFIND", "/dav/personal-files", &[("depth", "1")], Body::empty()).await;
@@ -335,7 +351,7 @@ async fn the_own_folder_of_a_user_appears_at_first_use() {
     node.stop().await;
 }
 
-/// Who has no right to a workspace cannot find out whether it is there.
+/// A user without rights on a workspace cannot find out whether it exists.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn names_of_workspaces_cannot_be_guessed() {
     let node = Node::start().await;
@@ -343,11 +359,12 @@ async fn names_of_workspaces_cannot_be_guessed() {
         node.token().await,
         serde_json::json!({"Label": "Exists", "RootNodes": {"r": {"Path": "pydiods1/exists"}}}),
     );
-    assert_eq!(node.rest(&token, ("PUT", "/a/workspace/exists"), &create).await.status, 200);
+    assert_eq!(node.rest(&token, "PUT", "/a/workspace/exists", &create).await.status, 200);
     let bob = node
         .rest(
             &token,
-            ("PUT", "/a/user/bob"),
+            "PUT",
+            "/a/user/bob",
             &serde_json::json!({"Password": "correct horse of bob"}),
         )
         .await;
@@ -390,7 +407,7 @@ async fn names_of_workspaces_cannot_be_guessed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_user_of_an_old_login_finds_an_empty_folder() {
+async fn reused_login_gets_an_empty_personal_folder() {
     let node = Node::start().await;
     let token = node.token().await;
     let password = "correct horse of sam";
@@ -405,7 +422,7 @@ async fn a_new_user_of_an_old_login_finds_an_empty_folder() {
         node.send(request.body(Body::from(body)).expect("a request")).await
     };
     let make = async || {
-        node.rest(&token, ("PUT", "/a/user/sam"), &serde_json::json!({"Password": password}))
+        node.rest(&token, "PUT", "/a/user/sam", &serde_json::json!({"Password": password}))
             .await
             .status
     };
@@ -418,7 +435,7 @@ async fn a_new_user_of_an_old_login_finds_an_empty_folder() {
     }
     assert_eq!(send("DELETE", "/dav/personal-files/deleted.txt", "").await.status, 204);
     assert_eq!(
-        node.rest(&token, ("DELETE", "/a/user/sam"), &serde_json::Value::Null).await.status,
+        node.rest(&token, "DELETE", "/a/user/sam", &serde_json::Value::Null).await.status,
         200
     );
     assert_eq!(make().await, 200);
@@ -433,7 +450,7 @@ async fn a_new_user_of_an_old_login_finds_an_empty_folder() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn names_that_look_alike_are_one_and_others_are_refused() {
+async fn names_are_normalized_and_confusable_ones_are_rejected() {
     let node = Node::start().await;
     let (composed, decomposed) = ("/dav/common-files/%C3%A9.txt", "/dav/common-files/e%CC%81.txt");
     assert_eq!(node.dav("PUT", composed, &[], "one").await.status, 201);
@@ -446,7 +463,7 @@ async fn names_that_look_alike_are_one_and_others_are_refused() {
     let token = node.token().await;
     for login in ["Alice", "ALICE", "alice%20"] {
         let body = serde_json::json!({"Password": "another password"});
-        let refused = node.rest(&token, ("PUT", &format!("/a/user/{login}")), &body).await;
+        let refused = node.rest(&token, "PUT", &format!("/a/user/{login}"), &body).await;
         assert_eq!(refused.status, 400, "{login}: {}", refused.text());
     }
     node.stop().await;

@@ -1,4 +1,5 @@
-//! A node in the test's process: real metadata with their states in memory, chunks in a map, and a client of the routes.
+//! An in-process test node with real Raft groups, in-memory state and fake chunk storage. Requests
+//! are sent directly to its router.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,21 +22,21 @@ use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::auth::password::hash_password;
 use skep_api::auth::secret::Secret;
 use skep_api::ports::{
-    BodyError, ByteStream, ChunkIo, ClusterStatus, NodePort, NodeStatus, Random, ReadRequest,
-    Readiness, UnnamedContent, WriteError, WriteRequest, Written, with_content,
+    BodyError, ByteStream, ChunkIo, ClusterStatus, ContentWriteRequest, NodePort, NodeStatus,
+    Random, ReadRequest, Readiness, UnnamedContent, WriteError, Written, with_content,
 };
 use skep_api::server::routes;
-use skep_placement::chunk::FileHasher;
-use skep_placement::ids::{BootNumber, ClusterId, DatasourceId, GroupId, NodeId, RaftId};
-use skep_raft::consensus::memory::MemoryStores;
-use skep_raft::errors::{PeerError, ProposeError};
-use skep_raft::handle::{Metadata, Proposed};
-use skep_raft::options::{MetadataOptions, NodeIdentity, Peers};
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     AuditQuery, AuditRecord, ChunkList, ClusterRecord, Code, Command, DeviceRecord, GroupTotals,
     InitCluster, InstanceId, NewContent, NodeRecord, Profile, Query, StoredChunk, TotalsQuery,
     UserRecord, answer, new_content, query,
 };
+use skep_placement::chunk::FileHasher;
+use skep_placement::ids::{BootNumber, ClusterId, DatasourceId, GroupId, NodeId, RaftId};
+use skep_raft::consensus::replica::memory::MemoryStores;
+use skep_raft::errors::{PeerError, ProposeError};
+use skep_raft::handle::{Metadata, Proposed};
+use skep_raft::options::{MetadataOptions, NodeIdentity, Peers};
 use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -47,18 +48,18 @@ const CLUSTER: ClusterId = ClusterId([7; 16]);
 const INLINE: usize = 4_096;
 const CHUNK: usize = 64 * 1024;
 
-/// Nobody else is there.
-struct Alone;
+/// The peer list of a single-node cluster.
+struct NoPeers;
 
-impl Peers for Alone {
+impl Peers for NoPeers {
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError> {
         Err(PeerError { node, why: "this node is alone".to_owned() })
     }
 }
 
-struct Ready;
+struct AlwaysReady;
 
-impl NodePort for Ready {
+impl NodePort for AlwaysReady {
     fn ready(&self) -> Readiness {
         Readiness { ready: true, reasons: Vec::new() }
     }
@@ -79,48 +80,48 @@ impl NodePort for Ready {
     }
 }
 
-struct System;
+struct OsRandom;
 
-impl Random for System {
+impl Random for OsRandom {
     fn fill(&self, buffer: &mut [u8]) {
         ring::rand::SystemRandom::new().fill(buffer).expect("the system has randomness");
     }
 }
 
-/// Chunks in a map, by the counters of their ids.
-pub(crate) struct Chunks {
+/// A chunk store that keeps chunks in a map, keyed by the counter of their id.
+pub(crate) struct FakeChunks {
     metadata: Metadata,
     stored: Arc<Mutex<BTreeMap<u64, Bytes>>>,
     counter: AtomicU64,
-    /// Contents that were dropped or refused, and whose chunks are gone.
-    pub(crate) taken_back: Arc<AtomicU64>,
-    /// The first byte of every chunk read is another one.
-    pub(crate) lies: AtomicBool,
-    /// Contents that are being read, or were.
+    /// The number of contents whose chunks were deleted because they were dropped or rejected.
+    pub(crate) discarded: Arc<AtomicU64>,
+    /// If set, reads corrupt the first byte of every chunk.
+    pub(crate) corrupt_reads: AtomicBool,
+    /// The number of reads that have started.
     pub(crate) reads: AtomicU64,
-    /// Set: whoever reads a content waits.
+    /// While this is true, reads block.
     pub(crate) held: watch::Sender<bool>,
 }
 
-/// A content that no version names. Its drop deletes its chunks, as a node does.
-struct Unnamed {
+/// An uncommitted content. Dropping it deletes its chunks, as on a real node.
+struct FakeContent {
     metadata: Metadata,
     datasource: DatasourceId,
     content: Option<NewContent>,
     stored: Arc<Mutex<BTreeMap<u64, Bytes>>>,
-    taken_back: Arc<AtomicU64>,
+    discarded: Arc<AtomicU64>,
 }
 
-impl std::fmt::Debug for Unnamed {
+impl std::fmt::Debug for FakeContent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.content.fmt(f)
     }
 }
 
-impl Drop for Unnamed {
+impl Drop for FakeContent {
     fn drop(&mut self) {
         let Some(content) = self.content.take() else { return };
-        self.taken_back.fetch_add(1, Ordering::Relaxed);
+        self.discarded.fetch_add(1, Ordering::Relaxed);
         if let Some(new_content::From::Chunks(list)) = content.from {
             let mut stored = self.stored.lock().expect("not poisoned");
             list.chunks
@@ -130,7 +131,7 @@ impl Drop for Unnamed {
     }
 }
 
-impl UnnamedContent for Unnamed {
+impl UnnamedContent for FakeContent {
     fn commit(
         mut self: Box<Self>,
         command: Command,
@@ -155,14 +156,14 @@ fn counter(chunk: Option<&InstanceId>) -> u64 {
     chunk.expect("a chunk has an id").counter
 }
 
-impl Chunks {
+impl FakeChunks {
     fn new(metadata: Metadata) -> Self {
         Self {
             metadata,
             stored: Arc::default(),
             counter: AtomicU64::new(1),
-            taken_back: Arc::default(),
-            lies: AtomicBool::default(),
+            discarded: Arc::default(),
+            corrupt_reads: AtomicBool::default(),
             reads: AtomicU64::default(),
             held: watch::channel(false).0,
         }
@@ -198,10 +199,10 @@ impl Chunks {
     }
 }
 
-impl ChunkIo for Chunks {
+impl ChunkIo for FakeChunks {
     fn write<'a>(
         &'a self,
-        request: WriteRequest,
+        request: ContentWriteRequest,
         mut body: ByteStream,
     ) -> BoxFuture<'a, Result<Written, WriteError>> {
         Box::pin(async move {
@@ -221,12 +222,12 @@ impl ChunkIo for Chunks {
             } else {
                 new_content::From::Chunks(ChunkList { chunks: self.cut(&whole) })
             };
-            let content = Box::new(Unnamed {
+            let content = Box::new(FakeContent {
                 metadata: self.metadata.clone(),
                 datasource: request.datasource,
                 content: Some(NewContent { from: Some(from), key_version: 0 }),
                 stored: Arc::clone(&self.stored),
-                taken_back: Arc::clone(&self.taken_back),
+                discarded: Arc::clone(&self.discarded),
             });
             Ok(Written { size: got, blake3, md5, content })
         })
@@ -235,8 +236,9 @@ impl ChunkIo for Chunks {
     fn read(&self, request: ReadRequest) -> ByteStream {
         self.reads.fetch_add(1, Ordering::Relaxed);
         let mut held = self.held.subscribe();
-        let let_go =
-            async move { held.wait_for(|held| !held).await.map(|_| ()).expect("the test goes on") };
+        let let_go = async move {
+            held.wait_for(|held| !held).await.map(|_| ()).expect("the sender is alive");
+        };
         Box::pin(stream::once(let_go).flat_map({
             let pieces = self.pieces(request);
             let mut pieces = Some(pieces);
@@ -245,7 +247,7 @@ impl ChunkIo for Chunks {
     }
 }
 
-impl Chunks {
+impl FakeChunks {
     fn pieces(&self, request: ReadRequest) -> Vec<Result<Bytes, BodyError>> {
         let (offset, length) = (to_usize(request.offset), to_usize(request.length));
         let first = request.first;
@@ -268,7 +270,7 @@ impl Chunks {
             let (from, to) = (offset.max(at), (offset + length).min(at + chunk.len()));
             if from < to {
                 let mut piece = chunk.slice(from - at..to - at).to_vec();
-                if self.lies.load(Ordering::Relaxed) {
+                if self.corrupt_reads.load(Ordering::Relaxed) {
                     piece[0] ^= 1;
                 }
                 pieces.push(Ok(Bytes::from(piece)));
@@ -291,27 +293,27 @@ fn hash(bytes: &[u8]) -> [u8; 32] {
 
 pub(crate) fn now_micros() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is set");
-    u64::try_from(since.as_micros()).expect("it is not that late")
+    u64::try_from(since.as_micros()).expect("the time fits in 64 bits")
 }
 
-/// A node with all faces.
+/// A test node that serves all client interfaces.
 pub(crate) struct Node {
     pub(crate) app: App,
-    pub(crate) chunks: Arc<Chunks>,
+    pub(crate) chunks: Arc<FakeChunks>,
     pub(crate) metadata: Metadata,
     router: Router,
     _folder: TempDir,
 }
 
-/// An answer, read to its end.
+/// A response with its complete body.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct TestResponse {
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
 }
 
-impl Answer {
+impl TestResponse {
     pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body)
             .unwrap_or_else(|error| panic!("{error}: {}", self.text()))
@@ -334,26 +336,26 @@ impl Node {
     pub(crate) async fn start_with(options: AppOptions) -> Self {
         let folder = TempDir::new().expect("a folder");
         let metadata =
-            Metadata::start(metadata_options(PathBuf::from(folder.path())), Arc::new(Alone))
+            Metadata::start(metadata_options(PathBuf::from(folder.path())), Arc::new(NoPeers))
                 .await
                 .expect("the metadata start");
         metadata.init_cluster(init()).await.expect("a cluster");
-        let chunks = Arc::new(Chunks::new(metadata.clone()));
+        let chunks = Arc::new(FakeChunks::new(metadata.clone()));
         let parts = AppParts {
             metadata: metadata.clone(),
             chunks: Arc::clone(&chunks) as Arc<dyn ChunkIo>,
-            node: Arc::new(Ready),
+            node: Arc::new(AlwaysReady),
             clock: Arc::new(now_micros),
-            random: Arc::new(System),
+            random: Arc::new(OsRandom),
         };
         let app = App::new(parts, options);
         let node = Self { router: routes(app.clone()), app, chunks, metadata, _folder: folder };
-        node.groups_answer().await;
+        node.wait_for_groups().await;
         node
     }
 
-    /// Waits until both datasources answer.
-    async fn groups_answer(&self) {
+    /// Waits until the groups of both datasources serve queries.
+    async fn wait_for_groups(&self) {
         let limit = Instant::now() + Duration::from_secs(30);
         for group in [GroupId(1), GroupId(2)] {
             let question = Query { what: Some(query::What::Totals(TotalsQuery {})) };
@@ -368,7 +370,7 @@ impl Node {
         }
     }
 
-    /// The counters of the datasource of the common files.
+    /// Returns the counters of the datasource that holds `common-files`.
     pub(crate) async fn totals(&self) -> GroupTotals {
         let question = Query { what: Some(query::What::Totals(TotalsQuery {})) };
         let answer = self
@@ -382,13 +384,13 @@ impl Node {
         }
     }
 
-    /// Waits until the counters are as wanted.
+    /// Waits until the counters satisfy `wanted`.
     pub(crate) async fn until(&self, wanted: impl Fn(&GroupTotals) -> bool) -> GroupTotals {
         self.eventually("the counters", async || wanted(&self.totals().await)).await;
         self.totals().await
     }
 
-    /// Waits until something holds.
+    /// Polls until `holds` returns true, and panics after a timeout.
     pub(crate) async fn eventually(&self, what: &str, holds: impl AsyncFn() -> bool) {
         let limit = Instant::now() + Duration::from_secs(30);
         while !holds().await {
@@ -401,19 +403,19 @@ impl Node {
         self.metadata.close().await;
     }
 
-    pub(crate) async fn send(&self, request: Request<Body>) -> Answer {
+    pub(crate) async fn send(&self, request: Request<Body>) -> TestResponse {
         let response = self.router.clone().oneshot(request).await.expect("the routes answer");
         let (parts, body) = response.into_parts();
-        let body = to_bytes(body, 1 << 30).await.expect("the answer has an end");
-        Answer { status: parts.status, headers: parts.headers, body }
+        let body = to_bytes(body, 1 << 30).await.expect("the body is complete");
+        TestResponse { status: parts.status, headers: parts.headers, body }
     }
 
-    /// Sends a request whose answer may have no end.
+    /// Sends a request without reading the response body, which may be an endless stream.
     pub(crate) async fn open(&self, request: Request<Body>) -> Response<Body> {
         self.router.clone().oneshot(request).await.expect("the routes answer")
     }
 
-    /// Every line of a group's audit, after what waits on the node is written.
+    /// Flushes pending refusals and returns the audit log of a group.
     pub(crate) async fn audit(&self, group: GroupId) -> Vec<AuditRecord> {
         let deadline = Instant::now() + Duration::from_secs(30);
         self.app.refusals().flush(deadline).await;
@@ -428,20 +430,20 @@ impl Node {
         }
     }
 
-    /// Has a command done, as by a request of another node.
+    /// Proposes a command directly, as if another node had sent it.
     pub(crate) async fn propose(&self, group: GroupId, command: Command) {
         let deadline = Instant::now() + Duration::from_secs(30);
         self.metadata.propose(group, command, deadline).await.expect("the command is done");
     }
 
-    /// A WebDAV request of the administrator.
+    /// Sends a WebDAV request as the administrator.
     pub(crate) async fn dav(
         &self,
         method: &str,
         path: &str,
         headers: &[(&str, &str)],
         body: impl Into<Body>,
-    ) -> Answer {
+    ) -> TestResponse {
         let basic = STANDARD.encode(format!("admin:{PASSWORD}"));
         let mut request = Request::builder()
             .method(method)
@@ -454,13 +456,14 @@ impl Node {
         self.send(request.body(body.into()).expect("a request")).await
     }
 
-    /// A REST request with a token.
+    /// Sends a REST request with a bearer token.
     pub(crate) async fn rest(
         &self,
         token: &str,
-        (method, path): (&str, &str),
+        method: &str,
+        path: &str,
         body: &Value,
-    ) -> Answer {
+    ) -> TestResponse {
         let body = if body.is_null() { Body::empty() } else { Body::from(body.to_string()) };
         let request = Request::builder()
             .method(method)
@@ -469,10 +472,12 @@ impl Node {
         self.send(request.body(body).expect("a request")).await
     }
 
-    /// A session of the administrator.
+    /// Returns a new session token for the administrator.
     pub(crate) async fn token(&self) -> String {
-        let body = serde_json::json!({"AuthInfo": {"type": "credentials", "login": "admin", "password": PASSWORD}});
-        let answer = self.rest("none", ("POST", "/a/frontend/session"), &body).await;
+        let body = serde_json::json!({
+            "AuthInfo": {"type": "credentials", "login": "admin", "password": PASSWORD},
+        });
+        let answer = self.rest("none", "POST", "/a/frontend/session", &body).await;
         assert_eq!(answer.status, 200, "{}", answer.text());
         answer.json()["JWT"].as_str().expect("a token").to_owned()
     }

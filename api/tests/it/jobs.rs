@@ -1,4 +1,4 @@
-//! Copies and moves as jobs, within a datasource and across.
+//! Tests copy and move jobs, within and across datasources.
 
 use std::sync::atomic::Ordering;
 
@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::harness::Node;
 
-/// Begins a job and polls it as clients do.
+/// Starts a job and polls it until it finishes, as clients do.
 pub(crate) async fn run(node: &Node, token: &str, name: &str, parameters: &Value) -> Value {
     let id = begin(node, token, name, parameters).await;
     end_of(node, token, &id).await
@@ -18,15 +18,15 @@ pub(crate) async fn run(node: &Node, token: &str, name: &str, parameters: &Value
 
 async fn begin(node: &Node, token: &str, name: &str, parameters: &Value) -> String {
     let begin = json!({"JsonParameters": parameters.to_string()});
-    let begun = node.rest(token, ("PUT", &format!("/a/jobs/user/{name}")), &begin).await;
-    assert_eq!(begun.status, 200, "{}", begun.text());
-    begun.json()["JobUuid"].as_str().expect("an id").to_owned()
+    let started = node.rest(token, "PUT", &format!("/a/jobs/user/{name}"), &begin).await;
+    assert_eq!(started.status, 200, "{}", started.text());
+    started.json()["JobUuid"].as_str().expect("an id").to_owned()
 }
 
 async fn end_of(node: &Node, token: &str, id: &str) -> Value {
     for _ in 0..600 {
         let jobs = node
-            .rest(token, ("POST", "/a/jobs/user"), &json!({"JobIDs": [id], "LoadTasks": "Any"}))
+            .rest(token, "POST", "/a/jobs/user", &json!({"JobIDs": [id], "LoadTasks": "Any"}))
             .await
             .json();
         let task = jobs["Jobs"][0]["Tasks"][0].clone();
@@ -73,34 +73,21 @@ async fn items_are_copied_and_moved_within_and_across_datasources() {
     let taken = run(&node, &token, "copy", &into).await;
     assert_eq!(taken["Status"], "Error", "{taken}");
     assert!(
-        taken["StatusMessage"].as_str().is_some_and(|why| why.contains("exists already")),
+        taken["StatusMessage"].as_str().is_some_and(|why| why.contains("already exists")),
         "{taken}"
     );
-    let beside = json!({"nodes": ["common-files/dir/a.txt"], "target": "common-files/dir", "targetParent": true});
+    let beside = json!({
+        "nodes": ["common-files/dir/a.txt"],
+        "target": "common-files/dir",
+        "targetParent": true,
+    });
     assert_eq!(run(&node, &token, "copy", &beside).await["Status"], "Finished");
     assert_eq!(
         node.dav("GET", "/dav/common-files/dir/a-1.txt", &[], Body::empty()).await.text(),
         "alpha"
     );
 
-    let across = json!({"nodes": ["common-files/dir"], "target": "personal-files/dir", "targetParent": false});
-    let copied = run(&node, &token, "copy", &across).await;
-    assert_eq!(copied["Status"], "Finished", "{copied}");
-    let got = node.dav("GET", "/dav/personal-files/dir/sub/b.bin", &[], Body::empty()).await;
-    assert_eq!((got.status.as_u16(), got.body.len()), (200, 100_000));
-    let kept = node.dav("HEAD", "/dav/personal-files/dir/a.txt", &[], Body::empty()).await;
-    assert_eq!(kept.header("last-modified"), "Thu, 01 Jan 1970 00:16:40 GMT");
-    let moved = json!({"nodes": ["common-files/dir/sub"], "target": "personal-files", "targetParent": true});
-    let moved = run(&node, &token, "move", &moved).await;
-    assert_eq!(moved["Status"], "Finished", "{moved}");
-    assert_eq!(
-        node.dav("GET", "/dav/common-files/dir/sub/b.bin", &[], Body::empty()).await.status,
-        404
-    );
-    assert_eq!(
-        node.dav("GET", "/dav/personal-files/sub/b.bin", &[], Body::empty()).await.body.len(),
-        100_000
-    );
+    check_across_datasources(&node, &token).await;
 
     let by_dav = node
         .dav(
@@ -123,12 +110,45 @@ async fn items_are_copied_and_moved_within_and_across_datasources() {
         json!({"nodes": ["common-files/none"], "target": "common-files/to", "targetParent": true});
     assert_eq!(run(&node, &token, "move", &missing).await["Status"], "Error");
     stop.cancel();
-    worker.await.expect("the worker ends");
+    worker.await.expect("the worker stops");
     node.stop().await;
 }
 
-/// Makes a folder with two files and a subfolder, and its copy or move into the other datasource wait in the middle.
-async fn begin_and_hold(node: &Node, token: &str, (kind, name): (&str, &str)) -> String {
+/// Copies `dir` and moves `dir/sub` to the other datasource.
+async fn check_across_datasources(node: &Node, token: &str) {
+    let across = json!({
+        "nodes": ["common-files/dir"],
+        "target": "personal-files/dir",
+        "targetParent": false,
+    });
+    let copied = run(node, token, "copy", &across).await;
+    assert_eq!(copied["Status"], "Finished", "{copied}");
+    let got = node.dav("GET", "/dav/personal-files/dir/sub/b.bin", &[], Body::empty()).await;
+    assert_eq!((got.status.as_u16(), got.body.len()), (200, 100_000), "the copy is complete");
+    let kept = node.dav("HEAD", "/dav/personal-files/dir/a.txt", &[], Body::empty()).await;
+    assert_eq!(kept.header("last-modified"), "Thu, 01 Jan 1970 00:16:40 GMT", "the mtime is kept");
+    let moved = json!({
+        "nodes": ["common-files/dir/sub"],
+        "target": "personal-files",
+        "targetParent": true,
+    });
+    let moved = run(node, token, "move", &moved).await;
+    assert_eq!(moved["Status"], "Finished", "{moved}");
+    assert_eq!(
+        node.dav("GET", "/dav/common-files/dir/sub/b.bin", &[], Body::empty()).await.status,
+        404,
+        "the source is gone"
+    );
+    assert_eq!(
+        node.dav("GET", "/dav/personal-files/sub/b.bin", &[], Body::empty()).await.body.len(),
+        100_000,
+        "the target is complete"
+    );
+}
+
+/// Creates a folder with two files and a subfolder, starts to copy or move it to the other
+/// datasource, and blocks the job at its first read.
+async fn begin_and_hold(node: &Node, token: &str, kind: &str, name: &str) -> String {
     for folder in [name.to_owned(), format!("{name}/sub")] {
         node.mkdir(&format!("common-files/{folder}")).await;
     }
@@ -137,7 +157,11 @@ async fn begin_and_hold(node: &Node, token: &str, (kind, name): (&str, &str)) ->
     }
     node.chunks.held.send_replace(true);
     let before = node.chunks.reads.load(Ordering::Relaxed);
-    let parameters = json!({"nodes": [format!("common-files/{name}")], "target": "personal-files", "targetParent": true});
+    let parameters = json!({
+        "nodes": [format!("common-files/{name}")],
+        "target": "personal-files",
+        "targetParent": true,
+    });
     let job = begin(node, token, kind, &parameters).await;
     node.eventually("the job to read", async || node.chunks.reads.load(Ordering::Relaxed) > before)
         .await;
@@ -161,11 +185,11 @@ async fn exists(node: &Node, path: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_to_another_datasource_is_the_tree_of_one_instant() {
+async fn copy_across_datasources_is_a_consistent_snapshot() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
-    let job = begin_and_hold(&node, &token, ("copy", "copied")).await;
+    let job = begin_and_hold(&node, &token, "copy", "copied").await;
     move_to(&node, "common-files/copied/sub", "common-files/copied/renamed").await;
     node.write("common-files/copied/b", "changed").await;
     assert_eq!(
@@ -191,9 +215,9 @@ async fn a_copy_to_another_datasource_is_the_tree_of_one_instant() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_to_another_datasource_catches_up_with_changes() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
-    let job = begin_and_hold(&node, &token, ("move", "moved")).await;
+    let job = begin_and_hold(&node, &token, "move", "moved").await;
     node.write("common-files/moved/b", "changed").await;
     node.write("common-files/moved/new", "new").await;
     assert_eq!(
@@ -212,20 +236,20 @@ async fn a_move_to_another_datasource_catches_up_with_changes() {
             "{file}"
         );
     }
-    assert!(!exists(&node, "common-files/moved/b").await, "it is in one place");
+    assert!(!exists(&node, "common-files/moved/b").await, "the source is gone");
     worker.stop().await;
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_move_whose_source_went_elsewhere_fails_and_leaves_nothing() {
+async fn move_fails_cleanly_if_its_source_is_renamed_or_deleted() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     for (name, now) in
         [("renamed", "common-files/other"), ("deleted", "common-files/recycle_bin/deleted")]
     {
-        let job = begin_and_hold(&node, &token, ("move", name)).await;
+        let job = begin_and_hold(&node, &token, "move", name).await;
         if name == "renamed" {
             move_to(&node, "common-files/renamed", now).await;
         } else {
@@ -244,7 +268,7 @@ async fn a_move_whose_source_went_elsewhere_fails_and_leaves_nothing() {
         assert_eq!(
             node.read(&format!("{now}/sub/c")).await,
             Ok("gamma".to_owned()),
-            "it is whole where it went"
+            "the source is intact at its new path"
         );
     }
     worker.stop().await;

@@ -1,4 +1,4 @@
-//! Locks over WebDAV, and what the If header says.
+//! Tests WebDAV locks and the `If` header.
 
 use std::time::Duration;
 
@@ -8,19 +8,21 @@ use base64::engine::general_purpose::STANDARD;
 use http::Request;
 use serde_json::{Value, json};
 use skep_api::service::jobs::worker::Worker;
-use skep_placement::ids::{GroupId, NodeId};
-use skep_raft::system_view::JobFilter;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::system_view::JobFilter;
+use skep_metadata::wire::meta::v1::{
     Actor, Command, EntryPath, JobState, LockKind, SetLock, TreeCommand, command, tree_command,
 };
+use skep_placement::ids::{GroupId, NodeId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::{Answer, Node, PASSWORD};
+use crate::harness::{Node, PASSWORD, TestResponse};
 
-const EXCLUSIVE: &str = "<?xml version=\"1.0\"?><D:lockinfo xmlns:D=\"DAV:\"><D:lockscope><D:exclusive/></D:lockscope>\
-     <D:locktype><D:write/></D:locktype><D:owner><D:href>mailto:admin@example.org</D:href></D:owner></D:lockinfo>";
-const SHARED: &str = "<D:lockinfo xmlns:D=\"DAV:\"><D:lockscope><D:shared/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockinfo>";
+const EXCLUSIVE: &str = "<?xml version=\"1.0\"?><D:lockinfo xmlns:D=\"DAV:\"><D:lockscope>\
+    <D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype><D:owner>\
+    <D:href>mailto:admin@example.org</D:href></D:owner></D:lockinfo>";
+const SHARED: &str = "<D:lockinfo xmlns:D=\"DAV:\"><D:lockscope><D:shared/></D:lockscope>\
+    <D:locktype><D:write/></D:locktype></D:lockinfo>";
 
 /// A second user, who may write to the common files.
 struct Bob<'a> {
@@ -32,12 +34,12 @@ impl<'a> Bob<'a> {
         let token = node.token().await;
         let bob = json!({"Password": PASSWORD, "Attributes": {"displayName": "Bob"}});
         assert_eq!(
-            node.rest(&token, ("PUT", "/a/user/bob"), &bob).await.status,
+            node.rest(&token, "PUT", "/a/user/bob", &bob).await.status,
             200,
-            "bob is made"
+            "bob is created"
         );
         let grant = json!({"Login": "bob", "Workspace": "common-files", "Permission": "rw"});
-        let granted = node.rest(&token, ("PUT", "/a/skep/grant"), &grant).await;
+        let granted = node.rest(&token, "PUT", "/a/skep/grant", &grant).await;
         assert_eq!(granted.status, 200, "{}", granted.text());
         Self { node }
     }
@@ -48,7 +50,7 @@ impl<'a> Bob<'a> {
         path: &str,
         headers: &[(&str, &str)],
         body: impl Into<Body>,
-    ) -> Answer {
+    ) -> TestResponse {
         let basic = STANDARD.encode(format!("bob:{PASSWORD}"));
         let mut request = Request::builder()
             .method(method)
@@ -62,8 +64,8 @@ impl<'a> Bob<'a> {
     }
 }
 
-/// The token of a lock that was taken, in its brackets.
-fn token(answer: &Answer) -> String {
+/// Returns the token from a successful LOCK response, including its angle brackets.
+fn token(answer: &TestResponse) -> String {
     assert!(answer.status.is_success(), "{}: {}", answer.status, answer.text());
     let token = answer.header("lock-token").to_owned();
     assert!(
@@ -82,7 +84,7 @@ async fn put(node: &Node, path: &str, text: &'static str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lock_closes_a_file_to_all_but_its_holder() {
+async fn only_the_lock_holder_can_write() {
     let node = Node::start().await;
     let bob = Bob::new(&node).await;
     let path = "/dav/common-files/plan.txt";
@@ -109,30 +111,7 @@ async fn a_lock_closes_a_file_to_all_but_its_holder() {
     let token = token(&locked);
     let own = format!("({token})");
 
-    let refused = bob.dav("PUT", path, &[], "bob's").await;
-    assert_eq!(refused.status, 423, "{}", refused.text());
-    assert!(refused.text().contains("admin holds an exclusive lock"), "{}", refused.text());
-    assert_eq!(
-        node.dav("PUT", path, &[], "x").await.status,
-        423,
-        "another program of the holder knows no token"
-    );
-    assert_eq!(
-        bob.dav("PUT", path, &[("if", &own)], "x").await.status,
-        423,
-        "a token that was overheard"
-    );
-    assert_eq!(bob.dav("DELETE", path, &[], Body::empty()).await.status, 423);
-    assert_eq!(bob.dav("LOCK", path, &[], EXCLUSIVE).await.status, 423);
-    let patch = "<propertyupdate xmlns=\"DAV:\"><set><prop><x xmlns=\"urn:x\">1</x></prop></set></propertyupdate>";
-    assert_eq!(bob.dav("PROPPATCH", path, &[], patch).await.status, 423);
-    assert_eq!(node.dav("PROPPATCH", path, &[("if", &own)], patch).await.status, 207);
-    assert_eq!(node.dav("PUT", path, &[("if", &own)], "two").await.status, 204);
-    assert_eq!(
-        node.dav("PUT", path, &[("x-skep-lock-token", token.as_str())], "three").await.status,
-        204
-    );
-    assert_eq!(bob.dav("GET", path, &[], Body::empty()).await.text(), "three", "everybody reads");
+    check_writes_under_lock(&node, &bob, path, &token, &own).await;
 
     let refreshed =
         node.dav("LOCK", path, &[("if", &own), ("timeout", "Second-60")], Body::empty()).await;
@@ -154,35 +133,75 @@ async fn a_lock_closes_a_file_to_all_but_its_holder() {
     assert_eq!(
         node.dav("LOCK", path, &[("if", "(<a")], Body::empty()).await.status,
         400,
-        "a malformed header ends no server"
+        "a malformed header is rejected"
     );
 
-    assert_eq!(
-        bob.dav("UNLOCK", path, &[("lock-token", &token)], Body::empty()).await.status,
-        403,
-        "of another"
-    );
-    assert_eq!(node.dav("UNLOCK", path, &[], Body::empty()).await.status, 400);
-    assert_eq!(
-        node.dav("UNLOCK", path, &[("lock-token", &token)], Body::empty()).await.status,
-        204
-    );
-    assert_eq!(
-        node.dav("UNLOCK", path, &[("lock-token", &token)], Body::empty()).await.status,
-        409,
-        "it is given back already"
-    );
-    assert_eq!(bob.dav("PUT", path, &[], "bob's").await.status, 204);
-    assert_eq!(
-        node.dav("PUT", path, &[("if", &own)], "late").await.status,
-        412,
-        "who relied on it is refused"
-    );
+    check_unlock(&node, &bob, path, &token, &own).await;
     node.stop().await;
 }
 
+/// Checks that only the holder can unlock, and that the token is invalid afterwards.
+async fn check_unlock(node: &Node, bob: &Bob<'_>, path: &str, token: &str, own: &str) {
+    assert_eq!(
+        bob.dav("UNLOCK", path, &[("lock-token", token)], Body::empty()).await.status,
+        403,
+        "only the holder can unlock"
+    );
+    assert_eq!(node.dav("UNLOCK", path, &[], Body::empty()).await.status, 400, "missing token");
+    assert_eq!(
+        node.dav("UNLOCK", path, &[("lock-token", token)], Body::empty()).await.status,
+        204,
+        "the holder unlocks"
+    );
+    assert_eq!(
+        node.dav("UNLOCK", path, &[("lock-token", token)], Body::empty()).await.status,
+        409,
+        "the lock is already released"
+    );
+    assert_eq!(bob.dav("PUT", path, &[], "bob's").await.status, 204, "the file is unlocked");
+    assert_eq!(
+        node.dav("PUT", path, &[("if", own)], "late").await.status,
+        412,
+        "a released token is rejected"
+    );
+}
+
+/// Checks that a write to the locked file needs both the holder and the token.
+async fn check_writes_under_lock(node: &Node, bob: &Bob<'_>, path: &str, token: &str, own: &str) {
+    let refused = bob.dav("PUT", path, &[], "bob's").await;
+    assert_eq!(refused.status, 423, "{}", refused.text());
+    assert!(refused.text().contains("admin holds an exclusive lock"), "{}", refused.text());
+    assert_eq!(
+        node.dav("PUT", path, &[], "x").await.status,
+        423,
+        "even the holder needs the token"
+    );
+    assert_eq!(
+        bob.dav("PUT", path, &[("if", own)], "x").await.status,
+        423,
+        "another user cannot use the token"
+    );
+    assert_eq!(bob.dav("DELETE", path, &[], Body::empty()).await.status, 423, "DELETE is blocked");
+    assert_eq!(bob.dav("LOCK", path, &[], EXCLUSIVE).await.status, 423, "LOCK is blocked");
+    let patch = "<propertyupdate xmlns=\"DAV:\"><set><prop><x xmlns=\"urn:x\">1</x></prop></set>\
+        </propertyupdate>";
+    assert_eq!(bob.dav("PROPPATCH", path, &[], patch).await.status, 423, "PROPPATCH is blocked");
+    assert_eq!(
+        node.dav("PROPPATCH", path, &[("if", own)], patch).await.status,
+        207,
+        "the holder can patch"
+    );
+    assert_eq!(node.dav("PUT", path, &[("if", own)], "two").await.status, 204, "token in If");
+    assert_eq!(
+        node.dav("PUT", path, &[("x-skep-lock-token", token)], "three").await.status,
+        204,
+        "token in its own header"
+    );
+    assert_eq!(bob.dav("GET", path, &[], Body::empty()).await.text(), "three", "everybody reads");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lock_on_a_free_name_makes_a_file_and_conditions_are_kept() {
+async fn locking_a_missing_path_creates_a_file_and_honours_conditions() {
     let node = Node::start().await;
     let bob = Bob::new(&node).await;
     let path = "/dav/common-files/new.txt";
@@ -213,7 +232,7 @@ async fn a_lock_on_a_free_name_makes_a_file_and_conditions_are_kept() {
     assert_eq!(
         node.dav("LOCK", "/dav/common-files/folder/", &[], EXCLUSIVE).await.status,
         404,
-        "no folder comes of a lock"
+        "LOCK does not create folders"
     );
     assert_eq!(
         node.dav("LOCK", "/dav/common-files", &[], EXCLUSIVE).await.status,
@@ -231,7 +250,7 @@ async fn a_lock_on_a_free_name_makes_a_file_and_conditions_are_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn shared_and_deep_locks_are_what_they_say_and_are_shown() {
+async fn shared_and_deep_locks_are_enforced_and_listed() {
     let node = Node::start().await;
     let bob = Bob::new(&node).await;
     for folder in ["dir", "dir/sub", "open"] {
@@ -306,7 +325,7 @@ async fn shared_and_deep_locks_are_what_they_say_and_are_shown() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_if_header_is_decided_with_the_change() {
+async fn if_header_is_evaluated_with_the_change() {
     let node = Node::start().await;
     let path = "/dav/common-files/f.txt";
     let first = put(&node, path, "one").await;
@@ -360,7 +379,7 @@ async fn the_if_header_is_decided_with_the_change() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_locked_tree_goes_only_with_its_tokens_and_its_locks_stay_behind() {
+async fn moving_a_locked_tree_needs_its_tokens_and_drops_its_locks() {
     let node = Node::start().await;
     let bob = Bob::new(&node).await;
     assert_eq!(node.dav("MKCOL", "/dav/common-files/dir", &[], Body::empty()).await.status, 201);
@@ -371,7 +390,7 @@ async fn a_locked_tree_goes_only_with_its_tokens_and_its_locks_stay_behind() {
     assert_eq!(
         bob.dav("COPY", "/dav/common-files/dir", &[to], Body::empty()).await.status,
         201,
-        "what is locked may be copied"
+        "locked entries can be copied"
     );
     assert_eq!(bob.dav("DELETE", "/dav/common-files/dir", &[], Body::empty()).await.status, 423);
     let onto = ("destination", "/dav/common-files/dir/f.txt");
@@ -395,7 +414,7 @@ async fn a_locked_tree_goes_only_with_its_tokens_and_its_locks_stay_behind() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_fence_is_told_and_a_late_writer_is_refused() {
+async fn fencing_number_rejects_a_late_writer() {
     let node = Node::start().await;
     let path = "/dav/common-files/f.txt";
     put(&node, path, "one").await;
@@ -406,9 +425,9 @@ async fn a_fence_is_told_and_a_late_writer_is_refused() {
     assert_eq!(
         node.dav("GET", path, &fenced, Body::empty()).await.status,
         200,
-        "reading rests on no fence"
+        "reads ignore the fence"
     );
-    // Whoever waits for the end learns of it by the refusal.
+    // Keep writing until the lock expires and the write is rejected.
     let mut late = node.dav("PUT", path, &fenced, "still in time").await;
     for _ in 0..200 {
         if !late.status.is_success() {
@@ -417,7 +436,7 @@ async fn a_fence_is_told_and_a_late_writer_is_refused() {
         tokio::time::sleep(Duration::from_millis(20)).await;
         late = node.dav("PUT", path, &fenced, "still in time").await;
     }
-    assert_eq!(late.status, 412, "nobody took the lock, and still: {}", late.text());
+    assert_eq!(late.status, 412, "an expired fence is rejected: {}", late.text());
     assert!(late.text().contains("Lock lost"), "{}", late.text());
     assert_eq!(node.dav("PUT", path, &[("x-skep-fence", "none")], "x").await.status, 400);
     assert_eq!(node.dav("PUT", path, &[], "free").await.status, 204);
@@ -425,7 +444,7 @@ async fn a_fence_is_told_and_a_late_writer_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_content_lock_is_met_by_webdav_and_locks_are_listed_and_broken() {
+async fn content_lock_blocks_webdav_and_can_be_listed_and_broken() {
     let node = Node::start().await;
     let bob = Bob::new(&node).await;
     let path = "/dav/common-files/f.txt";
@@ -462,7 +481,7 @@ async fn a_content_lock_is_met_by_webdav_and_locks_are_listed_and_broken() {
     let token = node.token().await;
     put(&node, "/dav/common-files/free.txt", "x").await;
     let listed = node
-        .rest(&token, ("GET", "/a/skep/locks/common-files?below=true"), &Value::Null)
+        .rest(&token, "GET", "/a/skep/locks/common-files?below=true", &Value::Null)
         .await
         .json();
     let lock = &listed["Locks"][0];
@@ -472,19 +491,19 @@ async fn a_content_lock_is_met_by_webdav_and_locks_are_listed_and_broken() {
         "{listed}"
     );
     assert!(lock.get("Token").is_none(), "{listed}");
-    let none = node.rest(&token, ("GET", "/a/skep/locks/common-files"), &Value::Null).await.json();
+    let none = node.rest(&token, "GET", "/a/skep/locks/common-files", &Value::Null).await.json();
     assert_eq!(none["Locks"], json!([]));
     let bobs = json!({"AuthInfo": {"type": "credentials", "login": "bob", "password": PASSWORD}});
-    let bobs = node.rest("none", ("POST", "/a/frontend/session"), &bobs).await.json()["JWT"]
+    let bobs = node.rest("none", "POST", "/a/frontend/session", &bobs).await.json()["JWT"]
         .as_str()
         .expect("a token")
         .to_owned();
     assert_eq!(
-        node.rest(&bobs, ("DELETE", "/a/skep/locks/common-files/f.txt"), &Value::Null).await.status,
+        node.rest(&bobs, "DELETE", "/a/skep/locks/common-files/f.txt", &Value::Null).await.status,
         403
     );
     let broken =
-        node.rest(&token, ("DELETE", "/a/skep/locks/common-files/f.txt"), &Value::Null).await;
+        node.rest(&token, "DELETE", "/a/skep/locks/common-files/f.txt", &Value::Null).await;
     assert_eq!((broken.status.as_u16(), &broken.json()["Broken"]), (200, &json!("1")));
     assert_eq!(node.dav("PUT", path, &[], "x").await.status, 204);
     node.stop().await;
@@ -500,18 +519,19 @@ async fn queued(node: &Node) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_refuses_the_last_command_of_a_job_is_what_its_request_is_answered() {
+async fn rejection_of_the_final_job_command_reaches_the_client() {
     let node = Node::start().await;
     let bob = Bob::new(&node).await;
     let (own, common) = ("/dav/personal-files/f.txt", "/dav/common-files/f.txt");
     put(&node, own, "new").await;
     let onto = [("destination", common)];
-    // All holds when the job is queued; then somebody locks or changes the target, before the job puts anything there.
+    // The checks pass when the job is queued. The target is then locked or changed before the job
+    // runs.
     for method in ["COPY", "MOVE"] {
         put(&node, common, "old").await;
         let between = async {
             queued(&node).await;
-            (token(&bob.dav("LOCK", common, &[], EXCLUSIVE).await), node.work())
+            (token(&bob.dav("LOCK", common, &[], EXCLUSIVE).await), node.start_worker())
         };
         let (refused, (lock, worker)) =
             tokio::join!(node.dav(method, own, &onto, Body::empty()), between);
@@ -524,14 +544,14 @@ async fn what_refuses_the_last_command_of_a_job_is_what_its_request_is_answered(
         assert_eq!(
             node.dav("GET", common, &[], Body::empty()).await.text(),
             "old",
-            "nothing gave way"
+            "the target is unchanged"
         );
 
         let list = format!("<{common}> ([{}])", put(&node, common, "older").await);
         let between = async {
             queued(&node).await;
             put(&node, common, "changed").await;
-            node.work()
+            node.start_worker()
         };
         let only_if = [("destination", common), ("if", list.as_str())];
         let (refused, worker) =
@@ -541,19 +561,19 @@ async fn what_refuses_the_last_command_of_a_job_is_what_its_request_is_answered(
         assert_eq!(
             node.dav("GET", common, &[], Body::empty()).await.text(),
             "changed",
-            "nothing gave way"
+            "the target is unchanged"
         );
         assert_eq!(
             node.dav("GET", own, &[], Body::empty()).await.text(),
             "new",
-            "and nothing left"
+            "the source is unchanged"
         );
     }
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_or_move_by_a_job_meets_locks_and_conditions_and_replaces_at_once() {
+async fn transfer_job_honours_locks_and_conditions_and_replaces_atomically() {
     let node = Node::start().await;
     let bob = Bob::new(&node).await;
     let stop = CancellationToken::new();
@@ -570,7 +590,11 @@ async fn a_copy_or_move_by_a_job_meets_locks_and_conditions_and_replaces_at_once
         let refused = node.dav(method, own, &[onto], Body::empty()).await;
         assert_eq!(refused.status, 423, "{method}: {}", refused.text());
     }
-    assert_eq!(node.dav("GET", common, &[], Body::empty()).await.text(), "old", "nothing gave way");
+    assert_eq!(
+        node.dav("GET", common, &[], Body::empty()).await.text(),
+        "old",
+        "the target is unchanged"
+    );
     assert_eq!(
         bob.dav("UNLOCK", common, &[("lock-token", &bobs)], Body::empty()).await.status,
         204
@@ -582,7 +606,7 @@ async fn a_copy_or_move_by_a_job_meets_locks_and_conditions_and_replaces_at_once
     assert_eq!(
         node.dav("COPY", own, &fenced, Body::empty()).await.status,
         400,
-        "a fence is of one datasource"
+        "a fence is valid in only one datasource"
     );
     let wrong = format!("<{common}> ({mine} [\"other\"])");
     assert_eq!(node.dav("COPY", own, &[onto, ("if", &wrong)], Body::empty()).await.status, 412);
@@ -594,10 +618,10 @@ async fn a_copy_or_move_by_a_job_meets_locks_and_conditions_and_replaces_at_once
     assert_eq!(
         node.dav("GET", "/dav/common-files/recycle_bin/f.txt", &[], Body::empty()).await.text(),
         "old",
-        "what gave way"
+        "the old target is in the recycle bin"
     );
 
-    // A lock on what leaves: without its token it stays, with it goes.
+    // A locked source can be moved only with its token.
     let leaving = token(&node.dav("LOCK", own, &[], EXCLUSIVE).await);
     let to = ("destination", "/dav/common-files/moved.txt");
     assert_eq!(node.dav("MOVE", own, &[to], Body::empty()).await.status, 423);
@@ -609,6 +633,6 @@ async fn a_copy_or_move_by_a_job_meets_locks_and_conditions_and_replaces_at_once
         "new"
     );
     stop.cancel();
-    worker.await.expect("the worker ends");
+    worker.await.expect("the worker stops");
     node.stop().await;
 }

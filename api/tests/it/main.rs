@@ -1,8 +1,10 @@
-//! The faces over real metadata: one node, its groups in memory, contents in a map. Requests go through the very routes that the server serves.
+//! Integration tests of the client interfaces.
+//!
+//! Each test runs one node with real metadata groups in memory and fake chunk storage. Requests go
+//! through the production router.
 
 mod accounts;
 mod administration;
-mod asking;
 mod audit;
 mod batch;
 mod changes;
@@ -19,8 +21,9 @@ mod recycle;
 mod rest;
 mod restore;
 mod server;
+mod shortcuts;
 mod socket;
-mod strangers;
+mod unauthenticated;
 mod user_meta;
 mod versions;
 mod web;

@@ -1,6 +1,7 @@
-//! The table of calls in `/openapi.json` and the routes that serve them are the same.
+//! Tests that `/openapi.json` describes exactly the routes that are served.
 //!
-//! The routes are read from the source of the REST face, where each stands in a `.route(path, methods)`: a router does not tell what it serves.
+//! A router cannot list its routes, so they are extracted from the `.route(path, methods)` calls in
+//! the source code of the REST API.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,16 +13,16 @@ use serde_json::{Value, json};
 
 use crate::harness::Node;
 
-/// Other names of calls that are described under their first one: method, path, and whose they are.
+/// Undocumented aliases of documented endpoints: method, path and reason.
 const ALIASES: [(&str, &str, &str); 2] = [
-    ("get", "/a/tree/stat", "of /a/tree/stat/, as clients leave the slash out"),
-    ("post", "/a/jobs/user/{}", "of PUT, as some clients post jobs"),
+    ("get", "/a/tree/stat", "clients omit the trailing slash"),
+    ("post", "/a/jobs/user/{}", "some clients use POST instead of PUT"),
 ];
 const METHODS: [&str; 7] = ["get", "put", "post", "delete", "patch", "head", "options"];
-/// The REST face is nested under these.
+/// The prefixes under which the REST routes are mounted.
 const PREFIXES: [&str; 2] = ["/a", "/n"];
 
-/// A path with every parameter as `{}`.
+/// Replaces every parameter in a path with `{}`.
 fn plain(path: &str) -> String {
     let parts = path
         .split('/')
@@ -29,7 +30,7 @@ fn plain(path: &str) -> String {
     parts.collect::<Vec<_>>().join("/")
 }
 
-/// What stands between a parenthesis that was opened before `text` and the one that closes it.
+/// Returns `text` up to its first unmatched closing parenthesis.
 fn inside(text: &str) -> &str {
     let mut depth = 1;
     for (place, letter) in text.char_indices() {
@@ -45,7 +46,7 @@ fn inside(text: &str) -> &str {
     text
 }
 
-/// The methods that a `.route` names: words before a parenthesis.
+/// Returns the HTTP methods that appear as function calls in the arguments of a `.route`.
 fn methods(handlers: &str) -> Vec<&'static str> {
     let begins_word = |at: usize| {
         !handlers[..at].ends_with(|letter: char| letter.is_alphanumeric() || letter == '_')
@@ -57,7 +58,7 @@ fn methods(handlers: &str) -> Vec<&'static str> {
     METHODS.into_iter().filter(named).collect()
 }
 
-/// Every (method, path) in a source.
+/// Returns the method and path of every route in a source file.
 fn routes_of(source: &str) -> Vec<(&'static str, String)> {
     let mut found = Vec::new();
     for route in source.split(".route(").skip(1) {
@@ -88,8 +89,7 @@ fn sources(folder: &Path, found: &mut Vec<String>) {
 
 fn served() -> BTreeSet<(&'static str, String)> {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut texts =
-        vec![std::fs::read_to_string(source.join("rest.rs")).expect("the REST face is there")];
+    let mut texts = vec![std::fs::read_to_string(source.join("rest.rs")).expect("rest.rs exists")];
     sources(&source.join("rest"), &mut texts);
     texts.iter().flat_map(|text| routes_of(text)).collect()
 }
@@ -136,7 +136,7 @@ async fn every_route_is_described() {
         .map(|(method, path)| (method, plain(&path)))
         .collect();
     let served = served();
-    assert!(served.len() > 20, "the test looks at something: {served:?}");
+    assert!(served.len() > 20, "too few routes were found: {served:?}");
     let is_described = |method: &str, path: &str| {
         let is_alias =
             ALIASES.iter().any(|(aliased, alias, _)| (*aliased, *alias) == (method, path));
@@ -155,13 +155,13 @@ async fn every_call_that_is_described_is_served() {
     let node = Node::start().await;
     let token = node.token().await;
     let calls = described(&document(&node).await);
-    assert!(calls.len() > 20, "the test looks at something: {calls:?}");
+    assert!(calls.len() > 20, "too few routes were found: {calls:?}");
     for (method, path) in calls {
         let address = plain(&path).replace("{}", "x");
         let body = if method == "get" || method == "head" { Value::Null } else { json!({}) };
         let verb = method.to_uppercase();
-        let asked = node.rest(&token, (&verb, &address), &body);
-        // What goes on answering is served.
+        let asked = node.rest(&token, &verb, &address, &body);
+        // A timeout means that the route exists and streams its response.
         let Ok(answer) = tokio::time::timeout(Duration::from_secs(10), asked).await else {
             continue;
         };

@@ -1,14 +1,14 @@
-//! The past is seen from every face, and only seen.
+//! Tests that past instants are readable through every interface, and are read-only.
 
 use axum::body::Body;
 use serde_json::{Value, json};
-use skep_raft::wire::meta::v1::{PruneHistory, tree_command};
+use skep_metadata::wire::meta::v1::{PruneHistory, tree_command};
 
-use crate::asking::{now, now_and};
 use crate::harness::Node;
+use crate::shortcuts::{now, now_plus};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_instant_is_seen_on_every_way() {
+async fn past_instants_are_readable_through_every_interface() {
     let node = Node::start().await;
     let token = node.token().await;
     node.mkdir("common-files/d").await;
@@ -32,7 +32,8 @@ async fn an_instant_is_seen_on_every_way() {
     let bulk = node
         .rest(
             &token,
-            ("POST", "/a/tree/stats"),
+            "POST",
+            "/a/tree/stats",
             &json!({"NodePaths": ["common-files/d/*"], "At": then}),
         )
         .await
@@ -41,11 +42,11 @@ async fn an_instant_is_seen_on_every_way() {
         (bulk["Nodes"].as_array().map(Vec::len), &bulk["Pagination"]["Total"]),
         (Some(2), &json!(2))
     );
-    // Page by page, also when it has changed again meanwhile: an instant stays as it was.
+    // The pages of a past instant are stable, even if the folder changes between requests.
     for offset in [0, 1, 1, 0] {
         let asked =
             json!({"NodePaths": ["common-files/d/*"], "At": then, "Limit": 1, "Offset": offset});
-        let page = node.rest(&token, ("POST", "/a/tree/stats"), &asked).await.json();
+        let page = node.rest(&token, "POST", "/a/tree/stats", &asked).await.json();
         let name = ["common-files/d/a.txt", "common-files/d/gone.txt"][offset];
         assert_eq!(
             (&page["Nodes"][0]["Path"], &page["Pagination"]["Total"]),
@@ -54,22 +55,7 @@ async fn an_instant_is_seen_on_every_way() {
         );
         node.write(&format!("common-files/d/0-{offset}.txt"), "earlier in order").await;
     }
-    // And an instant after which nothing has changed, until it has.
-    let (still, was) = (now(), node.names(&token, "common-files/d").await);
-    for (turn, offset) in [0, 1, 2, 1, 2, 0].into_iter().enumerate() {
-        if turn == 3 {
-            node.write("common-files/d/0-again.txt", "before all").await;
-        }
-        let asked =
-            json!({"NodePaths": ["common-files/d/*"], "At": still, "Limit": 1, "Offset": offset});
-        let page = node.rest(&token, ("POST", "/a/tree/stats"), &asked).await.json();
-        let path = json!(format!("common-files/d/{}", was[offset]));
-        assert_eq!(
-            (&page["Nodes"][0]["Path"], &page["Pagination"]["Total"]),
-            (&path, &json!(was.len())),
-            "turn {turn}: {page}"
-        );
-    }
+    check_pages_of_latest_instant(&node, &token).await;
     let listed = node
         .dav("PROPFIND", &format!("/dav/common-files@{then}/d"), &[("depth", "1")], Body::empty())
         .await;
@@ -80,16 +66,36 @@ async fn an_instant_is_seen_on_every_way() {
     );
     let versions = json!({"NodePaths": [format!("common-files@{then}/d/a.txt")], "Versions": true});
     assert_eq!(
-        node.rest(&token, ("POST", "/a/tree/stats"), &versions).await.status,
+        node.rest(&token, "POST", "/a/tree/stats", &versions).await.status,
         400,
-        "versions are of now"
+        "versions cannot be listed at a past instant"
     );
     node.stop().await;
 }
 
-/// Where pages begin is known from the first one on, whichever that is; not where it was before the folder has changed.
+/// Checks that the pages of the current instant stay stable when the folder changes later.
+async fn check_pages_of_latest_instant(node: &Node, token: &str) {
+    let (still, was) = (now(), node.names(token, "common-files/d").await);
+    for (turn, offset) in [0, 1, 2, 1, 2, 0].into_iter().enumerate() {
+        if turn == 3 {
+            node.write("common-files/d/0-again.txt", "before all").await;
+        }
+        let asked =
+            json!({"NodePaths": ["common-files/d/*"], "At": still, "Limit": 1, "Offset": offset});
+        let page = node.rest(token, "POST", "/a/tree/stats", &asked).await.json();
+        let path = json!(format!("common-files/d/{}", was[offset]));
+        assert_eq!(
+            (&page["Nodes"][0]["Path"], &page["Pagination"]["Total"]),
+            (&path, &json!(was.len())),
+            "turn {turn}: {page}"
+        );
+    }
+}
+
+/// The first request caches page boundaries, whichever page it reads. They must not be reused after
+/// the folder has changed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_of_a_large_folder_come_in_any_order() {
+async fn pages_of_a_large_folder_can_be_read_in_any_order() {
     let node = Node::start().await;
     let token = node.token().await;
     node.mkdir("common-files/large").await;
@@ -98,21 +104,21 @@ async fn pages_of_a_large_folder_come_in_any_order() {
         (0..3_500).map(|number| json!({"Path": name(number), "Type": "LEAF"})).collect();
     for nodes in nodes.chunks(1_000) {
         assert_eq!(
-            node.rest(&token, ("POST", "/a/tree/create"), &json!({"Nodes": nodes})).await.status,
+            node.rest(&token, "POST", "/a/tree/create", &json!({"Nodes": nodes})).await.status,
             200
         );
     }
     let page = async |at: &str, offset: usize| {
         let asked =
             json!({"NodePaths": ["common-files/large/*"], "At": at, "Limit": 2, "Offset": offset});
-        let page = node.rest(&token, ("POST", "/a/tree/stats"), &asked).await.json();
+        let page = node.rest(&token, "POST", "/a/tree/stats", &asked).await.json();
         let nodes = page["Nodes"].as_array().cloned().unwrap_or_default();
         let paths: Vec<String> =
             nodes.iter().filter_map(|node| node["Path"].as_str().map(str::to_owned)).collect();
         (paths, page["Pagination"]["Total"].clone())
     };
     let expected = |from: usize| (from..3_500).take(2).map(name).collect::<Vec<String>>();
-    // Each turn one more comes before all others.
+    // Each round adds a member that sorts before all others.
     for (more, from) in [2_900, 1_500, 3_499, 1, 2_999, 1_001].into_iter().enumerate() {
         for from in [from, from + 100, from - 1] {
             assert_eq!(
@@ -131,9 +137,7 @@ async fn pages_of_a_large_folder_come_in_any_order() {
     let operations: Vec<Value> =
         (0..500).map(change).chain((1_000..1_500).map(delete)).chain([made]).collect();
     assert_eq!(
-        node.rest(&token, ("POST", "/a/tree/batch"), &json!({"Operations": operations}))
-            .await
-            .status,
+        node.rest(&token, "POST", "/a/tree/batch", &json!({"Operations": operations})).await.status,
         200
     );
     for from in [2_900, 1_000, 999, 0, 1_001, 3_499, 3_500, 2_100, 2_000] {
@@ -143,7 +147,7 @@ async fn pages_of_a_large_folder_come_in_any_order() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_past_is_not_changed_and_the_future_not_seen() {
+async fn past_is_read_only_and_future_instants_are_rejected() {
     let node = Node::start().await;
     let token = node.token().await;
     node.write("common-files/a.txt", "one").await;
@@ -160,18 +164,18 @@ async fn the_past_is_not_changed_and_the_future_not_seen() {
         403
     );
     let made = json!({"Nodes": [{"Path": format!("{past}/x"), "Type": "COLLECTION"}]});
-    assert_eq!(node.rest(&token, ("POST", "/a/tree/create"), &made).await.status, 403);
+    assert_eq!(node.rest(&token, "POST", "/a/tree/create", &made).await.status, 403);
     let noted = json!({"Metadatas": [{"Namespace": "bookmark", "JsonMeta": "true"}]});
     assert_eq!(
-        node.rest(&token, ("POST", &format!("/a/meta/set/{past}/a.txt")), &noted).await.status,
+        node.rest(&token, "POST", &format!("/a/meta/set/{past}/a.txt"), &noted).await.status,
         403
     );
 
-    let future = now_and(3_600);
+    let future = now_plus(3_600);
     let ways = [format!("common-files@{future}/a.txt"), format!("common-files/a.txt?at={future}")];
     for way in &ways {
         assert_eq!(node.read(way).await, Err(400), "{way}");
-        let stat = node.rest(&token, ("GET", &format!("/a/tree/stat/{way}")), &Value::Null).await;
+        let stat = node.rest(&token, "GET", &format!("/a/tree/stat/{way}"), &Value::Null).await;
         assert_eq!(stat.status, 400, "{way}: {}", stat.text());
     }
     let copy = node
@@ -183,19 +187,19 @@ async fn the_past_is_not_changed_and_the_future_not_seen() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_history_does_not_reach_is_gone() {
+async fn instants_outside_retention_return_410() {
     let node = Node::start().await;
     let token = node.token().await;
     node.write("common-files/a.txt", "one").await;
-    node.cluster_changes(tree_command::What::PruneHistory(PruneHistory {
+    node.propose_tree_command(tree_command::What::PruneHistory(PruneHistory {
         retention_seconds: 1,
         limit: 1_000,
     }))
     .await;
-    let before = now_and(-10);
+    let before = now_plus(-10);
     for way in [format!("common-files@{before}/a.txt"), format!("common-files/a.txt?at={before}")] {
         assert_eq!(node.read(&way).await, Err(410), "{way}");
-        let stat = node.rest(&token, ("GET", &format!("/a/tree/stat/{way}")), &Value::Null).await;
+        let stat = node.rest(&token, "GET", &format!("/a/tree/stat/{way}"), &Value::Null).await;
         assert_eq!(
             (stat.status.as_u16(), &stat.json()["Meta"]["code"]),
             (410, &json!("outside-retention")),

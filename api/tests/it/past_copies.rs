@@ -1,19 +1,20 @@
-//! Copies from the past are of the past; bytes that were copied across datasources are those that were stored; notes go along.
+//! Tests copies from past instants, and that copies across datasources verify content and keep
+//! notes.
 
 use std::sync::atomic::Ordering;
 
 use axum::body::Body;
 use serde_json::json;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     DeletedStrategy, KeepPeriod, PruneVersions, QueuePruning, VersioningPolicyRecord, tree_command,
 };
 use tokio::time::{Duration, Instant, sleep};
 
-use crate::asking::now;
 use crate::harness::{Node, now_micros};
 use crate::jobs::run;
+use crate::shortcuts::now;
 
-/// A folder as it was, and an instant at which it was so.
+/// Creates a folder and then changes it. Returns an instant before the changes.
 async fn changed_since(node: &Node) -> String {
     node.mkdir("common-files/d").await;
     node.mkdir("common-files/d/sub").await;
@@ -31,7 +32,7 @@ async fn changed_since(node: &Node) -> String {
     then
 }
 
-/// What a copy of that folder holds.
+/// Asserts that `folder` has the contents that `changed_since` created before its changes.
 async fn is_as_it_was(node: &Node, token: &str, folder: &str) {
     assert_eq!(node.names(token, folder).await, ["a.txt", "empty", "sub"], "{folder}");
     assert_eq!(node.read(&format!("{folder}/a.txt")).await, Ok("one".to_owned()), "{folder}");
@@ -57,15 +58,11 @@ async fn webdav_copies_files_and_folders_as_they_were() {
     assert_eq!(
         node.read("common-files/d/a.txt").await,
         Ok("changed since".to_owned()),
-        "the present stays"
+        "the current file is unchanged"
     );
 
     assert_eq!(copy("d/a.txt", "common-files/then.txt", &[("overwrite", "F")]).await.status, 412);
-    assert_eq!(
-        copy("d", "common-files/then.txt", &[]).await.status,
-        204,
-        "what stood there gives way"
-    );
+    assert_eq!(copy("d", "common-files/then.txt", &[]).await.status, 204, "the target is replaced");
     is_as_it_was(&node, &token, "common-files/then.txt").await;
     assert_eq!(node.read("common-files/recycle_bin/then.txt").await, Ok("one".to_owned()));
     assert_eq!(copy("d", "common-files/flat", &[("depth", "0")]).await.status, 201);
@@ -76,18 +73,26 @@ async fn webdav_copies_files_and_folders_as_they_were() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn jobs_copy_what_was_within_a_datasource_and_across() {
+async fn jobs_copy_past_state_within_and_across_datasources() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     let then = changed_since(&node).await;
     for target in ["common-files/by-job", "personal-files/by-job"] {
-        let parameters = json!({"nodes": [format!("common-files@{then}/d")], "target": target, "targetParent": false});
+        let parameters = json!({
+            "nodes": [format!("common-files@{then}/d")],
+            "target": target,
+            "targetParent": false,
+        });
         let task = run(&node, &token, "copy", &parameters).await;
         assert_eq!(task["Status"], "Finished", "{task}");
         is_as_it_was(&node, &token, target).await;
     }
-    let file = json!({"nodes": [format!("common-files@{then}/d/a.txt")], "target": "common-files/file.txt", "targetParent": false});
+    let file = json!({
+        "nodes": [format!("common-files@{then}/d/a.txt")],
+        "target": "common-files/file.txt",
+        "targetParent": false,
+    });
     assert_eq!(run(&node, &token, "copy", &file).await["Status"], "Finished");
     assert_eq!(node.read("common-files/file.txt").await, Ok("one".to_owned()));
     let across = [("destination", "/dav/personal-files/by-dav")];
@@ -103,12 +108,12 @@ async fn jobs_copy_what_was_within_a_datasource_and_across() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pruned_content_is_not_copied_and_says_by_which_policy() {
+async fn pruned_content_cannot_be_copied_and_the_error_names_the_policy() {
     let node = Node::start().await;
     node.write("common-files/a.txt", "one").await;
     let then = now();
     node.write("common-files/a.txt", "two").await;
-    // Once the second version is older than a second its predecessor is kept by nothing.
+    // This policy prunes the first version once the second is more than a second old.
     let policy = VersioningPolicyRecord {
         name: "nothing".to_owned(),
         keep_all_seconds: 1,
@@ -124,8 +129,8 @@ async fn a_pruned_content_is_not_copied_and_says_by_which_policy() {
         assert!(Instant::now() < limit, "the version is not pruned");
         let queue =
             QueuePruning { limit: 1_000, changed_at: now_micros(), ..QueuePruning::default() };
-        node.cluster_changes(tree_command::What::QueuePruning(queue)).await;
-        node.cluster_changes(tree_command::What::PruneVersions(PruneVersions {
+        node.propose_tree_command(tree_command::What::QueuePruning(queue)).await;
+        node.propose_tree_command(tree_command::What::PruneVersions(PruneVersions {
             policy: Some(policy.clone()),
             limit: 1_000,
         }))
@@ -153,29 +158,28 @@ async fn a_pruned_content_is_not_copied_and_says_by_which_policy() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bytes_that_are_not_those_stored_are_not_linked() {
+async fn corrupt_content_fails_the_transfer() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.mkdir("common-files/d").await;
     let large = "x".repeat(100_000);
     node.write("common-files/d/large.bin", &large).await;
-    node.chunks.lies.store(true, Ordering::Relaxed);
+    node.chunks.corrupt_reads.store(true, Ordering::Relaxed);
     let parameters =
         json!({"nodes": ["common-files/d"], "target": "personal-files/d", "targetParent": false});
     for kind in ["copy", "move"] {
         let task = run(&node, &token, kind, &parameters).await;
         assert_eq!(task["Status"], "Error", "{task}");
         assert!(
-            task["StatusMessage"].as_str().is_some_and(
-                |why| why.contains("d/large.bin") && why.contains("not those that were stored")
-            ),
+            task["StatusMessage"].as_str().is_some_and(|why| why.contains("d/large.bin")
+                && why.contains("do not match the stored checksum")),
             "{task}"
         );
     }
-    assert!(node.chunks.taken_back.load(Ordering::Relaxed) >= 2, "what was written is taken back");
+    assert!(node.chunks.discarded.load(Ordering::Relaxed) >= 2, "the content is discarded");
     assert_eq!(node.read("personal-files/d/large.bin").await, Err(404));
-    node.chunks.lies.store(false, Ordering::Relaxed);
+    node.chunks.corrupt_reads.store(false, Ordering::Relaxed);
     assert_eq!(
         node.read("common-files/d/large.bin").await,
         Ok(large.clone()),
@@ -188,17 +192,21 @@ async fn bytes_that_are_not_those_stored_are_not_linked() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn notes_go_along_to_another_datasource() {
+async fn notes_survive_a_move_across_datasources() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.mkdir("common-files/d").await;
     node.write("common-files/d/a.txt", "one").await;
     for path in ["common-files/d", "common-files/d/a.txt"] {
-        let values = json!({"Metadatas": [
-            {"Namespace": "usermeta-tags", "JsonMeta": "\"blue\""}, {"Namespace": "bookmark", "JsonMeta": "true"}, {"Namespace": "own", "JsonMeta": "7"},
-        ]});
-        let set = node.rest(&token, ("POST", &format!("/a/meta/set/{path}")), &values).await;
+        let values = json!({
+            "Metadatas": [
+                {"Namespace": "usermeta-tags", "JsonMeta": "\"blue\""},
+                {"Namespace": "bookmark", "JsonMeta": "true"},
+                {"Namespace": "own", "JsonMeta": "7"},
+            ],
+        });
+        let set = node.rest(&token, "POST", &format!("/a/meta/set/{path}"), &values).await;
         assert_eq!(set.status, 200, "{}", set.text());
     }
     let parameters =
@@ -215,7 +223,8 @@ async fn notes_go_along_to_another_datasource() {
     let found = node
         .rest(
             &token,
-            ("POST", "/a/user-meta/search"),
+            "POST",
+            "/a/user-meta/search",
             &json!({"Namespace": "usermeta-tags", "JsonValue": "\"blue\""}),
         )
         .await;

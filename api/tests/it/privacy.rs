@@ -1,4 +1,5 @@
-//! A workspace shows its files only to people who have a right on it, however it was made and by whatever protocol they ask.
+//! Tests that only users with rights on a workspace can see its files, regardless of how it was
+//! created and which protocol they use.
 
 use axum::body::Body;
 use base64::Engine;
@@ -8,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Node, PASSWORD};
 
-/// What a user gets by WebDAV.
+/// Sends a WebDAV request as `login`, and returns the status and body.
 async fn dav(node: &Node, login: &str, method: &str, path: &str) -> (u16, String) {
     let basic = STANDARD.encode(format!("{login}:{PASSWORD}"));
     let request = Request::builder()
@@ -27,9 +28,9 @@ async fn a_new_workspace_shows_nothing_to_people_without_a_right_on_it() {
     let admin = node.token().await;
     let alice = node.session_of("alice").await;
     let board = json!({"Label": "Board", "RootNodes": {"r": {"Path": "pydiods1/board"}}});
-    assert_eq!(node.rest(&admin, ("PUT", "/a/workspace/board"), &board).await.status, 200);
+    assert_eq!(node.rest(&admin, "PUT", "/a/workspace/board", &board).await.status, 200);
     let grant = json!({"Login": "admin", "Workspace": "board", "Permission": "rw"});
-    assert_eq!(node.rest(&admin, ("PUT", "/a/skep/grant"), &grant).await.status, 200);
+    assert_eq!(node.rest(&admin, "PUT", "/a/skep/grant", &grant).await.status, 200);
     node.write("board/salaries.txt", "SALARIES").await;
 
     for place in
@@ -43,7 +44,7 @@ async fn a_new_workspace_shows_nothing_to_people_without_a_right_on_it() {
             "{place}"
         );
         let stat = node
-            .rest(&alice, ("GET", &format!("/a/tree/stat/{place}/salaries.txt")), &Value::Null)
+            .rest(&alice, "GET", &format!("/a/tree/stat/{place}/salaries.txt"), &Value::Null)
             .await;
         assert_eq!(stat.status, 404, "{place}: {}", stat.text());
     }
@@ -51,7 +52,7 @@ async fn a_new_workspace_shows_nothing_to_people_without_a_right_on_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_workspace_over_files_of_another_one_is_refused_unless_that_is_asked_for() {
+async fn overlapping_workspace_needs_allow_overlap() {
     let node = Node::start().await;
     let admin = node.token().await;
     node.write("common-files/plan", "x").await;
@@ -61,7 +62,7 @@ async fn a_workspace_over_files_of_another_one_is_refused_unless_that_is_asked_f
         ("inner", json!({"RootNodes": {"r": {"Path": "pydiods1/common-files/inner/most"}}})),
         ("home", json!({"RootNodes": {"r": {"Path": "personal/alice"}}})),
     ] {
-        let refused = node.rest(&admin, ("PUT", &format!("/a/workspace/{slug}")), &root).await;
+        let refused = node.rest(&admin, "PUT", &format!("/a/workspace/{slug}"), &root).await;
         assert!(
             refused.status == 409 && refused.text().contains("allow the overlap"),
             "{slug}: {} {}",
@@ -71,10 +72,10 @@ async fn a_workspace_over_files_of_another_one_is_refused_unless_that_is_asked_f
     }
     let asked =
         json!({"RootNodes": {"r": {"Path": "pydiods1/common-files"}}, "AllowOverlap": true});
-    let made = node.rest(&admin, ("PUT", "/a/workspace/same"), &asked).await;
+    let made = node.rest(&admin, "PUT", "/a/workspace/same", &asked).await;
     assert_eq!(made.status, 200, "{}", made.text());
     let grant = json!({"Login": "admin", "Workspace": "same", "Permission": "r"});
-    assert_eq!(node.rest(&admin, ("PUT", "/a/skep/grant"), &grant).await.status, 200);
+    assert_eq!(node.rest(&admin, "PUT", "/a/skep/grant", &grant).await.status, 200);
     assert_eq!(node.read("same/plan").await, Ok("x".to_owned()));
     node.stop().await;
 }

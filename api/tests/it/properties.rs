@@ -1,15 +1,16 @@
-//! Properties over WebDAV: those that clients set, those of the server, and what is asked for in vain.
+//! Tests stored, live and missing WebDAV properties.
 
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use serde_json::{Value, json};
 
-use crate::harness::{Answer, Node};
+use crate::harness::{Node, TestResponse};
 
 const FILE: &str = "/dav/common-files/photo.jpg";
 
-/// Sets properties, or with an empty text removes them; each is a name in the namespace `urn:x` and a text.
+/// Builds a PROPPATCH body from names in the namespace `urn:x` and their values. An empty value
+/// removes the property.
 fn update(properties: &[(&str, &str)]) -> String {
     let instruction = |(name, text): &(&str, &str)| match *text {
         "" => format!("<D:remove><D:prop><x:{name}/></D:prop></D:remove>"),
@@ -21,11 +22,12 @@ fn update(properties: &[(&str, &str)]) -> String {
     )
 }
 
-async fn patch(node: &Node, path: &str, properties: &[(&str, &str)]) -> Answer {
+async fn patch(node: &Node, path: &str, properties: &[(&str, &str)]) -> TestResponse {
     node.dav("PROPPATCH", path, &[], update(properties)).await
 }
 
-/// What an entry says of some names in the namespace `urn:x`: those that are there, and those that are not.
+/// Requests properties in the namespace `urn:x`. Returns the XML of the found and of the missing
+/// ones.
 async fn ask(node: &Node, path: &str, names: &[&str]) -> (String, String) {
     let names: String = names.iter().map(|name| format!("<{name} xmlns=\"urn:x\"/>")).collect();
     let question = format!("<D:propfind xmlns:D=\"DAV:\"><D:prop>{names}</D:prop></D:propfind>");
@@ -41,7 +43,7 @@ async fn ask(node: &Node, path: &str, names: &[&str]) -> (String, String) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn properties_of_clients_stay_with_their_entry() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     assert_eq!(node.dav("PUT", FILE, &[], "photo").await.status, 201);
     assert_eq!(node.dav("MKCOL", "/dav/common-files/dir", &[], Body::empty()).await.status, 201);
     let set = patch(&node, FILE, &[("a", "one &amp; two"), ("b", "<y/>"), ("a", "three")]).await;
@@ -72,7 +74,7 @@ async fn properties_of_clients_stay_with_their_entry() {
             .status,
         201
     );
-    // Into another datasource a job carries them.
+    // A copy to another datasource runs as a job, which must keep the properties too.
     assert_eq!(
         node.dav("COPY", "/dav/common-files/dir", &to("/dav/personal-files/mine"), Body::empty())
             .await
@@ -118,7 +120,8 @@ async fn a_request_changes_all_properties_or_none() {
     assert_eq!(patch(&node, FILE, &[("a", "1")]).await.status, 404);
     let put = node.dav("PUT", FILE, &[], "photo").await;
     assert_eq!(patch(&node, FILE, &[("a", "1")]).await.status, 207);
-    let protected = "<propertyupdate xmlns=\"DAV:\"><set><prop><a xmlns=\"urn:x\">2</a><getetag>mine</getetag></prop></set></propertyupdate>";
+    let protected = "<propertyupdate xmlns=\"DAV:\"><set><prop><a xmlns=\"urn:x\">2</a>\
+        <getetag>mine</getetag></prop></set></propertyupdate>";
     let refused = node.dav("PROPPATCH", FILE, &[], protected).await.text();
     assert!(
         refused.contains("403 Forbidden")
@@ -154,15 +157,15 @@ async fn a_request_changes_all_properties_or_none() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn properties_are_no_notes_for_other_programs() {
+async fn properties_are_hidden_from_the_rest_api() {
     let node = Node::start().await;
     let token = node.token().await;
     assert_eq!(node.dav("PUT", FILE, &[], "photo").await.status, 201);
-    let begun =
-        node.rest(&token, ("GET", "/a/changes?workspace=common-files"), &Value::Null).await.json();
+    let started =
+        node.rest(&token, "GET", "/a/changes?workspace=common-files", &Value::Null).await.json();
     let changes = format!(
         "/a/changes?workspace=common-files&position={}",
-        begun["Position"].as_str().expect("a position")
+        started["Position"].as_str().expect("a position")
     );
     assert_eq!(patch(&node, FILE, &[("a", "hidden")]).await.status, 207);
     for (method, path, body) in [
@@ -175,7 +178,7 @@ async fn properties_are_no_notes_for_other_programs() {
         ("POST", "/a/meta/get/common-files/photo.jpg", &json!({"Namespace": ["dav:{urn:x}a"]})),
         ("GET", changes.as_str(), &Value::Null),
     ] {
-        let answer = node.rest(&token, (method, path), body).await;
+        let answer = node.rest(&token, method, path, body).await;
         assert!(
             !answer.text().contains("hidden") && !answer.text().contains("dav:{"),
             "{path}: {}",
@@ -184,7 +187,7 @@ async fn properties_are_no_notes_for_other_programs() {
     }
     let note = json!({"Metadatas": [{"Namespace": "dav:{urn:x}a", "JsonMeta": "\"mine\""}]});
     assert_eq!(
-        node.rest(&token, ("POST", "/a/meta/set/common-files/photo.jpg"), &note)
+        node.rest(&token, "POST", "/a/meta/set/common-files/photo.jpg", &note)
             .await
             .status
             .as_u16()
@@ -203,8 +206,9 @@ async fn the_time_that_windows_sets_is_kept() {
     let names = ["Win32CreationTime", "Win32LastAccessTime", "Win32LastModifiedTime"];
     let times: String = names.iter().map(|name| format!("<Z:{name}>{time}</Z:{name}>")).collect();
     let set = format!(
-        "<D:propertyupdate xmlns:D=\"DAV:\" xmlns:Z=\"urn:schemas-microsoft-com:\"><D:set><D:prop>{times}\
-         <Z:Win32FileAttributes>00000020</Z:Win32FileAttributes></D:prop></D:set></D:propertyupdate>"
+        "<D:propertyupdate xmlns:D=\"DAV:\" xmlns:Z=\"urn:schemas-microsoft-com:\"><D:set>\
+         <D:prop>{times}<Z:Win32FileAttributes>00000020</Z:Win32FileAttributes></D:prop></D:set>\
+         </D:propertyupdate>"
     );
     let answer = node.dav("PROPPATCH", FILE, &[], set).await.text();
     assert!(answer.contains("200 OK") && !answer.contains("HTTP/1.1 4"), "{answer}");
@@ -220,26 +224,26 @@ async fn the_time_that_windows_sets_is_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_question_with_many_namespaces_costs_no_more_than_others() {
+async fn propfind_with_many_namespaces_is_rejected_quickly() {
     let node = Node::start().await;
     let namespaces: String = (0..1_900).map(|number| format!(" xmlns:n{number}=\"u\"")).collect();
     let question = format!(
         "<D:propfind xmlns:D=\"DAV:\"{namespaces}><D:prop>{}</D:prop></D:propfind>",
         "<D:a/>".repeat(200)
     );
-    let begun = Instant::now();
+    let started = Instant::now();
     let answer = node.dav("PROPFIND", "/dav/common-files", &[("depth", "0")], question).await;
     assert!(
-        answer.status == 400 && begun.elapsed() < Duration::from_millis(500),
+        answer.status == 400 && started.elapsed() < Duration::from_millis(500),
         "{} after {:?}",
         answer.status,
-        begun.elapsed()
+        started.elapsed()
     );
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_connects_to_the_root_is_led_to_the_files() {
+async fn server_root_lists_the_dav_folder() {
     let node = Node::start().await;
     for path in ["/", "/dav", "/dav/"] {
         let options = node.dav("OPTIONS", path, &[], Body::empty()).await;

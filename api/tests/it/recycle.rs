@@ -1,15 +1,15 @@
-//! The recycle bin takes what is deleted or replaced, and gives it back.
+//! Tests that deleted and replaced entries go to the recycle bin and can be restored.
 
 use axum::body::Body;
 use serde_json::{Value, json};
+use skep_metadata::wire::meta::v1::{PutWorkspace, WorkspaceCommand, command, workspace_command};
 use skep_placement::ids::GroupId;
-use skep_raft::wire::meta::v1::{PutWorkspace, WorkspaceCommand, command, workspace_command};
 
 use crate::harness::Node;
 
 async fn restore(node: &Node, token: &str, path: &str) -> (u16, Value) {
     let answer =
-        node.rest(token, ("POST", "/a/tree/restore"), &json!({"Nodes": [{"Path": path}]})).await;
+        node.rest(token, "POST", "/a/tree/restore", &json!({"Nodes": [{"Path": path}]})).await;
     (answer.status.as_u16(), answer.json())
 }
 
@@ -19,7 +19,7 @@ async fn delete(node: &Node, path: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_deleted_comes_back_with_the_folders_above_it() {
+async fn restore_recreates_parent_folders() {
     let node = Node::start().await;
     let token = node.token().await;
     node.mkdir("common-files/a").await;
@@ -38,7 +38,7 @@ async fn what_was_deleted_comes_back_with_the_folders_above_it() {
     assert_eq!(
         node.read("common-files/a/b/f.txt").await,
         Ok("text".to_owned()),
-        "its parents are made again"
+        "its parents are recreated"
     );
     assert!(
         node.stat(&token, "common-files/a/b/f.txt").await["MetaStore"]
@@ -52,22 +52,22 @@ async fn what_was_deleted_comes_back_with_the_folders_above_it() {
     assert_eq!(
         restore(&node, &token, "common-files/recycle_bin/a/b").await.0,
         400,
-        "a part of what was recycled"
+        "only top-level entries of the bin can be restored"
     );
-    assert_eq!(restore(&node, &token, "common-files/a").await.0, 400, "it does not lie in a bin");
+    assert_eq!(restore(&node, &token, "common-files/a").await.0, 400, "it is not in a bin");
     assert_eq!(restore(&node, &token, "common-files/recycle_bin/none").await.0, 404);
 
     let empty = json!({"Nodes": [{"Path": "common-files/recycle_bin/a"}]});
-    assert_eq!(node.rest(&token, ("POST", "/a/tree/delete"), &empty).await.status, 200);
+    assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &empty).await.status, 200);
     assert!(
         node.names(&token, "common-files/recycle_bin").await.is_empty(),
-        "deleted there it is deleted for good"
+        "deleting from the bin is permanent"
     );
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_move_or_a_copy_replaces_comes_back() {
+async fn overwritten_targets_can_be_restored() {
     let node = Node::start().await;
     let token = node.token().await;
     for (method, source) in [("MOVE", "moved.txt"), ("COPY", "copied.txt")] {
@@ -98,8 +98,17 @@ async fn what_a_move_or_a_copy_replaces_comes_back() {
         assert_eq!(status, 200, "{method}: {done}");
         assert_eq!(node.read("common-files/target.txt").await, Ok("old".to_owned()), "{method}");
     }
-    let batch = json!({"Operations": [{"Type": "MOVE", "Path": "common-files/by-MOVE", "Target": "common-files/target.txt", "Overwrite": true}]});
-    assert_eq!(node.rest(&token, ("POST", "/a/tree/batch"), &batch).await.status, 200);
+    let batch = json!({
+        "Operations": [
+            {
+                "Type": "MOVE",
+                "Path": "common-files/by-MOVE",
+                "Target": "common-files/target.txt",
+                "Overwrite": true,
+            },
+        ],
+    });
+    assert_eq!(node.rest(&token, "POST", "/a/tree/batch", &batch).await.status, 200);
     let noted = node.stat(&token, "common-files/recycle_bin/target.txt").await;
     assert_eq!(noted["MetaStore"]["pydio:recycle_restore"], "\"common-files/target.txt\"");
     node.stop().await;
@@ -118,7 +127,7 @@ async fn a_workspace_without_a_bin_keeps_nothing() {
         .expect("it is there");
     let put = PutWorkspace {
         changed_at_was: workspace.changed_at,
-        workspace: Some(skep_raft::wire::meta::v1::WorkspaceRecord {
+        workspace: Some(skep_metadata::wire::meta::v1::WorkspaceRecord {
             skip_recycle: true,
             ..workspace
         }),
@@ -127,7 +136,7 @@ async fn a_workspace_without_a_bin_keeps_nothing() {
     let what = command::What::Workspace(WorkspaceCommand {
         what: Some(workspace_command::What::PutWorkspace(put)),
     });
-    node.cluster_does(GroupId::SYSTEM, what).await;
+    node.propose_command(GroupId::SYSTEM, what).await;
     delete(&node, "common-files/first").await;
     for method in ["MOVE", "COPY"] {
         node.write("common-files/old", "old").await;
@@ -142,6 +151,6 @@ async fn a_workspace_without_a_bin_keeps_nothing() {
             .await;
         assert_eq!(done.status, 204, "{}", done.text());
     }
-    assert_eq!(node.names(&token, "common-files").await, ["new", "old"], "no bin was made");
+    assert_eq!(node.names(&token, "common-files").await, ["new", "old"], "no bin was created");
     node.stop().await;
 }

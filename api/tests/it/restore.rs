@@ -1,11 +1,11 @@
-//! A folder is brought back to an instant, all at once, whatever happened to it since.
+//! Tests that a folder can be restored atomically to a past instant, after any kind of change.
 
 use axum::body::Body;
 use serde_json::{Value, json};
 
-use crate::asking::{now, now_and};
 use crate::harness::Node;
 use crate::jobs::run;
+use crate::shortcuts::{now, now_plus};
 
 async fn move_to(node: &Node, from: &str, to: &str) {
     let destination = format!("/dav/{to}");
@@ -25,9 +25,9 @@ async fn restore(node: &Node, token: &str, path: &str, at: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changed_moved_deleted_and_new_entries_go_back() {
+async fn restore_undoes_edits_moves_deletions_and_creations() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.mkdir("common-files/d").await;
     node.mkdir("common-files/d/sub").await;
@@ -60,7 +60,7 @@ async fn changed_moved_deleted_and_new_entries_go_back() {
     assert_eq!(
         node.stat(&token, "common-files/d/moved").await["Uuid"],
         moved_id,
-        "what was moved is moved back"
+        "a moved entry keeps its id"
     );
     assert_eq!(
         restore(&node, &token, "common-files/d", &then).await["Status"],
@@ -72,9 +72,9 @@ async fn changed_moved_deleted_and_new_entries_go_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn names_that_changed_places_or_kinds_go_back() {
+async fn restore_undoes_swapped_names_and_changed_kinds() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.mkdir("common-files/s").await;
     node.mkdir("common-files/s/folder").await;
@@ -112,9 +112,9 @@ async fn names_that_changed_places_or_kinds_go_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_folder_below_a_replaced_one_goes_back_and_one_that_was_not_there_stays() {
+async fn restore_works_below_a_replaced_folder_and_rejects_newer_paths() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     for folder in ["above", "above/plans"] {
         node.mkdir(&format!("common-files/{folder}")).await;
@@ -123,7 +123,7 @@ async fn a_folder_below_a_replaced_one_goes_back_and_one_that_was_not_there_stay
     let then = now();
     assert_eq!(node.dav("DELETE", "/dav/common-files/above", &[], Body::empty()).await.status, 204);
     let alone = restore(&node, &token, "common-files/above/plans/plan", &then).await;
-    assert_eq!(alone["Status"], "Finished", "the folders above are made again: {alone}");
+    assert_eq!(alone["Status"], "Finished", "the folders above are recreated: {alone}");
     assert_eq!(node.read("common-files/above/plans/plan").await, Ok("monday".to_owned()));
     node.write("common-files/above/plans/plan", "tuesday").await;
     node.mkdir("common-files/above/new").await;
@@ -145,40 +145,45 @@ async fn a_folder_below_a_replaced_one_goes_back_and_one_that_was_not_there_stay
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_restoration_or_deletion_takes_a_workspace_along() {
+async fn restore_and_delete_never_remove_a_workspace_root() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.mkdir("common-files/above").await;
     let then = now();
     let roots = json!({"r": {"Path": "pydiods1/common-files/above/board"}});
-    let made = json!({"Label": "Board", "RootNodes": roots, "AllowOverlap": true, "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}"});
-    let made = node.rest(&token, ("PUT", "/a/workspace/board"), &made).await;
+    let made = json!({
+        "Label": "Board",
+        "RootNodes": roots,
+        "AllowOverlap": true,
+        "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}",
+    });
+    let made = node.rest(&token, "PUT", "/a/workspace/board", &made).await;
     assert_eq!(made.status, 200, "{}", made.text());
     node.write("board/minutes", "text").await;
     let restored = restore(&node, &token, "common-files/above", &then).await;
     assert_eq!(restored["Status"], "Error", "{restored}");
     assert!(
         restored["StatusMessage"].as_str().is_some_and(|why| why.contains("\"board\"")),
-        "it says which: {restored}"
+        "the error names the workspace: {restored}"
     );
     let deleted = node.dav("DELETE", "/dav/common-files/above", &[], Body::empty()).await;
     assert_eq!(deleted.status, 409, "{}", deleted.text());
     node.write("board/minutes", "more").await;
-    assert_eq!(node.rest(&token, ("DELETE", "/a/workspace/board"), &Value::Null).await.status, 200);
+    assert_eq!(node.rest(&token, "DELETE", "/a/workspace/board", &Value::Null).await.status, 200);
     assert_eq!(
         node.dav("DELETE", "/dav/common-files/above", &[], Body::empty()).await.status,
         204,
-        "nothing holds it any more"
+        "it no longer contains a workspace root"
     );
     worker.stop().await;
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_cannot_be_restored_changes_nothing() {
+async fn failed_restore_changes_nothing() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.mkdir("common-files/d").await;
     node.write("common-files/d/f", "one").await;
@@ -190,7 +195,7 @@ async fn what_cannot_be_restored_changes_nothing() {
     node.write("common-files/d/f", "two").await;
     node.write("common-files/d/g", "new").await;
     let deleted = node
-        .rest(&token, ("DELETE", &format!("/n/node/{uuid}/versions/{version}")), &Value::Null)
+        .rest(&token, "DELETE", &format!("/n/node/{uuid}/versions/{version}"), &Value::Null)
         .await;
     assert_eq!(deleted.status, 200, "{}", deleted.text());
     let task = restore(&node, &token, "common-files/d", &then).await;
@@ -202,10 +207,14 @@ async fn what_cannot_be_restored_changes_nothing() {
         "{task}"
     );
     assert_eq!(node.names(&token, "common-files/d").await, ["f", "g"], "nothing was restored");
-    let begin = |at: String| json!({"JsonParameters": json!({"node": "common-files/d", "at": at}).to_string()});
-    for bad in [now_and(3_600), "soon".to_owned()] {
+    let begin = |at: String| {
+        json!({
+            "JsonParameters": json!({"node": "common-files/d", "at": at}).to_string(),
+        })
+    };
+    for bad in [now_plus(3_600), "soon".to_owned()] {
         let refused =
-            node.rest(&token, ("PUT", "/a/jobs/user/restore-instant"), &begin(bad.clone())).await;
+            node.rest(&token, "PUT", "/a/jobs/user/restore-instant", &begin(bad.clone())).await;
         assert_eq!(refused.status, 400, "{bad}: {}", refused.text());
     }
     worker.stop().await;
@@ -213,9 +222,9 @@ async fn what_cannot_be_restored_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn more_than_one_command_can_change_is_built_anew_and_replaced_at_once() {
+async fn large_restore_rebuilds_the_folder_and_swaps_it_atomically() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.mkdir("common-files/d").await;
     node.mkdir("common-files/d/sub").await;
@@ -223,15 +232,20 @@ async fn more_than_one_command_can_change_is_built_anew_and_replaced_at_once() {
     node.write("common-files/d/sub/inside", "i").await;
     let noted = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": "\"blue\""}]});
     assert_eq!(
-        node.rest(&token, ("POST", "/a/meta/set/common-files/d/kept"), &noted).await.status,
+        node.rest(&token, "POST", "/a/meta/set/common-files/d/kept", &noted).await.status,
         200
     );
     let then = now();
     node.write("common-files/d/kept", "two").await;
     for half in 0..2 {
-        let folder = |number: usize| json!({"Type": "CREATE_FOLDER", "Path": format!("common-files/d/new-{half}-{number}")});
+        let folder = |number: usize| {
+            json!({
+                "Type": "CREATE_FOLDER",
+                "Path": format!("common-files/d/new-{half}-{number}"),
+            })
+        };
         let steps = json!({"Operations": (0..5_001).map(folder).collect::<Vec<Value>>()});
-        assert_eq!(node.rest(&token, ("POST", "/a/tree/batch"), &steps).await.status, 200);
+        assert_eq!(node.rest(&token, "POST", "/a/tree/batch", &steps).await.status, 200);
     }
     let task = restore(&node, &token, "common-files/d", &then).await;
     assert_eq!(task["Status"], "Finished", "{task}");
@@ -249,20 +263,27 @@ async fn more_than_one_command_can_change_is_built_anew_and_replaced_at_once() {
     node.stop().await;
 }
 
-/// Makes so many folders in one, by batches.
+/// Creates `count` subfolders in `folder`, in batches.
 async fn fill(node: &Node, token: &str, folder: &str, count: usize) {
     for begin in (0..count).step_by(5_000) {
-        let made = |number: usize| json!({"Type": "CREATE_FOLDER", "Path": format!("{folder}/new-{number}")});
-        let steps = json!({"Operations": (begin..count.min(begin + 5_000)).map(made).collect::<Vec<Value>>()});
-        let answer = node.rest(token, ("POST", "/a/tree/batch"), &steps).await;
+        let made = |number: usize| {
+            json!({
+                "Type": "CREATE_FOLDER",
+                "Path": format!("{folder}/new-{number}"),
+            })
+        };
+        let steps = json!({
+            "Operations": (begin..count.min(begin + 5_000)).map(made).collect::<Vec<Value>>(),
+        });
+        let answer = node.rest(token, "POST", "/a/tree/batch", &steps).await;
         assert_eq!(answer.status, 200, "{}", answer.text());
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_workspace_is_brought_back_in_parts_and_stays_itself() {
+async fn workspace_is_restored_in_parts_and_keeps_its_root() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     for folder in ["d", "small", "gone", "gone/sub", "theirs", "theirs/much"] {
         node.mkdir(&format!("common-files/{folder}")).await;
@@ -297,39 +318,27 @@ async fn a_workspace_is_brought_back_in_parts_and_stays_itself() {
     let task = restore(&node, &token, "common-files", &then).await;
     assert_eq!(task["Status"], "Finished", "{task}");
     assert!(
-        task["StatusMessage"].as_str().is_some_and(|said| said.starts_with("2 folders built anew")),
+        task["StatusMessage"].as_str().is_some_and(|said| said.starts_with("2 folders rebuilt")),
         "{task}"
     );
-    assert_eq!(
-        node.names(&token, "common-files").await,
-        ["d", "gone", "recycle_bin", "small", "theirs", "top"]
-    );
-    assert_eq!(node.names(&token, "common-files/d").await, ["kept"]);
-    assert_eq!(node.names(&token, "common-files/theirs/much").await, ["f"]);
-    for name in ["d/kept", "small/changed", "gone/sub/inside", "theirs/much/f", "top"] {
-        assert_eq!(
-            node.read(&format!("common-files/{name}")).await,
-            Ok("one".to_owned()),
-            "{name}"
-        );
-    }
-    assert_eq!(id("common-files/d").await, d, "what differs little is undone in place");
-    assert_eq!(id("common-files/theirs").await, theirs, "a workspace's root stays itself");
-    assert_ne!(id("common-files/theirs/much").await, much, "what differs much is replaced");
+    check_restored_contents(&node, &token).await;
+    assert_eq!(id("common-files/d").await, d, "small differences are undone in place");
+    assert_eq!(id("common-files/theirs").await, theirs, "a workspace's root keeps its id");
+    assert_ne!(id("common-files/theirs/much").await, much, "a heavily changed folder is replaced");
     assert_eq!(
         node.read("team/much/f").await,
         Ok("one".to_owned()),
-        "the other workspace is brought back with it"
+        "the other workspace is restored too"
     );
     assert_eq!(
         node.names(&token, "common-files/recycle_bin").await,
         binned,
-        "the bin is no part of it"
+        "the recycle bin is not restored"
     );
     assert_eq!(
         node.read(&format!("common-files@{before}/top")).await,
         Ok("two".to_owned()),
-        "the state before stays within reach"
+        "the state before the restore is still readable"
     );
     let of_before =
         node.stat(&token, &format!("common-files@{before}/theirs/much/new-10001")).await;
@@ -338,10 +347,28 @@ async fn a_workspace_is_brought_back_in_parts_and_stays_itself() {
     node.stop().await;
 }
 
+/// Checks that the workspace has its original names and file contents again.
+async fn check_restored_contents(node: &Node, token: &str) {
+    assert_eq!(
+        node.names(token, "common-files").await,
+        ["d", "gone", "recycle_bin", "small", "theirs", "top"],
+        "top-level names"
+    );
+    assert_eq!(node.names(token, "common-files/d").await, ["kept"], "names in d");
+    assert_eq!(node.names(token, "common-files/theirs/much").await, ["f"], "names in much");
+    for name in ["d/kept", "small/changed", "gone/sub/inside", "theirs/much/f", "top"] {
+        assert_eq!(
+            node.read(&format!("common-files/{name}")).await,
+            Ok("one".to_owned()),
+            "{name}"
+        );
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn more_names_than_one_command_takes_are_refused_and_nothing_is_restored() {
+async fn restore_fails_if_too_many_top_level_names_differ() {
     let node = Node::start().await;
-    let worker = node.work();
+    let worker = node.start_worker();
     let token = node.token().await;
     node.write("common-files/top", "one").await;
     let then = now();
@@ -352,7 +379,7 @@ async fn more_names_than_one_command_takes_are_refused_and_nothing_is_restored()
     assert!(
         task["StatusMessage"]
             .as_str()
-            .is_some_and(|why| why.contains("10002 names directly in it differ")),
+            .is_some_and(|why| why.contains("10002 of its direct members differ")),
         "{task}"
     );
     assert_eq!(node.read("common-files/top").await, Ok("two".to_owned()));

@@ -1,4 +1,4 @@
-//! The listener: real connections, and a drain that answers what is open.
+//! Tests the server over real connections, including graceful shutdown.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::harness::{Node, PASSWORD};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_open_request_is_answered_while_the_server_stops() {
+async fn in_flight_request_completes_during_shutdown() {
     use base64::Engine;
     let node = Node::start().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
@@ -26,7 +26,8 @@ async fn an_open_request_is_answered_while_the_server_stops() {
     let basic = base64::engine::general_purpose::STANDARD.encode(format!("admin:{PASSWORD}"));
     let mut client = TcpStream::connect(address).await.expect("it listens");
     let head = format!(
-        "PUT /dav/common-files/slow HTTP/1.1\r\nhost: here\r\nauthorization: Basic {basic}\r\ncontent-length: 10\r\nexpect: 100-continue\r\n\r\n"
+        "PUT /dav/common-files/slow HTTP/1.1\r\nhost: here\r\nauthorization: Basic {basic}\r\n\
+         content-length: 10\r\nexpect: 100-continue\r\n\r\n"
     );
     client.write_all(head.as_bytes()).await.expect("sent");
     let mut go_on = [0; 25];
@@ -45,13 +46,13 @@ async fn an_open_request_is_answered_while_the_server_stops() {
     let mut answer = String::new();
     client.read_to_string(&mut answer).await.expect("answered and closed");
     assert!(answer.starts_with("HTTP/1.1 201"), "{answer}");
-    assert_eq!(server.await.expect("the server ends"), Drained::All);
+    assert_eq!(server.await.expect("the server stops"), Drained::All);
     let got = node.dav("GET", "/dav/common-files/slow", &[], axum::body::Body::empty()).await;
     assert_eq!(got.text(), "1234567890");
     node.stop().await;
 }
 
-/// The parser cuts a fragment off; the folder that it stands in must not go.
+/// The HTTP parser strips the fragment, which must not cause the parent folder to be deleted.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_target_with_a_fragment_is_refused() {
     use base64::Engine;
@@ -76,7 +77,8 @@ async fn a_target_with_a_fragment_is_refused() {
     {
         let mut client = TcpStream::connect(address).await.expect("it listens");
         let head = format!(
-            "DELETE {target} HTTP/1.1\r\nhost: here\r\nauthorization: Basic {basic}\r\nconnection: close\r\n\r\n"
+            "DELETE {target} HTTP/1.1\r\nhost: here\r\nauthorization: Basic {basic}\r\n\
+             connection: close\r\n\r\n"
         );
         client.write_all(head.as_bytes()).await.expect("sent");
         let mut answer = String::new();
@@ -84,12 +86,12 @@ async fn a_target_with_a_fragment_is_refused() {
         assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{target}: {answer}");
     }
     stop.cancel();
-    assert_eq!(server.await.expect("the server ends"), Drained::All);
+    assert_eq!(server.await.expect("the server stops"), Drained::All);
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_connected_just_before_the_stop_is_answered() {
+async fn client_that_connects_just_before_shutdown_is_served() {
     let node = Node::start().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
     let address = listener.local_addr().expect("it is bound");
@@ -109,7 +111,7 @@ async fn who_connected_just_before_the_stop_is_answered() {
     let mut answer = String::new();
     clients[1].write_all(request).await.expect("sent");
     clients[1].read_to_string(&mut answer).await.expect("answered and closed");
-    // Connections are taken in their order, so the first one is open, too.
+    // Connections are accepted in order, so the first one has been accepted too.
     stop.cancel();
     while TcpStream::connect(address).await.is_ok() {
         tokio::task::yield_now().await;
@@ -118,6 +120,6 @@ async fn who_connected_just_before_the_stop_is_answered() {
     clients[0].write_all(request).await.expect("sent");
     clients[0].read_to_string(&mut answer).await.expect("answered and closed");
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
-    assert_eq!(server.await.expect("the server ends"), Drained::All);
+    assert_eq!(server.await.expect("the server stops"), Drained::All);
     node.stop().await;
 }

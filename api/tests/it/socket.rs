@@ -1,4 +1,4 @@
-//! The event socket: who it tells of what, and how it ends.
+//! Tests which events the WebSocket delivers to which users, and how it closes.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -41,24 +41,28 @@ impl Server {
     }
 
     async fn stop(self) {
-        let begun = Instant::now();
+        let started = Instant::now();
         self.stop.cancel();
-        assert_eq!(self.task.await.expect("the server ends"), Drained::All, "no socket is cut");
-        assert!(begun.elapsed() < LIMIT, "open sockets do not hold up a stop");
+        assert_eq!(
+            self.task.await.expect("the server stops"),
+            Drained::All,
+            "no socket is aborted"
+        );
+        assert!(started.elapsed() < LIMIT, "open sockets do not delay shutdown");
     }
 }
 
-async fn say(socket: &mut WebSocketStream<TcpStream>, message: &Value) {
+async fn send(socket: &mut WebSocketStream<TcpStream>, message: &Value) {
     socket.send(Message::text(message.to_string())).await.expect("sent");
 }
 
-/// The next text, or the code that it was closed with.
-async fn hear(socket: &mut WebSocketStream<TcpStream>) -> Result<Value, u16> {
+/// Returns the next text message, or the close code.
+async fn receive(socket: &mut WebSocketStream<TcpStream>) -> Result<Value, u16> {
     loop {
         match timeout(LIMIT, socket.next())
             .await
             .expect("something in time")
-            .expect("not cut")
+            .expect("the socket is open")
             .expect("a message")
         {
             Message::Text(text) => return Ok(serde_json::from_str(text.as_str()).expect("JSON")),
@@ -68,28 +72,28 @@ async fn hear(socket: &mut WebSocketStream<TcpStream>) -> Result<Value, u16> {
     }
 }
 
-/// Makes files until the socket tells of one: nothing says when it has begun to listen.
+/// Creates files until the socket reports one, because `subscribe` is not acknowledged.
 async fn first_event(node: &Node, socket: &mut WebSocketStream<TcpStream>, folder: &str) -> Value {
     static FILES: AtomicU64 = AtomicU64::new(0);
     let limit = Instant::now() + LIMIT;
     loop {
-        assert!(Instant::now() < limit, "it tells of nothing");
+        assert!(Instant::now() < limit, "no event arrived");
         let number = FILES.fetch_add(1, Ordering::Relaxed);
         node.write(&format!("{folder}/first-{number}"), "x").await;
-        if let Ok(event) = timeout(Duration::from_millis(300), hear(socket)).await {
+        if let Ok(event) = timeout(Duration::from_millis(300), receive(socket)).await {
             return event.expect("an event");
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_subscribes_is_told_of_what_it_may_read() {
+async fn subscriber_receives_events_for_readable_workspaces() {
     let node = Node::start().await;
     let token = node.token().await;
     let server = Server::start(&node).await;
     for path in ["/ws/event", "/ws/events"] {
         let mut socket = server.connect(path).await;
-        say(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
+        send(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
         let event = first_event(&node, &mut socket, "common-files").await;
         assert_eq!(event["Type"], "CREATE", "{event}");
         assert!(
@@ -107,7 +111,7 @@ async fn who_subscribes_is_told_of_what_it_may_read() {
             node.dav("MOVE", &first, &[("destination", "/dav/common-files/moved")], "").await;
         assert!(moved.status.is_success(), "{}", moved.text());
         let event = loop {
-            let event = hear(&mut socket).await.expect("an event");
+            let event = receive(&mut socket).await.expect("an event");
             if event["Type"] != "CREATE" {
                 break event;
             }
@@ -119,29 +123,29 @@ async fn who_subscribes_is_told_of_what_it_may_read() {
         );
         assert_eq!(event["Source"]["Uuid"], event["Target"]["Uuid"], "it is the same node");
         let delete = json!({"Nodes": [{"Path": "common-files/moved"}], "RemovePermanently": true});
-        assert_eq!(node.rest(&token, ("POST", "/a/tree/delete"), &delete).await.status, 200);
-        assert_eq!(hear(&mut socket).await.expect("an event")["Type"], "DELETE");
-        say(&mut socket, &json!({"@type": "unsubscribe"})).await;
-        say(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
+        assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &delete).await.status, 200);
+        assert_eq!(receive(&mut socket).await.expect("an event")["Type"], "DELETE");
+        send(&mut socket, &json!({"@type": "unsubscribe"})).await;
+        send(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
         first_event(&node, &mut socket, "common-files").await;
     }
     let mut open = server.connect("/ws/event").await;
     let stopping = tokio::spawn(server.stop());
-    assert_eq!(hear(&mut open).await, Err(1001), "a node that stops says so");
+    assert_eq!(receive(&mut open).await, Err(1001), "shutdown sends a close frame");
     stopping.await.expect("it has stopped");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn homes_are_told_to_their_owners_only() {
+async fn personal_folder_events_reach_only_their_owner() {
     let node = Node::start().await;
     let (admin, bob) = (node.token().await, node.session_of("bob").await);
     let server = Server::start(&node).await;
     let mut bobs = server.connect("/ws/event").await;
-    say(&mut bobs, &json!({"@type": "subscribe", "jwt": bob})).await;
+    send(&mut bobs, &json!({"@type": "subscribe", "jwt": bob})).await;
     first_event(&node, &mut bobs, "common-files").await;
     let mut admins = server.connect("/ws/event").await;
-    say(&mut admins, &json!({"@type": "subscribe", "jwt": admin})).await;
+    send(&mut admins, &json!({"@type": "subscribe", "jwt": admin})).await;
     let event = first_event(&node, &mut admins, "personal-files").await;
     assert!(
         event["Target"]["Path"].as_str().is_some_and(|path| path.starts_with("personal-files/")),
@@ -149,12 +153,9 @@ async fn homes_are_told_to_their_owners_only() {
     );
     assert!(node.dav("PUT", "/dav/common-files/last", &[], "x").await.status.is_success());
     loop {
-        let event = hear(&mut bobs).await.expect("an event");
+        let event = receive(&mut bobs).await.expect("an event");
         let path = event["Target"]["Path"].as_str().unwrap_or_default().to_owned();
-        assert!(
-            path.starts_with("common-files/"),
-            "the administrator's own files are nobody else's: {event}"
-        );
+        assert!(path.starts_with("common-files/"), "personal files must stay private: {event}");
         if path == "common-files/last" {
             break;
         }
@@ -164,7 +165,7 @@ async fn homes_are_told_to_their_owners_only() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_understood_gets_an_error_and_an_end() {
+async fn invalid_message_gets_an_error_and_closes_the_socket() {
     let node = Node::start().await;
     let server = Server::start(&node).await;
     for (sent, word) in [
@@ -174,20 +175,20 @@ async fn what_is_not_understood_gets_an_error_and_an_end() {
         (json!(7), "JSON object"),
     ] {
         let mut socket = server.connect("/ws/event").await;
-        say(&mut socket, &sent).await;
-        let error = hear(&mut socket).await.expect("an error comes before the end");
+        send(&mut socket, &sent).await;
+        let error = receive(&mut socket).await.expect("an error comes before the end");
         assert_eq!(error["@type"], "error", "{sent}");
         assert!(
             error["error"].as_str().is_some_and(|error| error.contains(word)),
             "{sent}: {error}"
         );
-        assert_eq!(hear(&mut socket).await, Err(1008), "{sent}");
+        assert_eq!(receive(&mut socket).await, Err(1008), "{sent}");
     }
     let mut socket = server.connect("/ws/event").await;
     socket.send(Message::text("x".repeat(2_049))).await.expect("sent");
     let ended = timeout(LIMIT, async { while let Some(Ok(_)) = socket.next().await {} }).await;
     assert!(ended.is_ok(), "a message that is too long ends the socket");
-    let plain = node.rest("none", ("GET", "/ws/event"), &Value::Null).await;
+    let plain = node.rest("none", "GET", "/ws/event", &Value::Null).await;
     assert_eq!(
         (plain.status.as_u16(), plain.json()["Meta"]["code"].as_str()),
         (400, Some("bad-request")),
@@ -200,7 +201,7 @@ async fn what_is_not_understood_gets_an_error_and_an_end() {
         .into_iter()
         .filter(|line| line.action == "sign-in")
         .collect();
-    assert_eq!(tried.len(), 1, "of a wrong token the audit hears: {tried:?}");
+    assert_eq!(tried.len(), 1, "an invalid token is audited: {tried:?}");
     server.stop().await;
     node.stop().await;
 }

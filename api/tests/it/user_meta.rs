@@ -1,4 +1,4 @@
-//! What people note at nodes: who sees it, who finds it, who may change it.
+//! Tests who can read, search and change notes (user metadata).
 
 use axum::body::Body;
 use serde_json::{Value, json};
@@ -9,35 +9,44 @@ async fn uuid(node: &Node, token: &str, path: &str) -> String {
     node.stat(token, path).await["Uuid"].as_str().expect("an id").to_owned()
 }
 
-/// Notes values, or takes them away.
+/// Sets or removes values.
 async fn update(
     node: &Node,
     token: &str,
     operation: &str,
     values: &[(&str, &str, &str)],
 ) -> (u16, Value) {
-    let values: Vec<Value> =
-        values.iter().map(|(uuid, namespace, json)| json!({"NodeUuid": uuid, "Namespace": namespace, "JsonValue": json})).collect();
+    let values: Vec<Value> = values
+        .iter()
+        .map(|(uuid, namespace, json)| {
+            json!({
+                "NodeUuid": uuid,
+                "Namespace": namespace,
+                "JsonValue": json,
+            })
+        })
+        .collect();
     let answer = node
         .rest(
             token,
-            ("PUT", "/a/user-meta/update"),
+            "PUT",
+            "/a/user-meta/update",
             &json!({"MetaDatas": values, "Operation": operation}),
         )
         .await;
     (answer.status.as_u16(), answer.json())
 }
 
-/// The paths of what a search finds.
+/// Runs a search and returns the paths of the results.
 async fn found(node: &Node, token: &str, asked: Value) -> Vec<String> {
-    let answer = node.rest(token, ("POST", "/a/user-meta/search"), &asked).await;
+    let answer = node.rest(token, "POST", "/a/user-meta/search", &asked).await;
     assert_eq!(answer.status, 200, "{}", answer.text());
     let path = |meta: &Value| meta["ResolvedNode"]["Path"].as_str().expect("a path").to_owned();
     answer.json()["Metadatas"].as_array().expect("values").iter().map(path).collect()
 }
 
 async fn bookmarks(node: &Node, token: &str) -> Vec<String> {
-    let answer = node.rest(token, ("POST", "/a/user-meta/bookmarks"), &json!({"All": true})).await;
+    let answer = node.rest(token, "POST", "/a/user-meta/bookmarks", &json!({"All": true})).await;
     assert_eq!(answer.status, 200, "{}", answer.text());
     let body = answer.json();
     let nodes = body["Nodes"].as_array().expect("nodes");
@@ -49,7 +58,8 @@ async fn define(node: &Node, token: &str, namespace: Value) -> (u16, Value) {
     let answer = node
         .rest(
             token,
-            ("PUT", "/a/user-meta/namespace"),
+            "PUT",
+            "/a/user-meta/namespace",
             &json!({"Namespaces": [namespace], "Operation": "PUT"}),
         )
         .await;
@@ -57,7 +67,7 @@ async fn define(node: &Node, token: &str, namespace: Value) -> (u16, Value) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_tag_is_found_by_its_exact_value_by_who_may_read_the_node() {
+async fn tag_search_matches_exactly_and_respects_read_access() {
     let node = Node::start().await;
     let (token, bobs) = (node.token().await, node.session_of("bob").await);
     node.write("common-files/shared.txt", "x").await;
@@ -93,7 +103,7 @@ async fn a_tag_is_found_by_its_exact_value_by_who_may_read_the_node() {
     assert_eq!(
         found(&node, &bobs, exact()).await,
         ["common-files/shared.txt"],
-        "not what bob may not read"
+        "results exclude files that bob cannot read"
     );
     assert!(
         found(&node, &bobs, json!({"Namespace": "usermeta-tags", "JsonValue": "\"red\""}))
@@ -111,21 +121,13 @@ async fn a_tag_is_found_by_its_exact_value_by_who_may_read_the_node() {
         ["common-files/shared.txt"]
     );
     let hidden =
-        node.rest(&bobs, ("POST", "/a/user-meta/search"), &json!({"NodeUuids": [mine]})).await;
+        node.rest(&bobs, "POST", "/a/user-meta/search", &json!({"NodeUuids": [mine]})).await;
     assert_eq!(hidden.status, 404, "{}", hidden.text());
     assert_eq!(update(&node, &bobs, "PUT", &[(&mine, "usermeta-tags", "\"x\"")]).await.0, 404);
-    let searched = node
-        .rest(&bobs, ("POST", "/a/user-meta/search"), &json!({"Namespace": "content_lock"}))
-        .await;
-    assert_eq!(
-        searched.status,
-        400,
-        "what is not searchable is not silently empty: {}",
-        searched.text()
-    );
+    check_unindexed_search(&node, &bobs).await;
 
     let bulk = json!({"NodePaths": ["common-files/*"], "AllMetaProviders": true});
-    let listed = node.rest(&bobs, ("POST", "/a/meta/bulk/get"), &bulk).await.json();
+    let listed = node.rest(&bobs, "POST", "/a/meta/bulk/get", &bulk).await.json();
     assert_eq!(listed["Nodes"][1]["MetaStore"]["usermeta-tags"], "\"blue,red\"", "{listed}");
     assert_eq!(
         update(&node, &bobs, "PUT", &[(&shared, "usermeta-tags", "")]).await.0,
@@ -138,18 +140,40 @@ async fn a_tag_is_found_by_its_exact_value_by_who_may_read_the_node() {
     node.stop().await;
 }
 
+/// Checks that a namespace without an index cannot be searched.
+async fn check_unindexed_search(node: &Node, bobs: &str) {
+    let searched =
+        node.rest(bobs, "POST", "/a/user-meta/search", &json!({"Namespace": "content_lock"})).await;
+    assert_eq!(
+        searched.status,
+        400,
+        "searching an unindexed namespace is an error: {}",
+        searched.text()
+    );
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_noted_before_its_namespace_was_indexable_is_found_once_it_is() {
+async fn existing_notes_are_indexed_when_their_namespace_becomes_indexable() {
     let node = Node::start().await;
     let token = node.token().await;
-    let everybody = json!([{"Subject": "*", "Action": "READ", "Effect": "allow"}, {"Subject": "*", "Action": "WRITE", "Effect": "allow"}]);
-    let colour = |indexable| json!({"Namespace": "usermeta-colour", "Label": "Colour", "Indexable": indexable, "Policies": everybody});
+    let everybody = json!([
+        {"Subject": "*", "Action": "READ", "Effect": "allow"},
+        {"Subject": "*", "Action": "WRITE", "Effect": "allow"},
+    ]);
+    let colour = |indexable| {
+        json!({
+            "Namespace": "usermeta-colour",
+            "Label": "Colour",
+            "Indexable": indexable,
+            "Policies": everybody,
+        })
+    };
     assert_eq!(define(&node, &token, colour(false)).await.0, 200);
     node.write("common-files/f", "x").await;
     let id = uuid(&node, &token, "common-files/f").await;
     assert_eq!(update(&node, &token, "PUT", &[(&id, "usermeta-colour", "\"blue\"")]).await.0, 200);
     let blue = || json!({"Namespace": "usermeta-colour", "JsonValue": "\"blue\""});
-    let refused = node.rest(&token, ("POST", "/a/user-meta/search"), &blue()).await;
+    let refused = node.rest(&token, "POST", "/a/user-meta/search", &blue()).await;
     assert_eq!(refused.status, 400, "{}", refused.text());
     assert_eq!(define(&node, &token, colour(true)).await.0, 200);
     node.eventually("the note to be indexed", async || {
@@ -162,7 +186,7 @@ async fn what_was_noted_before_its_namespace_was_indexable_is_found_once_it_is()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn several_values_are_noted_all_or_none() {
+async fn several_values_are_set_atomically() {
     let node = Node::start().await;
     let token = node.token().await;
     node.write("common-files/a", "x").await;
@@ -173,7 +197,11 @@ async fn several_values_are_noted_all_or_none() {
         uuid(&node, &token, "common-files/b").await,
         uuid(&node, &token, "personal-files/c").await,
     ];
-    let stars = json!({"Namespace": "usermeta-stars", "Label": "Stars", "JsonDefinition": "{\"type\":\"stars_rate\"}"});
+    let stars = json!({
+        "Namespace": "usermeta-stars",
+        "Label": "Stars",
+        "JsonDefinition": "{\"type\":\"stars_rate\"}",
+    });
     assert_eq!(define(&node, &token, stars).await.0, 200);
     let (status, refused) = update(
         &node,
@@ -203,7 +231,7 @@ async fn several_values_are_noted_all_or_none() {
     );
     assert!(
         node.stat(&token, "common-files/a").await["MetaStore"].get("usermeta-stars").is_none(),
-        "nothing was noted"
+        "no value was set"
     );
     assert_eq!(
         update(
@@ -229,7 +257,7 @@ async fn several_values_are_noted_all_or_none() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bookmarks_are_their_users_and_end_with_the_node() {
+async fn bookmarks_are_private_and_deleted_with_their_node() {
     let node = Node::start().await;
     let (token, bobs) = (node.token().await, node.session_of("bob").await);
     node.write("common-files/a", "x").await;
@@ -251,7 +279,7 @@ async fn bookmarks_are_their_users_and_end_with_the_node() {
         "nobody else sees it"
     );
     let bulk = json!({"NodePaths": ["common-files/*"], "AllMetaProviders": true});
-    let listed = node.rest(&bobs, ("POST", "/a/meta/bulk/get"), &bulk).await.json();
+    let listed = node.rest(&bobs, "POST", "/a/meta/bulk/get", &bulk).await.json();
     assert_eq!(
         (
             &listed["Nodes"][0]["MetaStore"]["bookmark"],
@@ -263,18 +291,19 @@ async fn bookmarks_are_their_users_and_end_with_the_node() {
     assert_eq!(update(&node, &bobs, "DELETE", &[(&a, "bookmark", "")]).await.0, 200);
     assert_eq!(bookmarks(&node, &bobs).await, ["common-files/b"]);
     assert_eq!(node.dav("DELETE", "/dav/common-files/b", &[], Body::empty()).await.status, 204);
-    assert!(bookmarks(&node, &bobs).await.is_empty(), "what lies in the bin is not shown");
+    assert!(bookmarks(&node, &bobs).await.is_empty(), "recycled entries are hidden");
     let back = node
         .rest(
             &token,
-            ("POST", "/a/tree/restore"),
+            "POST",
+            "/a/tree/restore",
             &json!({"Nodes": [{"Path": "common-files/recycle_bin/b"}]}),
         )
         .await;
     assert_eq!(back.status, 200, "{}", back.text());
     assert_eq!(bookmarks(&node, &bobs).await, ["common-files/b"]);
     let for_good = json!({"Nodes": [{"Path": "common-files/b"}], "RemovePermanently": true});
-    assert_eq!(node.rest(&token, ("POST", "/a/tree/delete"), &for_good).await.status, 200);
+    assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &for_good).await.status, 200);
     assert!(bookmarks(&node, &bobs).await.is_empty());
     node.stop().await;
 }
@@ -285,13 +314,27 @@ async fn policies_of_a_namespace_decide_who_sees_and_who_changes() {
     let (token, bobs) = (node.token().await, node.session_of("bob").await);
     node.write("common-files/f", "x").await;
     let file = uuid(&node, &token, "common-files/f").await;
-    let policy = |action: &str, subject: &str| json!({"Action": action, "Subject": subject, "Effect": "allow"});
+    let policy = |action: &str, subject: &str| {
+        json!({
+            "Action": action,
+            "Subject": subject,
+            "Effect": "allow",
+        })
+    };
     let shown = json!({
-        "Namespace": "usermeta-state", "Label": "State", "Indexable": true,
-        "JsonDefinition": "{\"type\":\"choice\",\"data\":{\"items\":[{\"key\":\"open\",\"value\":\"Open\"}]}}",
+        "Namespace": "usermeta-state",
+        "Label": "State",
+        "Indexable": true,
+        "JsonDefinition": "{\"type\":\"choice\",\"data\":{\"items\":\
+            [{\"key\":\"open\",\"value\":\"Open\"}]}}",
         "Policies": [policy("READ", "*"), policy("WRITE", "profile:admin")],
     });
-    let secret = json!({"Namespace": "usermeta-secret", "Label": "Secret", "Indexable": true, "Policies": [policy("OWNER", "profile:admin")]});
+    let secret = json!({
+        "Namespace": "usermeta-secret",
+        "Label": "Secret",
+        "Indexable": true,
+        "Policies": [policy("OWNER", "profile:admin")],
+    });
     assert_eq!(define(&node, &bobs, shown.clone()).await.0, 403, "only administrators define");
     assert_eq!(
         (define(&node, &token, shown).await.0, define(&node, &token, secret).await.0),
@@ -310,50 +353,13 @@ async fn policies_of_a_namespace_decide_who_sees_and_who_changes() {
         "none of the choices"
     );
 
-    let names = async |token: &str| -> Vec<String> {
-        let listed = node.rest(token, ("GET", "/a/user-meta/namespace"), &Value::Null).await.json();
-        listed["Namespaces"]
-            .as_array()
-            .expect("namespaces")
-            .iter()
-            .map(|one| one["Namespace"].as_str().expect("a name").to_owned())
-            .collect()
-    };
-    assert!(
-        names(&token).await.contains(&"usermeta-secret".to_owned())
-            && names(&bobs).await.contains(&"usermeta-state".to_owned())
-    );
-    assert!(!names(&bobs).await.contains(&"usermeta-secret".to_owned()));
-    let seen = node.stat(&bobs, "common-files/f").await["MetaStore"].clone();
-    assert_eq!((&seen["usermeta-state"], seen.get("usermeta-secret")), (&json!("\"open\""), None));
-    let listed = node
-        .rest(
-            &bobs,
-            ("POST", "/a/meta/bulk/get"),
-            &json!({"NodePaths": ["common-files/*"], "AllMetaProviders": true}),
-        )
-        .await
-        .json();
-    assert!(listed["Nodes"][0]["MetaStore"].get("usermeta-secret").is_none(), "{listed}");
-    assert_eq!(found(&node, &bobs, json!({"NodeUuids": [file]})).await.len(), 1);
-    let (status, refused) =
-        update(&node, &bobs, "PUT", &[(&file, "usermeta-state", "\"open\"")]).await;
-    assert_eq!((status, &refused["Meta"]["code"]), (403, &json!("forbidden")), "{refused}");
-    assert_eq!(
-        update(&node, &bobs, "PUT", &[(&file, "usermeta-secret", "1")]).await.0,
-        404,
-        "as if it were not there"
-    );
-    let searched = node
-        .rest(&bobs, ("POST", "/a/user-meta/search"), &json!({"Namespace": "usermeta-secret"}))
-        .await;
-    assert_eq!(searched.status, 404, "{}", searched.text());
+    check_restricted_access(&node, &token, &bobs, &file).await;
 
     let drop = json!({"Namespaces": [{"Namespace": "usermeta-state"}], "Operation": "DELETE"});
-    assert_eq!(node.rest(&token, ("PUT", "/a/user-meta/namespace"), &drop).await.status, 200);
+    assert_eq!(node.rest(&token, "PUT", "/a/user-meta/namespace", &drop).await.status, 200);
     assert!(
         node.stat(&token, "common-files/f").await["MetaStore"].get("usermeta-state").is_none(),
-        "what nothing defines is not shown"
+        "values of a deleted namespace are hidden"
     );
     for bad in [
         json!({"Namespace": "bookmark"}),
@@ -364,6 +370,61 @@ async fn policies_of_a_namespace_decide_who_sees_and_who_changes() {
         assert!(matches!(refused.0, 400 | 403), "{bad}: {refused:?}");
     }
     node.stop().await;
+}
+
+/// Checks that bob can only read `usermeta-state`, and cannot see `usermeta-secret` at all.
+async fn check_restricted_access(node: &Node, token: &str, bobs: &str, file: &str) {
+    let names = async |token: &str| -> Vec<String> {
+        let listed = node.rest(token, "GET", "/a/user-meta/namespace", &Value::Null).await.json();
+        listed["Namespaces"]
+            .as_array()
+            .expect("namespaces")
+            .iter()
+            .map(|one| one["Namespace"].as_str().expect("a name").to_owned())
+            .collect()
+    };
+    assert!(
+        names(token).await.contains(&"usermeta-secret".to_owned())
+            && names(bobs).await.contains(&"usermeta-state".to_owned()),
+        "readable namespaces are listed"
+    );
+    assert!(
+        !names(bobs).await.contains(&"usermeta-secret".to_owned()),
+        "the secret namespace is not listed"
+    );
+    let seen = node.stat(bobs, "common-files/f").await["MetaStore"].clone();
+    assert_eq!(
+        (&seen["usermeta-state"], seen.get("usermeta-secret")),
+        (&json!("\"open\""), None),
+        "stat hides the secret"
+    );
+    let listed = node
+        .rest(
+            bobs,
+            "POST",
+            "/a/meta/bulk/get",
+            &json!({"NodePaths": ["common-files/*"], "AllMetaProviders": true}),
+        )
+        .await
+        .json();
+    assert!(listed["Nodes"][0]["MetaStore"].get("usermeta-secret").is_none(), "{listed}");
+    assert_eq!(
+        found(node, bobs, json!({"NodeUuids": [file]})).await.len(),
+        1,
+        "search hides the secret"
+    );
+    let (status, refused) =
+        update(node, bobs, "PUT", &[(file, "usermeta-state", "\"open\"")]).await;
+    assert_eq!((status, &refused["Meta"]["code"]), (403, &json!("forbidden")), "{refused}");
+    assert_eq!(
+        update(node, bobs, "PUT", &[(file, "usermeta-secret", "1")]).await.0,
+        404,
+        "as if it were not there"
+    );
+    let searched = node
+        .rest(bobs, "POST", "/a/user-meta/search", &json!({"Namespace": "usermeta-secret"}))
+        .await;
+    assert_eq!(searched.status, 404, "{}", searched.text());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -378,18 +439,18 @@ async fn a_content_lock_taken_as_metadata_stops_others() {
     assert_eq!(
         update(&node, &token, "PUT", &[(&file, "usermeta-tags", "\"a\"")]).await.0,
         423,
-        "nor is it tagged"
+        "the lock also blocks tagging"
     );
     assert_eq!(update(&node, &token, "PUT", &[(&file, "content_lock", "\"admin\"")]).await.0, 423);
     assert_eq!(
         update(&node, &token, "DELETE", &[(&file, "content_lock", "")]).await.0,
         423,
-        "nobody else gives it back"
+        "only the holder can release it"
     );
     assert_eq!(
         update(&node, &bobs, "PUT", &[(&file, "usermeta-tags", "\"b\"")]).await.0,
         200,
-        "its owner goes on"
+        "the holder can still write"
     );
     assert_eq!(update(&node, &bobs, "DELETE", &[(&file, "content_lock", "")]).await.0, 200);
     assert_eq!(node.dav("PUT", "/dav/common-files/f", &[], "mine").await.status, 204);
@@ -398,16 +459,16 @@ async fn a_content_lock_taken_as_metadata_stops_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn known_tags_are_listed_added_and_forgotten() {
+async fn tags_are_listed_added_and_removed() {
     let node = Node::start().await;
     let (token, bobs) = (node.token().await, node.session_of("bob").await);
     let tags = async || {
-        node.rest(&bobs, ("GET", "/a/user-meta/tags/usermeta-tags"), &Value::Null).await.json()["Tags"].clone()
+        let listed = node.rest(&bobs, "GET", "/a/user-meta/tags/usermeta-tags", &Value::Null).await;
+        listed.json()["Tags"].clone()
     };
     for tag in ["red", "blue", "two words"] {
-        let added = node
-            .rest(&bobs, ("POST", "/a/user-meta/tags/usermeta-tags"), &json!({"Tag": tag}))
-            .await;
+        let added =
+            node.rest(&bobs, "POST", "/a/user-meta/tags/usermeta-tags", &json!({"Tag": tag})).await;
         assert_eq!(
             (added.status.as_u16(), &added.json()["Success"]),
             (200, &json!(true)),
@@ -418,7 +479,7 @@ async fn known_tags_are_listed_added_and_forgotten() {
     assert_eq!(tags().await, json!(["blue", "red", "two words"]));
     for bad in ["", "a,b"] {
         assert_eq!(
-            node.rest(&bobs, ("POST", "/a/user-meta/tags/usermeta-tags"), &json!({"Tag": bad}))
+            node.rest(&bobs, "POST", "/a/user-meta/tags/usermeta-tags", &json!({"Tag": bad}))
                 .await
                 .status,
             400,
@@ -426,47 +487,48 @@ async fn known_tags_are_listed_added_and_forgotten() {
         );
     }
     assert_eq!(
-        node.rest(&bobs, ("DELETE", "/a/user-meta/tags/usermeta-tags/red"), &Value::Null)
+        node.rest(&bobs, "DELETE", "/a/user-meta/tags/usermeta-tags/red", &Value::Null)
             .await
             .status,
         403
     );
     assert_eq!(
-        node.rest(&token, ("DELETE", "/a/user-meta/tags/usermeta-tags/two%20words"), &Value::Null)
+        node.rest(&token, "DELETE", "/a/user-meta/tags/usermeta-tags/two%20words", &Value::Null)
             .await
             .status,
         200
     );
     assert_eq!(tags().await, json!(["blue", "red"]));
     assert_eq!(
-        node.rest(&token, ("DELETE", "/a/user-meta/tags/usermeta-tags/*"), &Value::Null)
-            .await
-            .status,
+        node.rest(&token, "DELETE", "/a/user-meta/tags/usermeta-tags/*", &Value::Null).await.status,
         200
     );
     assert_eq!(tags().await, json!([]));
     assert_eq!(
-        node.rest(&bobs, ("GET", "/a/user-meta/tags/bookmark"), &Value::Null).await.status,
+        node.rest(&bobs, "GET", "/a/user-meta/tags/bookmark", &Value::Null).await.status,
         400,
         "no namespace of tags"
     );
     assert_eq!(
-        node.rest(&bobs, ("GET", "/a/user-meta/tags/usermeta-none"), &Value::Null).await.status,
+        node.rest(&bobs, "GET", "/a/user-meta/tags/usermeta-none", &Value::Null).await.status,
         404
     );
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn programs_note_what_they_like_but_not_under_the_servers_own_names() {
+async fn clients_can_set_any_namespace_except_reserved_ones() {
     let node = Node::start().await;
     let token = node.token().await;
     node.write("common-files/f", "x").await;
     let set = async |values: Value| {
-        node.rest(&token, ("POST", "/a/meta/set/common-files/f"), &json!({"Metadatas": values}))
-            .await
+        node.rest(&token, "POST", "/a/meta/set/common-files/f", &json!({"Metadatas": values})).await
     };
-    let done = set(json!([{"Namespace": "own", "JsonMeta": "{\"a\":[1]}"}, {"Namespace": "more", "JsonMeta": "true"}])).await;
+    let done = set(json!([
+        {"Namespace": "own", "JsonMeta": "{\"a\":[1]}"},
+        {"Namespace": "more", "JsonMeta": "true"},
+    ]))
+    .await;
     assert_eq!(
         (done.status.as_u16(), &done.json()["MetaStore"]["own"]),
         (200, &json!("{\"a\":[1]}")),
@@ -474,7 +536,11 @@ async fn programs_note_what_they_like_but_not_under_the_servers_own_names() {
         done.text()
     );
     for reserved in ["pydio:recycle_restore", "skep:blake3", "name", "repository_id", "ws_root"] {
-        let refused = set(json!([{"Namespace": "own", "JsonMeta": "1"}, {"Namespace": reserved, "JsonMeta": "\"x\""}])).await;
+        let refused = set(json!([
+            {"Namespace": "own", "JsonMeta": "1"},
+            {"Namespace": reserved, "JsonMeta": "\"x\""},
+        ]))
+        .await;
         assert_eq!(
             (refused.status.as_u16(), &refused.json()["Meta"]["code"]),
             (403, &json!("forbidden")),
@@ -484,16 +550,16 @@ async fn programs_note_what_they_like_but_not_under_the_servers_own_names() {
     }
     assert_eq!(set(json!([{"Namespace": "own", "JsonMeta": "no json"}])).await.status, 400);
     let some = node
-        .rest(&token, ("POST", "/a/meta/get/common-files/f"), &json!({"Namespace": ["own"]}))
+        .rest(&token, "POST", "/a/meta/get/common-files/f", &json!({"Namespace": ["own"]}))
         .await
         .json();
     assert_eq!(
         (&some["MetaStore"]["own"], some["MetaStore"].get("more")),
         (&json!("{\"a\":[1]}"), None),
-        "as it was before what was refused"
+        "rejected requests changed nothing"
     );
     let gone = node
-        .rest(&token, ("POST", "/a/meta/delete/common-files/f"), &json!({"Namespace": ["own"]}))
+        .rest(&token, "POST", "/a/meta/delete/common-files/f", &json!({"Namespace": ["own"]}))
         .await;
     assert_eq!(
         (gone.status.as_u16(), gone.json()["MetaStore"].get("own")),
@@ -503,7 +569,7 @@ async fn programs_note_what_they_like_but_not_under_the_servers_own_names() {
     );
     assert_eq!(gone.json()["MetaStore"]["more"], "true");
     assert_eq!(
-        node.rest(&token, ("POST", "/a/meta/get/common-files/none"), &json!({})).await.status,
+        node.rest(&token, "POST", "/a/meta/get/common-files/none", &json!({})).await.status,
         404
     );
     node.stop().await;

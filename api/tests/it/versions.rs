@@ -1,12 +1,12 @@
-//! The versions of a file by its id: listed, used again, described and deleted; and what is said of those that are not there.
+//! Tests listing, restoring, describing and deleting versions, and the errors for missing ones.
 
 use axum::body::Body;
 use serde_json::{Value, json};
 
-use crate::asking::now;
 use crate::harness::Node;
+use crate::shortcuts::now;
 
-/// A file with three versions; its id and theirs, newest first.
+/// Creates a file with three versions. Returns its id and the version ids, newest first.
 async fn three(node: &Node, token: &str) -> (String, Vec<String>) {
     for text in ["one", "two two", "three"] {
         node.write("common-files/v.txt", text).await;
@@ -17,7 +17,7 @@ async fn three(node: &Node, token: &str) -> (String, Vec<String>) {
 }
 
 async fn list(node: &Node, token: &str, uuid: &str) -> Value {
-    let listed = node.rest(token, ("POST", &format!("/n/node/{uuid}/versions")), &json!({})).await;
+    let listed = node.rest(token, "POST", &format!("/n/node/{uuid}/versions"), &json!({})).await;
     assert_eq!(listed.status, 200, "{}", listed.text());
     listed.json()["Versions"].clone()
 }
@@ -32,7 +32,7 @@ fn ids(versions: &Value) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn versions_are_listed_used_described_and_deleted() {
+async fn versions_are_listed_restored_described_and_deleted() {
     let node = Node::start().await;
     let token = node.token().await;
     let (uuid, versions) = three(&node, &token).await;
@@ -48,7 +48,8 @@ async fn versions_are_listed_used_described_and_deleted() {
     let paged = node
         .rest(
             &token,
-            ("POST", &format!("/n/node/{uuid}/versions")),
+            "POST",
+            &format!("/n/node/{uuid}/versions"),
             &json!({"Offset": 1, "Limit": 1}),
         )
         .await
@@ -62,14 +63,14 @@ async fn versions_are_listed_used_described_and_deleted() {
 
     let of = |version: &str, more: &str| format!("/n/node/{uuid}/versions/{version}{more}");
     let described =
-        node.rest(&token, ("PATCH", &of(old, "")), &json!({"Description": "the first"})).await;
+        node.rest(&token, "PATCH", &of(old, ""), &json!({"Description": "the first"})).await;
     assert_eq!(
         (described.status.as_u16(), &described.json()["Version"]["Description"]),
         (200, &json!("the first")),
         "{}",
         described.text()
     );
-    let promoted = node.rest(&token, ("POST", &of(old, "/promote")), &Value::Null).await;
+    let promoted = node.rest(&token, "POST", &of(old, "/promote"), &Value::Null).await;
     assert_eq!(
         (promoted.status.as_u16(), &promoted.json()["Version"]["Number"]),
         (200, &json!("4")),
@@ -79,14 +80,11 @@ async fn versions_are_listed_used_described_and_deleted() {
     assert_eq!(node.read("common-files/v.txt").await, Ok("one".to_owned()));
     let head = promoted.json()["Version"]["VersionId"].as_str().expect("an id").to_owned();
     assert_eq!(
-        node.rest(&token, ("DELETE", &of(&head, "")), &Value::Null).await.status,
+        node.rest(&token, "DELETE", &of(&head, ""), &Value::Null).await.status,
         409,
         "the current one stays"
     );
-    assert_eq!(
-        node.rest(&token, ("DELETE", &of(&versions[1], "")), &Value::Null).await.status,
-        200
-    );
+    assert_eq!(node.rest(&token, "DELETE", &of(&versions[1], ""), &Value::Null).await.status, 200);
     assert_eq!(
         ids(&list(&node, &token, &uuid).await),
         [&head, &versions[0], old].map(String::clone)
@@ -108,20 +106,20 @@ async fn versions_are_listed_used_described_and_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_kept_is_told_from_what_never_was() {
+async fn deleted_versions_return_410_and_unknown_ones_404() {
     let node = Node::start().await;
     let token = node.token().await;
     let (uuid, versions) = three(&node, &token).await;
     let unknown = "01234567-89ab-cdef-0123-456789abcdef";
     let of = |version: &str| format!("/n/node/{uuid}/versions/{version}/promote");
     assert_eq!(node.read(&format!("common-files/v.txt?versionId={unknown}")).await, Err(404));
-    assert_eq!(node.rest(&token, ("POST", &of(unknown)), &Value::Null).await.status, 404);
-    assert_eq!(node.rest(&token, ("POST", &of("soon")), &Value::Null).await.status, 400);
+    assert_eq!(node.rest(&token, "POST", &of(unknown), &Value::Null).await.status, 404);
+    assert_eq!(node.rest(&token, "POST", &of("soon"), &Value::Null).await.status, 400);
 
     let then = now();
     node.write("common-files/v.txt", "four").await;
     let deleted = node
-        .rest(&token, ("DELETE", &format!("/n/node/{uuid}/versions/{}", versions[0])), &Value::Null)
+        .rest(&token, "DELETE", &format!("/n/node/{uuid}/versions/{}", versions[0]), &Value::Null)
         .await;
     assert_eq!(deleted.status, 200, "{}", deleted.text());
     for way in [
@@ -132,15 +130,17 @@ async fn what_is_not_kept_is_told_from_what_never_was() {
         assert_eq!(gone.status, 410, "{way}: {}", gone.text());
         assert!(gone.text().contains("Keep all"), "the policy is named: {}", gone.text());
     }
-    let promoted = node.rest(&token, ("POST", &of(&versions[0])), &Value::Null).await;
+    let promoted = node.rest(&token, "POST", &of(&versions[0]), &Value::Null).await;
     assert_eq!(promoted.status, 410, "{}", promoted.text());
     assert!(
         promoted.json()["Detail"].as_str().is_some_and(|why| why.contains("Keep all")),
         "{}",
         promoted.text()
     );
-    let revert = json!({"Operations": [{"Type": "REVERT", "Path": "common-files/v.txt", "VersionId": versions[0]}]});
-    let batch = node.rest(&token, ("POST", "/a/tree/batch"), &revert).await;
+    let revert = json!({
+        "Operations": [{"Type": "REVERT", "Path": "common-files/v.txt", "VersionId": versions[0]}],
+    });
+    let batch = node.rest(&token, "POST", "/a/tree/batch", &revert).await;
     assert_eq!(batch.status, 410, "{}", batch.text());
     assert!(
         batch.json()["Detail"].as_str().is_some_and(|why| why.contains("Keep all")),
@@ -155,20 +155,15 @@ async fn what_is_not_kept_is_told_from_what_never_was() {
         .expect("an id")
         .to_owned();
     assert_eq!(
-        node.rest(&bobs, ("POST", &format!("/n/node/{mine}/versions")), &json!({})).await.status,
+        node.rest(&bobs, "POST", &format!("/n/node/{mine}/versions"), &json!({})).await.status,
         404,
         "as if it were not there"
     );
     node.stop().await;
 }
 
-/// A request with a key that makes it repeatable.
-async fn repeatable(
-    node: &Node,
-    token: &str,
-    (path, key): (&str, &str),
-    body: &Value,
-) -> (u16, Value) {
+/// Sends a POST request with an idempotency key.
+async fn repeatable(node: &Node, token: &str, path: &str, key: &str, body: &Value) -> (u16, Value) {
     let request = http::Request::builder()
         .method("POST")
         .uri(path)
@@ -181,14 +176,14 @@ async fn repeatable(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_repeated_request_is_done_once_and_answered_alike() {
+async fn retry_is_executed_once_and_gets_the_same_response() {
     let node = Node::start().await;
     let token = node.token().await;
     let (uuid, versions) = three(&node, &token).await;
     let promote = format!("/n/node/{uuid}/versions/{}/promote", versions[2]);
     let (first, second) = (
-        repeatable(&node, &token, (&promote, "k1"), &json!({})).await,
-        repeatable(&node, &token, (&promote, "k1"), &json!({})).await,
+        repeatable(&node, &token, &promote, "k1", &json!({})).await,
+        repeatable(&node, &token, &promote, "k1", &json!({})).await,
     );
     assert_eq!(
         (first.0, &first.1["Version"]["VersionId"]),
@@ -203,8 +198,8 @@ async fn a_repeated_request_is_done_once_and_answered_alike() {
 
     let folder = json!({"Nodes": [{"Path": "common-files/once", "Type": "COLLECTION"}]});
     let (made, again) = (
-        repeatable(&node, &token, ("/a/tree/create", "k2"), &folder).await,
-        repeatable(&node, &token, ("/a/tree/create", "k2"), &folder).await,
+        repeatable(&node, &token, "/a/tree/create", "k2", &folder).await,
+        repeatable(&node, &token, "/a/tree/create", "k2", &folder).await,
     );
     assert_eq!(
         (made.0, &made.1["Children"][0]["Uuid"]),
@@ -214,13 +209,13 @@ async fn a_repeated_request_is_done_once_and_answered_alike() {
     assert_eq!(made.0, 200);
     let other =
         json!({"Nodes": [{"Path": "common-files/once", "Type": "COLLECTION", "MTime": "5"}]});
-    let reused = repeatable(&node, &token, ("/a/tree/create", "k2"), &other).await;
+    let reused = repeatable(&node, &token, "/a/tree/create", "k2", &other).await;
     assert_eq!(
         (reused.0, &reused.1["Meta"]["code"]),
         (422, &json!("idempotency-key-reused")),
         "{reused:?}"
     );
-    let new_key = repeatable(&node, &token, ("/a/tree/create", "k3"), &folder).await;
-    assert_eq!(new_key.0, 409, "another request meets what is there");
+    let new_key = repeatable(&node, &token, "/a/tree/create", "k3", &folder).await;
+    assert_eq!(new_key.0, 409, "a new key executes the request again");
     node.stop().await;
 }

@@ -1,19 +1,22 @@
-//! The web page: sign in, make, upload, download, delete, sign out.
+//! Tests the web UI: signing in, creating folders, uploading, downloading, deleting and signing
+//! out.
 
 use axum::body::Body;
 use http::Request;
 use skep_api::app::AppOptions;
 
-use crate::harness::{Answer, Node, PASSWORD};
+use crate::harness::{Node, PASSWORD, TestResponse};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
 async fn send(
     node: &Node,
-    (method, path): (&str, &str),
-    (cookie, kind): (&str, &str),
+    method: &str,
+    path: &str,
+    cookie: &str,
+    kind: &str,
     body: impl Into<Body>,
-) -> Answer {
+) -> TestResponse {
     let request = Request::builder()
         .method(method)
         .uri(path)
@@ -31,29 +34,30 @@ fn proof_of(page: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_person_signs_in_and_works_with_files() {
     let node = Node::start().await;
-    let start = send(&node, ("GET", "/"), ("", FORM), "").await;
+    let start = send(&node, "GET", "/", "", FORM, "").await;
     assert!(start.text().contains("type=\"password\""), "{}", start.text());
-    let wrong = send(&node, ("POST", "/web/login"), ("", FORM), "login=admin&password=no").await;
+    let wrong = send(&node, "POST", "/web/login", "", FORM, "login=admin&password=no").await;
     assert_eq!(wrong.status, 401);
     let password = PASSWORD.replace(' ', "+");
     let signed =
-        send(&node, ("POST", "/web/login"), ("", FORM), format!("login=admin&password={password}"))
+        send(&node, "POST", "/web/login", "", FORM, format!("login=admin&password={password}"))
             .await;
     assert_eq!(signed.status, 303, "{}", signed.text());
     let cookie = signed.header("set-cookie").split(';').next().expect("a cookie").to_owned();
     assert!(signed.header("set-cookie").contains("HttpOnly; SameSite=Strict"));
 
-    let home = send(&node, ("GET", "/"), (&cookie, FORM), "").await;
+    let home = send(&node, "GET", "/", &cookie, FORM, "").await;
     assert!(home.text().contains("/web/browse/common%2Dfiles"), "{}", home.text());
     let proof = proof_of(&home.text());
     let forged =
-        send(&node, ("POST", "/web/folder/common-files"), (&cookie, FORM), "name=x&proof=forged")
-            .await;
+        send(&node, "POST", "/web/folder/common-files", &cookie, FORM, "name=x&proof=forged").await;
     assert_eq!(forged.status, 403);
     let made = send(
         &node,
-        ("POST", "/web/folder/common-files"),
-        (&cookie, FORM),
+        "POST",
+        "/web/folder/common-files",
+        &cookie,
+        FORM,
         format!("name=new+folder&proof={proof}"),
     )
     .await;
@@ -63,33 +67,77 @@ async fn a_person_signs_in_and_works_with_files() {
         "{}",
         made.text()
     );
+    check_uploads(&node, &cookie, &proof).await;
+    let listed =
+        send(&node, "GET", "/web/browse/common-files/new%20folder", &cookie, FORM, "").await;
+    assert!(
+        listed.text().contains("up.txt") && !listed.text().contains("cut.txt"),
+        "{}",
+        listed.text()
+    );
+    let got =
+        send(&node, "GET", "/web/file/common-files/new%20folder/up.txt", &cookie, FORM, "").await;
+    assert_eq!(
+        (got.text().as_str(), got.header("content-disposition").starts_with("attachment")),
+        ("uploaded", true)
+    );
+    assert!(send(&node, "GET", "/web/nodes", &cookie, FORM, "").await.text().contains("n1"));
+
+    let deleted = send(
+        &node,
+        "POST",
+        "/web/delete/common-files/new%20folder",
+        &cookie,
+        FORM,
+        format!("proof={proof}"),
+    )
+    .await;
+    assert_eq!(deleted.status, 303, "{}", deleted.text());
+    let gone = send(&node, "GET", "/web/browse/common-files/new%20folder", &cookie, FORM, "").await;
+    assert_eq!(gone.status, 404);
+    assert!(gone.text().contains("<p class=\"wrong\""), "{}", gone.text());
+    assert_eq!(
+        send(&node, "POST", "/web/logout", &cookie, FORM, format!("proof={proof}")).await.status,
+        303
+    );
+    assert_eq!(send(&node, "GET", "/", &cookie, FORM, "").await.status, 401);
+    node.stop().await;
+}
+
+/// Uploads `up.txt`, and checks that truncated and oversized forms are rejected.
+async fn check_uploads(node: &Node, cookie: &str, proof: &str) {
     let boundary = "multipart/form-data; boundary=B";
     let upload = format!(
-        "--B\r\nContent-Disposition: form-data; name=\"proof\"\r\n\r\n{proof}\r\n--B\r\nContent-Disposition: form-data; name=\"file\"; \
-         filename=\"up.txt\"\r\nContent-Type: text/plain\r\n\r\nuploaded\r\n--B--\r\n"
+        "--B\r\nContent-Disposition: form-data; name=\"proof\"\r\n\r\n{proof}\r\n--B\r\n\
+         Content-Disposition: form-data; name=\"file\"; filename=\"up.txt\"\r\n\
+         Content-Type: text/plain\r\n\r\nuploaded\r\n--B--\r\n"
     );
     let uploaded = send(
-        &node,
-        ("POST", "/web/upload/common-files/new%20folder"),
-        (&cookie, boundary),
+        node,
+        "POST",
+        "/web/upload/common-files/new%20folder",
+        cookie,
+        boundary,
         upload.clone(),
     )
     .await;
     assert_eq!(uploaded.status, 303, "{}", uploaded.text());
     let cut = upload.get(..upload.len() - 12).expect("longer").replace("up.txt", "cut.txt");
     assert_eq!(
-        send(&node, ("POST", "/web/upload/common-files/new%20folder"), (&cookie, boundary), cut)
+        send(node, "POST", "/web/upload/common-files/new%20folder", cookie, boundary, cut)
             .await
             .status,
-        400
+        400,
+        "truncated form"
     );
     let long = format!(
         "--B\r\nContent-Disposition: form-data; name=\"proof\"\r\n\r\n{}\r\n--B--\r\n",
         "a".repeat(1_025)
     );
     assert_eq!(
-        send(&node, ("POST", "/web/upload/common-files"), (&cookie, boundary), long).await.status,
-        413
+        send(node, "POST", "/web/upload/common-files", cookie, boundary, long).await.status,
+        413,
+        "oversized proof"
     );
     let endless = format!("--B\r\nContent-Disposition: form-data; name=\"{}", "a".repeat(1 << 20));
     let pieces = endless
@@ -99,51 +147,14 @@ async fn a_person_signs_in_and_works_with_files() {
         .collect::<Vec<_>>();
     let endless = Body::from_stream(futures_util::stream::iter(pieces));
     assert_eq!(
-        send(&node, ("POST", "/web/upload/common-files"), (&cookie, boundary), endless)
-            .await
-            .status,
-        400
+        send(node, "POST", "/web/upload/common-files", cookie, boundary, endless).await.status,
+        400,
+        "oversized field header"
     );
-    let listed =
-        send(&node, ("GET", "/web/browse/common-files/new%20folder"), (&cookie, FORM), "").await;
-    assert!(
-        listed.text().contains("up.txt") && !listed.text().contains("cut.txt"),
-        "{}",
-        listed.text()
-    );
-    let got =
-        send(&node, ("GET", "/web/file/common-files/new%20folder/up.txt"), (&cookie, FORM), "")
-            .await;
-    assert_eq!(
-        (got.text().as_str(), got.header("content-disposition").starts_with("attachment")),
-        ("uploaded", true)
-    );
-    assert!(send(&node, ("GET", "/web/nodes"), (&cookie, FORM), "").await.text().contains("n1"));
-
-    let deleted = send(
-        &node,
-        ("POST", "/web/delete/common-files/new%20folder"),
-        (&cookie, FORM),
-        format!("proof={proof}"),
-    )
-    .await;
-    assert_eq!(deleted.status, 303, "{}", deleted.text());
-    let gone =
-        send(&node, ("GET", "/web/browse/common-files/new%20folder"), (&cookie, FORM), "").await;
-    assert_eq!(gone.status, 404);
-    assert!(gone.text().contains("<p class=\"wrong\""), "{}", gone.text());
-    assert_eq!(
-        send(&node, ("POST", "/web/logout"), (&cookie, FORM), format!("proof={proof}"))
-            .await
-            .status,
-        303
-    );
-    assert_eq!(send(&node, ("GET", "/"), (&cookie, FORM), "").await.status, 401);
-    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_session_cookie_is_only_sent_by_https_where_a_proxy_ends_tls() {
+async fn session_cookie_is_secure_behind_a_tls_proxy() {
     let options = AppOptions {
         public_url: Some("https://files.example.org".to_owned()),
         ..AppOptions::default()
@@ -151,7 +162,7 @@ async fn a_session_cookie_is_only_sent_by_https_where_a_proxy_ends_tls() {
     let node = Node::start_with(options).await;
     let password = PASSWORD.replace(' ', "+");
     let signed =
-        send(&node, ("POST", "/web/login"), ("", FORM), format!("login=admin&password={password}"))
+        send(&node, "POST", "/web/login", "", FORM, format!("login=admin&password={password}"))
             .await;
     assert!(signed.header("set-cookie").ends_with("; Secure"), "{:?}", signed.headers);
     node.stop().await;

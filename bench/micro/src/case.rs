@@ -1,21 +1,21 @@
-//! One piece of work that is measured, with all that it needs made beforehand.
+//! A microbenchmark case: an unmeasured setup step and the work to measure.
 
 use std::any::Any;
 use std::fmt;
 use std::hint::black_box;
 
-/// Work that is ready to be done. What is left of it afterwards is handed out, so that taking it apart is not measured.
-pub(crate) type Work = Box<dyn FnMut() -> Left>;
+/// Prepared work. It returns its output, so that dropping the output is not measured.
+pub(crate) type PreparedWork = Box<dyn FnMut() -> WorkOutput>;
 
-/// What is left of work, if anything.
-pub(crate) type Left = Option<Box<dyn Any>>;
+/// The output of the work, if any.
+pub(crate) type WorkOutput = Option<Box<dyn Any>>;
 
-/// What one run of a case goes through, so that its time can be told as a rate.
+/// The amount that one run of a case processes, used to report throughput.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Amount {
-    /// Bytes.
+    /// A number of bytes.
     Bytes(u64),
-    /// Things: keys, commands, rows.
+    /// A number of items, such as keys, commands or rows.
     Things(u64),
 }
 
@@ -24,11 +24,12 @@ pub struct Case {
     pub(crate) name: &'static str,
     pub(crate) amount: Amount,
     pub(crate) is_used_up: bool,
-    prepare: Box<dyn Fn() -> Work>,
+    prepare: Box<dyn Fn() -> PreparedWork>,
 }
 
 impl Case {
-    /// Work that can be done again and again with what `prepare` made once. The name is `group/work`.
+    /// Creates a case that calls `prepare` once and reuses the work for every run. The name has the
+    /// form `group/work`.
     pub fn repeated<W: FnMut() + 'static>(
         name: &'static str,
         amount: Amount,
@@ -40,15 +41,16 @@ impl Case {
                 work();
                 None
             };
-            Box::new(again) as Work
+            Box::new(again) as PreparedWork
         };
         Self { name, amount, is_used_up: false, prepare: Box::new(prepare) }
     }
 
-    /// Work that uses up what `prepare` makes, or makes it grow: it is prepared anew for each run. What it returns is dropped unmeasured.
+    /// Creates a case that calls `prepare` before every run, for work that consumes or grows its
+    /// input. The output is dropped outside the measurement.
     ///
     /// # Panics
-    /// If prepared work is done twice, which [`run`](crate::run) does not.
+    /// If the prepared work is run twice, which [`run`](crate::run) never does.
     pub fn once<L: 'static, W: FnOnce() -> L + 'static>(
         name: &'static str,
         amount: Amount,
@@ -57,15 +59,15 @@ impl Case {
         let prepare = move || {
             let mut work = Some(prepare());
             let once = move || {
-                let left = work.take().expect("it is prepared anew for each run")();
+                let left = work.take().expect("the work is prepared before each run")();
                 Some(Box::new(black_box(left)) as Box<dyn Any>)
             };
-            Box::new(once) as Work
+            Box::new(once) as PreparedWork
         };
         Self { name, amount, is_used_up: true, prepare: Box::new(prepare) }
     }
 
-    pub(crate) fn prepare(&self) -> Work {
+    pub(crate) fn prepare(&self) -> PreparedWork {
         (self.prepare)()
     }
 }

@@ -1,7 +1,10 @@
-//! Microbenchmarks of any crate: the same cases are timed by criterion, or run as often as said for who counts their instructions.
+//! The microbenchmark harness for all crates. For cluster benchmarks, see `skep-bench`.
 //!
-//! Not the benchmark of clusters (`skep-bench`). Invariant: nothing here and in no case depends on a clock, on chance or on the environment, so that
-//! two runs of a build have the same instructions.
+//! A bench target builds a list of [`Case`]s and passes it to [`run()`]. The same cases can be
+//! timed by criterion, or run under callgrind to count their instructions.
+//!
+//! Invariant: no case depends on the clock, randomness or the environment, so two runs of the same
+//! build execute the same instructions.
 
 mod case;
 mod run;

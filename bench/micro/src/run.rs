@@ -1,11 +1,12 @@
-//! What a bench binary does: `--cases` names its cases, `--count CASE` does one for callgrind, anything else is criterion's.
+//! The entry point of a bench binary. `--cases` lists the cases, `--count CASE` runs one for
+//! callgrind, and any other arguments go to criterion.
 
-use crate::case::{Amount, Case, Left, Work};
+use crate::case::{Amount, Case, PreparedWork, WorkOutput};
 use criterion::{BatchSize, Criterion, Throughput};
 use std::hint::black_box;
 use std::process::ExitCode;
 
-/// Runs the cases as the command line says; what `main` of a bench returns.
+/// Runs the cases according to the command line and returns the exit code for `main`.
 #[expect(clippy::print_stdout, clippy::print_stderr, reason = "the output of a bench binary")]
 pub fn run(cases: &[Case]) -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
@@ -14,7 +15,7 @@ pub fn run(cases: &[Case]) -> ExitCode {
         ["--cases"] => cases.iter().for_each(|case| println!("{}", case.name)),
         ["--count", name] => {
             let Some(case) = cases.iter().find(|case| case.name == *name) else {
-                eprintln!("there is no case {name:?} here; --cases names all");
+                eprintln!("unknown case {name:?}; use --cases to list them");
                 return ExitCode::FAILURE;
             };
             count(case);
@@ -45,7 +46,7 @@ fn time(cases: &[Case]) {
     criterion.final_summary();
 }
 
-/// Does the work once so that what is made at first use is there, then once more where it is counted.
+/// Runs the work once to trigger lazy initialisation, then again to be counted.
 fn count(case: &Case) {
     let mut work = case.prepare();
     drop(work());
@@ -55,8 +56,9 @@ fn count(case: &Case) {
     drop(counted_by_callgrind(&mut work));
 }
 
-/// Callgrind is told to count in here only, by this name: it must stay a function of its own, and what it calls must return into it.
+/// Callgrind counts only inside this function and finds it by name. It must not be inlined, and its
+/// call must not become a tail call.
 #[inline(never)]
-fn counted_by_callgrind(work: &mut Work) -> Left {
+fn counted_by_callgrind(work: &mut PreparedWork) -> WorkOutput {
     black_box(work())
 }

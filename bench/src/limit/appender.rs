@@ -1,4 +1,4 @@
-//! A file that grows by what waits, with one fdatasync for all of it.
+//! Appends to a file with group commit: one fdatasync covers all queued writes.
 
 use std::fs::File;
 use std::io;
@@ -11,40 +11,41 @@ use std::sync::mpsc;
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
-/// Written at once at most.
+/// The size at which a batch is closed.
 const BATCH_BYTES_MAX: usize = 8 << 20;
-/// Batches begin on it, as a store must so that no write touches what an earlier one made durable.
+/// The alignment of batches. A real store needs it so that no write touches a durable sector.
 const SECTOR_BYTES: u64 = 4096;
 
-struct Waiting {
+struct QueuedAppend {
     bytes: Bytes,
     written: oneshot::Sender<u64>,
 }
 
 /// The file and the thread that writes it.
 #[derive(Clone, Debug)]
-pub(super) struct Appender {
-    queue: mpsc::Sender<Waiting>,
+pub(super) struct BatchAppender {
+    queue: mpsc::Sender<QueuedAppend>,
     file: Arc<File>,
     syncs: Arc<AtomicU64>,
 }
 
-/// Where an appender writes next.
-struct Writer {
+/// The state of the writer thread.
+struct AppendThread {
     file: Arc<File>,
     syncs: Arc<AtomicU64>,
     offset: u64,
-    /// Goes round in so many bytes that exist already; `None`: grows.
+    /// The preallocated length at which writes wrap around, or `None` if the file grows.
     ring_bytes: Option<u64>,
 }
 
-impl Appender {
-    /// A file that grows.
+impl BatchAppender {
+    /// Creates an appender whose file grows.
     pub(super) fn growing(path: &Path) -> io::Result<Self> {
         Self::start(path, None)
     }
 
-    /// A file of fixed length that is written round and round: the fastest log there can be, since its blocks are there already.
+    /// Creates an appender that cycles through a preallocated file. This is the fastest possible
+    /// log, since it never allocates blocks.
     pub(super) fn ring(path: &Path, length: u64) -> io::Result<Self> {
         Self::start(path, Some(length))
     }
@@ -54,7 +55,8 @@ impl Appender {
             File::options().read(true).write(true).create(true).truncate(true).open(path)?,
         );
         if let Some(length) = ring_bytes {
-            // Page by page: the kernel counts what is written later by the pieces the cache holds it in, and those are as large as this makes them.
+            // Write page by page. Larger writes would create larger page cache folios, and the
+            // kernel accounts later writes by whole folios.
             let zeros = vec![0; usize::try_from(SECTOR_BYTES).map_err(io::Error::other)?];
             for block in 0..length / SECTOR_BYTES {
                 file.write_all_at(&zeros, block * SECTOR_BYTES)?;
@@ -63,19 +65,23 @@ impl Appender {
         }
         let syncs = Arc::new(AtomicU64::new(0));
         let (queue, waiting) = mpsc::channel();
-        let mut writer =
-            Writer { file: Arc::clone(&file), syncs: Arc::clone(&syncs), offset: 0, ring_bytes };
+        let mut writer = AppendThread {
+            file: Arc::clone(&file),
+            syncs: Arc::clone(&syncs),
+            offset: 0,
+            ring_bytes,
+        };
         std::thread::Builder::new()
             .name("appender".to_owned())
             .spawn(move || writer.run(&waiting))?;
         Ok(Self { queue, file, syncs })
     }
 
-    /// Writes; durable when it returns the place.
+    /// Appends the bytes and returns their offset once they are durable.
     pub(super) async fn append(&self, bytes: Bytes) -> io::Result<u64> {
         let (written, wait) = oneshot::channel();
         let ended = || io::Error::other("the writer has ended");
-        self.queue.send(Waiting { bytes, written }).map_err(|_gone| ended())?;
+        self.queue.send(QueuedAppend { bytes, written }).map_err(|_gone| ended())?;
         wait.await.map_err(|_gone| ended())
     }
 
@@ -96,9 +102,9 @@ impl Appender {
     }
 }
 
-impl Writer {
-    /// Ends the process if the disk does not take what it must.
-    fn run(&mut self, waiting: &mpsc::Receiver<Waiting>) {
+impl AppendThread {
+    /// Writes batches until the queue closes. After a write error, all further appends fail.
+    fn run(&mut self, waiting: &mpsc::Receiver<QueuedAppend>) {
         while let Ok(first) = waiting.recv() {
             let mut batch = vec![first];
             let mut length = batch.iter().map(|one| one.bytes.len()).sum::<usize>();
@@ -114,7 +120,7 @@ impl Writer {
         }
     }
 
-    fn write(&mut self, batch: Vec<Waiting>) -> io::Result<()> {
+    fn write(&mut self, batch: Vec<QueuedAppend>) -> io::Result<()> {
         self.offset = self.offset.next_multiple_of(SECTOR_BYTES);
         let length: u64 =
             batch.iter().map(|one| u64::try_from(one.bytes.len()).expect("usize fits u64")).sum();
@@ -125,7 +131,7 @@ impl Writer {
         let mut joined = Vec::new();
         for one in &batch {
             places.push(self.offset);
-            // Small ones go down in one call, large ones without a copy.
+            // Coalesce small batches into one write, and write large ones without copying.
             if length <= 1 << 20 {
                 joined.extend_from_slice(&one.bytes);
             } else {
@@ -149,12 +155,12 @@ impl Writer {
 mod tests {
     use bytes::Bytes;
 
-    use super::Appender;
+    use super::BatchAppender;
 
     #[tokio::test]
-    async fn what_was_appended_is_read_back() {
+    async fn appended_bytes_are_read_back() {
         let folder = tempfile::tempdir().unwrap();
-        let appender = Appender::growing(&folder.path().join("x")).unwrap();
+        let appender = BatchAppender::growing(&folder.path().join("x")).unwrap();
         for text in ["one", "another"] {
             let place = appender.append(Bytes::from(text)).await.unwrap();
             assert_eq!(appender.read(place, text.len()).await.unwrap(), text);
@@ -163,10 +169,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_ring_stays_as_long_as_it_was() {
+    async fn a_ring_does_not_grow() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x");
-        let ring = Appender::ring(&path, 1 << 20).unwrap();
+        let ring = BatchAppender::ring(&path, 1 << 20).unwrap();
         for _ in 0..5 {
             ring.append(vec![7; 400_000].into()).await.unwrap();
         }

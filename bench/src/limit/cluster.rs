@@ -1,4 +1,4 @@
-//! Starts and ends the processes of the limit program.
+//! Starts and stops the processes of the limit program.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -14,14 +14,14 @@ use super::tls;
 use crate::child;
 use crate::fault::Fault;
 use crate::http_client::Address;
-use crate::protocol::{Protocol, Speaker};
+use crate::protocol::{Protocol, ProtocolClient};
 use crate::side::Side;
 use crate::work_folder::cluster_folder;
 
-/// How long the nodes may take to listen; each writes its log once.
+/// How long the nodes may take to preallocate their logs and start listening.
 const START_MAX: Duration = Duration::from_secs(30);
 
-/// A running limit program; ends with its value.
+/// A running limit cluster. Dropping it kills all nodes.
 #[derive(Debug)]
 pub struct LimitCluster {
     nodes: Vec<Child>,
@@ -30,7 +30,7 @@ pub struct LimitCluster {
 }
 
 impl LimitCluster {
-    /// Starts so many nodes with their files below a folder.
+    /// Starts `count` nodes with their files under `below`.
     ///
     /// # Errors
     /// If a process cannot be started or does not listen.
@@ -70,7 +70,7 @@ impl LimitCluster {
         let pids = nodes.iter().map(Child::id).collect();
         let side = Side {
             name: "limit".to_owned(),
-            speaker: Arc::new(Speaker::new(Protocol::Limit)),
+            client: Arc::new(ProtocolClient::new(Protocol::Limit)),
             addresses,
             pids,
         };
@@ -93,7 +93,7 @@ impl LimitCluster {
         Ok(())
     }
 
-    /// As it is measured.
+    /// Returns the handle through which workloads use this cluster.
     pub fn side(&self) -> Side {
         self.side.clone()
     }

@@ -1,4 +1,5 @@
-//! Contents of the limit program: hashed, encoded, on as many nodes as Skep puts them on; read from the data shards, from parity if a node is dead.
+//! Chunk storage for the limit program. Chunks are hashed, encoded and spread over as many nodes as
+//! in Skep. Reads use parity only if a node is dead.
 
 use std::io;
 use std::ops::Range;
@@ -11,14 +12,15 @@ use skep_placement::erasure::{data_shard, decode, encode_parity, shard_length, s
 use skep_placement::limits::WHOLE_COPY_LENGTH_BYTES_MAX;
 use skep_placement::profile::Code;
 
-use super::node::Node;
-use super::peer::Kind;
-use super::record::ChunkRecord;
+use super::node::LimitNode;
+use super::peer::PeerCallKind;
+use super::record::LimitChunk;
 
-/// Above it hashing and encoding go to a blocking thread, as in the store.
+/// Larger chunks are hashed and encoded on a blocking thread, as in Skep.
 const OWN_THREAD_BYTES: usize = 64 << 10;
 
-/// The code of a chunk: the profile of so many nodes, whole copies for short ones; k shrinks by what is dead.
+/// Chooses a chunk's code from the cluster size. Short chunks are replicated, and k shrinks when
+/// nodes are dead.
 fn code(length: usize, count: usize, alive: usize) -> io::Result<Code> {
     let (data, parity) = match count {
         1 => (1, 0),
@@ -35,7 +37,7 @@ fn code(length: usize, count: usize, alive: usize) -> io::Result<Code> {
     Code::new(narrow(data)?, narrow(parity)?).map_err(io::Error::other)
 }
 
-fn code_of(chunk: &ChunkRecord) -> io::Result<Code> {
+fn code_of(chunk: &LimitChunk) -> io::Result<Code> {
     Code::new(chunk.data, chunk.parity).map_err(io::Error::other)
 }
 
@@ -50,8 +52,8 @@ async fn heavy<T: Send + 'static>(
     }
 }
 
-/// Stores a chunk; durable on all its nodes when it returns.
-pub(super) async fn store(node: Arc<Node>, bytes: Bytes) -> io::Result<ChunkRecord> {
+/// Stores a chunk and returns once all its shards are durable.
+pub(super) async fn store(node: Arc<LimitNode>, bytes: Bytes) -> io::Result<LimitChunk> {
     let alive = node.alive();
     let code = code(bytes.len(), node.count(), alive.len())?;
     let length = bytes.len();
@@ -66,7 +68,7 @@ pub(super) async fn store(node: Arc<Node>, bytes: Bytes) -> io::Result<ChunkReco
         let place = match node.peer(home) {
             None => node.device.append(shard).await?,
             Some(peer) => {
-                let answer = peer.call(Kind::PutShard, &shard).await?;
+                let answer = peer.call(PeerCallKind::PutShard, &shard).await?;
                 u64::from_be_bytes(answer.as_ref().try_into().map_err(io::Error::other)?)
             }
         };
@@ -74,10 +76,10 @@ pub(super) async fn store(node: Arc<Node>, bytes: Bytes) -> io::Result<ChunkReco
     });
     let shards = try_join_all(puts).await?;
     let length = u32::try_from(length).map_err(io::Error::other)?;
-    Ok(ChunkRecord { length, hash, data: code.data(), parity: code.parity(), shards })
+    Ok(LimitChunk { length, hash, data: code.data(), parity: code.parity(), shards })
 }
 
-/// Data shards are parts of the chunk itself.
+/// Encodes a chunk. Data shards are slices of the chunk unless they need padding.
 fn shards(code: Code, bytes: &Bytes) -> Vec<Bytes> {
     let length = shard_length(code, bytes.len());
     let data = (0..code.data()).map(|index| {
@@ -90,7 +92,7 @@ fn shards(code: Code, bytes: &Bytes) -> Vec<Bytes> {
     data.chain(encode_parity(code, bytes).into_iter().map(Bytes::from)).collect()
 }
 
-async fn shard(node: &Node, home: u8, place: u64, length: usize) -> io::Result<Bytes> {
+async fn shard(node: &LimitNode, home: u8, place: u64, length: usize) -> io::Result<Bytes> {
     let Some(peer) = node.peer(usize::from(home)) else {
         return node.device.read(place, length).await;
     };
@@ -100,13 +102,13 @@ async fn shard(node: &Node, home: u8, place: u64, length: usize) -> io::Result<B
     let mut asked = BytesMut::with_capacity(16);
     asked.put_u64(place);
     asked.put_u64(u64::try_from(length).map_err(io::Error::other)?);
-    peer.call(Kind::GetShard, &asked.freeze()).await
+    peer.call(PeerCallKind::GetShard, &asked.freeze()).await
 }
 
 /// Reads a range of a chunk as pieces; a whole chunk is checked against its hash.
 pub(super) async fn read(
-    node: Arc<Node>,
-    chunk: ChunkRecord,
+    node: Arc<LimitNode>,
+    chunk: LimitChunk,
     range: Range<usize>,
 ) -> io::Result<Vec<Bytes>> {
     let code = code_of(&chunk)?;
@@ -131,11 +133,11 @@ pub(super) async fn read(
         pieces.iter().for_each(|piece| hasher.update(piece));
         (hasher.hash() == chunk.hash).then_some(pieces)
     });
-    checked.await?.ok_or_else(|| io::Error::other("a chunk has other bytes than were written"))
+    checked.await?.ok_or_else(|| io::Error::other("a chunk does not match its hash"))
 }
 
-/// The whole chunk from any k shards that are left.
-async fn from_parity(node: &Node, chunk: &ChunkRecord, code: Code) -> io::Result<Bytes> {
+/// Reconstructs the whole chunk from any k surviving shards.
+async fn from_parity(node: &LimitNode, chunk: &LimitChunk, code: Code) -> io::Result<Bytes> {
     let length = usize::try_from(chunk.length).map_err(io::Error::other)?;
     let each = shard_length(code, length);
     let mut found = Vec::with_capacity(chunk.shards.len());

@@ -1,6 +1,6 @@
-//! The log of the limit program: node 0 numbers records and is answered by a quorum of logs.
+//! The limit program's replicated log. Node 0 numbers records and commits them on a quorum.
 //!
-//! No terms, no elections: the leader is not the one that is killed.
+//! There are no terms or elections, because the benchmark never kills this leader.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,10 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::{Bytes, BytesMut};
 use tokio::sync::{mpsc, oneshot};
 
-use super::node::Node;
-use super::peer::Kind;
+use super::node::LimitNode;
+use super::peer::PeerCallKind;
 
-/// Sent to a follower at once at most.
+/// The size at which a batch for a follower is closed.
 const APPEND_BYTES_MAX: usize = 1 << 20;
 
 type Queue = mpsc::UnboundedReceiver<(u64, Bytes)>;
@@ -20,13 +20,13 @@ type Queue = mpsc::UnboundedReceiver<(u64, Bytes)>;
 #[derive(Debug, Default)]
 struct Progress {
     next: u64,
-    /// What each voter has; the leader's own log is the first.
+    /// The last durable number of each voter, starting with the leader.
     matched: Vec<u64>,
     committed: u64,
     waiting: BTreeMap<u64, oneshot::Sender<u64>>,
 }
 
-/// The leader's side.
+/// The leader's replication state.
 #[derive(Debug)]
 pub(super) struct Leader {
     progress: Mutex<Progress>,
@@ -34,15 +34,15 @@ pub(super) struct Leader {
 }
 
 impl Leader {
-    /// A leader of so many voters, and the queue of each.
+    /// Creates a leader and one queue per voter.
     pub(super) fn new(voters: usize) -> (Self, Vec<Queue>) {
         let (queues, receivers) = (0..voters).map(|_voter| mpsc::unbounded_channel()).unzip();
         let progress = Progress { matched: vec![0; voters], ..Progress::default() };
         (Self { progress: Mutex::new(progress), queues }, receivers)
     }
 
-    /// Begins to send what waits.
-    pub(super) fn start(node: &Arc<Node>, queues: Vec<Queue>) {
+    /// Spawns one replication task per voter.
+    pub(super) fn start(node: &Arc<LimitNode>, queues: Vec<Queue>) {
         for (voter, queue) in queues.into_iter().enumerate() {
             tokio::spawn(feed(Arc::clone(node), voter, queue));
         }
@@ -52,7 +52,7 @@ impl Leader {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts records into the log; returns their number when a quorum has them.
+    /// Appends records and returns their log number once a quorum has them.
     pub(super) async fn propose(&self, records: Bytes) -> io::Result<u64> {
         let wait = {
             let mut progress = self.lock();
@@ -74,7 +74,7 @@ impl Leader {
         progress.matched[voter] = number;
         let mut sorted = progress.matched.clone();
         sorted.sort_unstable();
-        // The middle one, or the lower of the two, is on a majority.
+        // A majority has reached the lower median.
         progress.committed = progress.committed.max(sorted[(sorted.len() - 1) / 2]);
         let later = progress.committed + 1;
         let pending = progress.waiting.split_off(&later);
@@ -83,14 +83,14 @@ impl Leader {
         }
     }
 
-    /// The newest number a quorum has.
+    /// Returns the highest committed number.
     pub(super) fn committed(&self) -> u64 {
         self.lock().committed
     }
 }
 
-/// Sends a voter what waits for it, one batch at a time.
-async fn feed(node: Arc<Node>, voter: usize, mut queue: Queue) {
+/// Replicates queued records to one voter, one batch at a time.
+async fn feed(node: Arc<LimitNode>, voter: usize, mut queue: Queue) {
     while let Some((mut last, first)) = queue.recv().await {
         let mut batch = BytesMut::from(first.as_ref());
         while batch.len() < APPEND_BYTES_MAX
@@ -105,7 +105,7 @@ async fn feed(node: Arc<Node>, voter: usize, mut queue: Queue) {
                 let mut numbered = BytesMut::with_capacity(8 + batch.len());
                 numbered.extend_from_slice(&last.to_be_bytes());
                 numbered.extend_from_slice(&batch);
-                peer.call(Kind::Append, &numbered.freeze()).await.map(|_done| ())
+                peer.call(PeerCallKind::Append, &numbered.freeze()).await.map(|_done| ())
             }
         };
         if sent.is_err() {

@@ -11,33 +11,33 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_rustls::TlsAcceptor;
 
-use super::appender::Appender;
+use super::appender::BatchAppender;
 use super::leader::Leader;
-use super::peer::{Kind, Peer, read_call, write_answer};
+use super::peer::{Peer, PeerCallKind, read_call, write_answer};
 use super::record::{FileRecord, decode, encode};
-use super::{http_face, tls};
+use super::{http_server, tls};
 use crate::fault::Fault;
 
-/// The log goes round in so many bytes.
+/// The size of the circular log file.
 const LOG_BYTES: u64 = 64 << 20;
-/// Voters of the log.
+/// The maximum number of nodes that hold the log.
 const VOTERS_MAX: usize = 3;
-/// Waiting records are proposed by so many calls at once.
+/// The maximum number of proposal batches in flight.
 const PROPOSALS_AT_ONCE: usize = 4;
 
-/// Which node this is.
+/// The options of a limit node.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LimitNodeOptions {
-    /// Where it writes; holds the certificate.
+    /// The data folder, which also contains the certificate.
     #[arg(long)]
     pub dir: PathBuf,
-    /// Its place, from 0.
+    /// The node's zero-based index.
     #[arg(long)]
     pub index: usize,
-    /// How many there are.
+    /// The number of nodes in the cluster.
     #[arg(long)]
     pub count: usize,
-    /// Port of the first node for clients; the others follow, then come those between nodes.
+    /// The first node's client port. The other client ports follow it, then the peer ports.
     #[arg(long)]
     pub port: u16,
 }
@@ -55,14 +55,14 @@ impl LimitNodeOptions {
 type ReadIdAnswer = oneshot::Sender<Option<u64>>;
 type ProposalAnswer = oneshot::Sender<Option<u64>>;
 
-/// Everything of one node.
+/// The state of one limit node.
 #[derive(Debug)]
-pub(super) struct Node {
+pub(super) struct LimitNode {
     pub(super) index: usize,
-    /// `None` in this node's own place.
+    /// All nodes by index, with `None` for this node.
     peers: Vec<Option<Peer>>,
-    pub(super) device: Appender,
-    log: Appender,
+    pub(super) device: BatchAppender,
+    log: BatchAppender,
     files: Mutex<HashMap<String, FileRecord>>,
     applied: watch::Sender<u64>,
     leader: Option<Leader>,
@@ -70,10 +70,10 @@ pub(super) struct Node {
     proposals: mpsc::UnboundedSender<(Bytes, ProposalAnswer)>,
 }
 
-/// Serves until the process is ended.
+/// Serves requests until the process is killed.
 ///
 /// # Errors
-/// If it cannot start.
+/// If the node cannot start.
 pub fn run(options: &LimitNodeOptions) -> Result<(), Fault> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Fault::io("start", "a runtime", error))?;
@@ -100,11 +100,11 @@ async fn serve(options: &LimitNodeOptions) -> io::Result<()> {
     let (readers, reader_queue) = mpsc::unbounded_channel();
     let (proposals, proposal_queue) = mpsc::unbounded_channel();
     let own = |name: &str| options.dir.join(format!("{name}{}", options.index));
-    let node = Arc::new(Node {
+    let node = Arc::new(LimitNode {
         index: options.index,
         peers: (0..options.count).map(peer).collect(),
-        device: Appender::growing(&own("device"))?,
-        log: Appender::ring(&own("log"), LOG_BYTES)?,
+        device: BatchAppender::growing(&own("device"))?,
+        log: BatchAppender::ring(&own("log"), LOG_BYTES)?,
         files: Mutex::default(),
         applied: watch::Sender::new(0),
         leader,
@@ -120,20 +120,20 @@ async fn serve(options: &LimitNodeOptions) -> io::Result<()> {
     loop {
         let (stream, _from) = clients.accept().await?;
         stream.set_nodelay(true)?;
-        tokio::spawn(http_face::serve(Arc::clone(&node), stream));
+        tokio::spawn(http_server::serve(Arc::clone(&node), stream));
     }
 }
 
-async fn accept_peers(node: Arc<Node>, listener: TcpListener, acceptor: TlsAcceptor) {
+async fn accept_peers(node: Arc<LimitNode>, listener: TcpListener, acceptor: TlsAcceptor) {
     while let Ok((stream, _from)) = listener.accept().await {
         let (node, acceptor) = (Arc::clone(&node), acceptor.clone());
-        // A broken connection is the caller's to see.
+        // The calling node notices a broken connection, so ignore the error here.
         tokio::spawn(async move { node.answer_peer(stream, acceptor).await });
     }
 }
 
-/// One read id at a time, shared by all who came before it was asked for.
-async fn fetch_read_ids(node: Arc<Node>, mut queue: mpsc::UnboundedReceiver<ReadIdAnswer>) {
+/// Fetches one read id at a time, and shares it among all readers that queued before the fetch.
+async fn fetch_read_ids(node: Arc<LimitNode>, mut queue: mpsc::UnboundedReceiver<ReadIdAnswer>) {
     while let Some(first) = queue.recv().await {
         let mut readers = vec![first];
         while let Ok(next) = queue.try_recv() {
@@ -142,7 +142,7 @@ async fn fetch_read_ids(node: Arc<Node>, mut queue: mpsc::UnboundedReceiver<Read
         let number = match node.peer(0) {
             None => node.confirmed().await,
             Some(leader) => leader
-                .call(Kind::ReadId, &Bytes::new())
+                .call(PeerCallKind::ReadId, &Bytes::new())
                 .await
                 .map(|mut answer| answer.try_get_u64().unwrap_or(0)),
         };
@@ -153,9 +153,9 @@ async fn fetch_read_ids(node: Arc<Node>, mut queue: mpsc::UnboundedReceiver<Read
     }
 }
 
-/// Sends what waits to the leader, a few batches at once.
+/// Forwards queued records to the leader, with a few batches in flight.
 async fn send_proposals(
-    node: Arc<Node>,
+    node: Arc<LimitNode>,
     mut queue: mpsc::UnboundedReceiver<(Bytes, ProposalAnswer)>,
 ) {
     let permits = Arc::new(tokio::sync::Semaphore::new(PROPOSALS_AT_ONCE));
@@ -172,7 +172,7 @@ async fn send_proposals(
             let batch = batch.freeze();
             let number = match (node.peer(0), node.leader()) {
                 (Some(leader), _) => leader
-                    .call(Kind::Propose, &batch)
+                    .call(PeerCallKind::Propose, &batch)
                     .await
                     .map(|mut answer| answer.try_get_u64().unwrap_or(0)),
                 (None, Some(leader)) => leader.propose(batch).await,
@@ -186,7 +186,7 @@ async fn send_proposals(
     }
 }
 
-impl Node {
+impl LimitNode {
     /// Another node; `None` for this one.
     pub(super) fn peer(&self, node: usize) -> Option<&Peer> {
         self.peers.get(node).and_then(Option::as_ref)
@@ -196,12 +196,12 @@ impl Node {
         self.leader.as_ref()
     }
 
-    /// How many nodes there are, dead ones too.
+    /// Returns the number of nodes, including dead ones.
     pub(super) fn count(&self) -> usize {
         self.peers.len()
     }
 
-    /// The nodes that answer.
+    /// Returns the indexes of the live nodes.
     pub(super) fn alive(&self) -> Vec<usize> {
         let alive = |node: &usize| {
             self.peers.get(*node).is_some_and(|peer| peer.as_ref().is_none_or(Peer::is_alive))
@@ -209,7 +209,7 @@ impl Node {
         (0..self.peers.len()).filter(alive).collect()
     }
 
-    /// Puts records into the log of a quorum.
+    /// Commits records to the log.
     pub(super) async fn propose(&self, records: Bytes) -> io::Result<()> {
         let (answer, wait) = oneshot::channel();
         let gone = || io::Error::other("the leader does not answer");
@@ -234,12 +234,13 @@ impl Node {
         Ok(())
     }
 
-    /// A file by its name; a node without the log asks one that has it.
+    /// Looks up a file by name. A node without the log asks a voter.
     pub(super) async fn file(&self, name: &str) -> io::Result<Option<FileRecord>> {
         match self.peer(self.index % VOTERS_MAX) {
             Some(voter) if self.index >= VOTERS_MAX => {
-                let mut found =
-                    voter.call(Kind::Lookup, &Bytes::copy_from_slice(name.as_bytes())).await?;
+                let mut found = voter
+                    .call(PeerCallKind::Lookup, &Bytes::copy_from_slice(name.as_bytes()))
+                    .await?;
                 if found.is_empty() { Ok(None) } else { Ok(decode(&mut found)?.1) }
             }
             _own => Ok(self.own_file(name)),
@@ -250,7 +251,7 @@ impl Node {
         self.files.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
     }
 
-    /// Makes records durable here and takes their files into the map.
+    /// Makes records durable locally and applies them.
     pub(super) async fn append(&self, last: u64, records: Bytes) -> io::Result<()> {
         self.log.append(records.clone()).await?;
         self.apply(records)?;
@@ -258,7 +259,7 @@ impl Node {
         Ok(())
     }
 
-    /// Takes files into the map.
+    /// Inserts the records' files into the map.
     pub(super) fn apply(&self, mut records: Bytes) -> io::Result<()> {
         let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
         while !records.is_empty() {
@@ -269,13 +270,13 @@ impl Node {
         Ok(())
     }
 
-    /// The leader's committed number, after another voter has said that it is there.
+    /// Returns the leader's committed number after a round trip to another voter.
     async fn confirmed(&self) -> io::Result<u64> {
         let leader = self.leader.as_ref().ok_or(io::ErrorKind::NotConnected)?;
         let committed = leader.committed();
         let voters = self.peers.len().min(VOTERS_MAX);
         if let Some(peer) = self.peers.iter().take(voters).flatten().find(|peer| peer.is_alive()) {
-            peer.call(Kind::Confirm, &Bytes::new()).await?;
+            peer.call(PeerCallKind::Confirm, &Bytes::new()).await?;
         }
         Ok(committed)
     }
@@ -295,27 +296,27 @@ impl Node {
         Ok(())
     }
 
-    async fn answer(&self, kind: Kind, mut payload: Bytes) -> io::Result<Bytes> {
+    async fn answer(&self, kind: PeerCallKind, mut payload: Bytes) -> io::Result<Bytes> {
         let number = |number: u64| Bytes::copy_from_slice(&number.to_be_bytes());
         let take = |payload: &mut Bytes| payload.try_get_u64().map_err(io::Error::other);
         match kind {
-            Kind::PutShard => Ok(number(self.device.append(payload).await?)),
-            Kind::GetShard => {
+            PeerCallKind::PutShard => Ok(number(self.device.append(payload).await?)),
+            PeerCallKind::GetShard => {
                 let (place, length) = (take(&mut payload)?, take(&mut payload)?);
                 self.device.read(place, usize::try_from(length).map_err(io::Error::other)?).await
             }
-            Kind::Propose => {
+            PeerCallKind::Propose => {
                 let leader = self.leader.as_ref().ok_or(io::ErrorKind::NotConnected)?;
                 Ok(number(leader.propose(payload).await?))
             }
-            Kind::ReadId => Ok(number(self.confirmed().await?)),
-            Kind::Append => {
+            PeerCallKind::ReadId => Ok(number(self.confirmed().await?)),
+            PeerCallKind::Append => {
                 let last = take(&mut payload)?;
                 self.append(last, payload).await?;
                 Ok(Bytes::new())
             }
-            Kind::Confirm => Ok(Bytes::new()),
-            Kind::Lookup => {
+            PeerCallKind::Confirm => Ok(Bytes::new()),
+            PeerCallKind::Lookup => {
                 let name = String::from_utf8_lossy(&payload).into_owned();
                 Ok(self.own_file(&name).map(|file| encode(&name, Some(&file))).unwrap_or_default())
             }

@@ -1,4 +1,5 @@
-//! Calls between limit nodes: a byte of kind, a length, bytes; answered by a length and bytes. One call at a time on a connection.
+//! RPC between limit nodes. A request is a kind byte, a length and a payload; a response is a
+//! length and a payload. Each connection carries one call at a time.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,39 +14,39 @@ use tokio_rustls::client::TlsStream;
 
 use super::tls::server_name;
 
-/// What a call asks for.
+/// The type of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
-    /// Store a shard; answers its place.
+pub(super) enum PeerCallKind {
+    /// Stores a shard and returns its offset.
     PutShard,
-    /// Read (place, length) of shards.
+    /// Reads shard data at an offset and length.
     GetShard,
-    /// Put records into the log; answers when a quorum has them.
+    /// Appends records to the log and returns once a quorum has them.
     Propose,
-    /// Confirm the leader; answers the newest committed number.
+    /// Confirms leadership and returns the highest committed number.
     ReadId,
-    /// Append to a follower's log.
+    /// Appends to a follower's log.
     Append,
-    /// Is the follower there?
+    /// Checks that a follower is alive.
     Confirm,
-    /// The record of a file, for a node without the log.
+    /// Returns a file's record to a node without the log.
     Lookup,
 }
 
-const KINDS: [Kind; 7] = [
-    Kind::PutShard,
-    Kind::GetShard,
-    Kind::Propose,
-    Kind::ReadId,
-    Kind::Append,
-    Kind::Confirm,
-    Kind::Lookup,
+const KINDS: [PeerCallKind; 7] = [
+    PeerCallKind::PutShard,
+    PeerCallKind::GetShard,
+    PeerCallKind::Propose,
+    PeerCallKind::ReadId,
+    PeerCallKind::Append,
+    PeerCallKind::Confirm,
+    PeerCallKind::Lookup,
 ];
-/// Up to here head and bytes go down in one write.
+/// Payloads up to this size are sent in the same write as their header.
 const JOINED_BYTES_MAX: usize = 16 << 10;
 const FRAME_BYTES_MAX: usize = 64 << 20;
 
-/// Another node.
+/// A connection pool for another node.
 pub(super) struct Peer {
     address: SocketAddr,
     connector: TlsConnector,
@@ -64,13 +65,13 @@ impl Peer {
         Self { address, connector, idle: Mutex::new(Vec::new()), dead: AtomicBool::new(false) }
     }
 
-    /// False for ever once a call failed.
+    /// Returns false permanently once any call has failed.
     pub(super) fn is_alive(&self) -> bool {
         !self.dead.load(Ordering::Relaxed)
     }
 
-    /// Asks and waits for the answer.
-    pub(super) async fn call(&self, kind: Kind, payload: &Bytes) -> io::Result<Bytes> {
+    /// Sends a request and waits for the response.
+    pub(super) async fn call(&self, kind: PeerCallKind, payload: &Bytes) -> io::Result<Bytes> {
         let answer = self.try_call(kind, payload).await;
         if answer.is_err() {
             self.dead.store(true, Ordering::Relaxed);
@@ -78,7 +79,7 @@ impl Peer {
         answer
     }
 
-    async fn try_call(&self, kind: Kind, payload: &Bytes) -> io::Result<Bytes> {
+    async fn try_call(&self, kind: PeerCallKind, payload: &Bytes) -> io::Result<Bytes> {
         let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let mut stream = match idle {
             Some(stream) => stream,
@@ -104,10 +105,10 @@ impl Peer {
     }
 }
 
-/// Takes the next call; `None` when the peer is gone.
+/// Reads the next request, or returns `None` if the peer has disconnected.
 pub(super) async fn read_call<S: AsyncRead + Unpin>(
     stream: &mut S,
-) -> io::Result<Option<(Kind, Bytes)>> {
+) -> io::Result<Option<(PeerCallKind, Bytes)>> {
     let mut head = [0; 5];
     if stream.read(&mut head[..1]).await? == 0 {
         return Ok(None);

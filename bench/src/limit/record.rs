@@ -1,28 +1,28 @@
-//! What the limit program's log holds of a file, as bytes.
+//! The binary encoding of the limit program's log records.
 
 use std::io;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// Where a chunk's shards are.
+/// A chunk's code and the locations of its shards.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ChunkRecord {
+pub(super) struct LimitChunk {
     pub(super) length: u32,
     pub(super) hash: [u8; 32],
     pub(super) data: u8,
     pub(super) parity: u8,
-    /// Node and place of each shard.
+    /// The node and offset of each shard.
     pub(super) shards: Vec<(u8, u64)>,
 }
 
-/// A file.
+/// A file's content, either inline or as chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum FileRecord {
     Inline(Bytes),
-    Chunks(Vec<ChunkRecord>),
+    Chunks(Vec<LimitChunk>),
 }
 
-/// One entry of the log: a name with its file, or text that is only kept.
+/// Encodes a log entry. Without a file, `name` is opaque text that is only stored.
 pub(super) fn encode(name: &str, file: Option<&FileRecord>) -> Bytes {
     let mut out = BytesMut::with_capacity(64 + name.len());
     out.put_u32(0);
@@ -53,7 +53,7 @@ pub(super) fn encode(name: &str, file: Option<&FileRecord>) -> Bytes {
     out.freeze()
 }
 
-/// The next entry of a batch.
+/// Decodes the next entry of a batch.
 pub(super) fn decode(batch: &mut Bytes) -> io::Result<(String, Option<FileRecord>)> {
     let short = |_short| io::Error::from(io::ErrorKind::InvalidData);
     let length = usize::try_from(batch.try_get_u32().map_err(short)?).map_err(io::Error::other)?;
@@ -80,7 +80,7 @@ pub(super) fn decode(batch: &mut Bytes) -> io::Result<(String, Option<FileRecord
     Ok((name, file))
 }
 
-fn decode_chunk(entry: &mut Bytes) -> Result<ChunkRecord, bytes::TryGetError> {
+fn decode_chunk(entry: &mut Bytes) -> Result<LimitChunk, bytes::TryGetError> {
     let length = entry.try_get_u32()?;
     let mut hash = [0; 32];
     entry.try_copy_to_slice(&mut hash)?;
@@ -89,18 +89,18 @@ fn decode_chunk(entry: &mut Bytes) -> Result<ChunkRecord, bytes::TryGetError> {
     for _ in 0..usize::from(data) + usize::from(parity) {
         shards.push((entry.try_get_u8()?, entry.try_get_u64()?));
     }
-    Ok(ChunkRecord { length, hash, data, parity, shards })
+    Ok(LimitChunk { length, hash, data, parity, shards })
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::{Bytes, BytesMut};
 
-    use super::{ChunkRecord, FileRecord, decode, encode};
+    use super::{FileRecord, LimitChunk, decode, encode};
 
     #[test]
     fn entries_round_trip_in_a_batch() {
-        let chunk = ChunkRecord {
+        let chunk = LimitChunk {
             length: 9,
             hash: [3; 32],
             data: 2,

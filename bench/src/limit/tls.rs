@@ -1,4 +1,4 @@
-//! One self-signed certificate for all limit nodes: each shows it and takes nobody without it.
+//! Mutual TLS between limit nodes, which all share one self-signed certificate.
 
 use std::fs;
 use std::io;
@@ -28,7 +28,7 @@ pub(super) fn make(folder: &Path) -> io::Result<()> {
     fs::write(folder.join("key.der"), key.serialize_der())
 }
 
-/// Both sides of a connection.
+/// Loads the server and client configurations.
 pub(super) fn load(folder: &Path) -> io::Result<(TlsAcceptor, TlsConnector)> {
     let certificate = CertificateDer::from(fs::read(folder.join("certificate.der"))?);
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(fs::read(folder.join("key.der"))?));
@@ -56,7 +56,7 @@ pub(super) fn load(folder: &Path) -> io::Result<(TlsAcceptor, TlsConnector)> {
     Ok((TlsAcceptor::from(Arc::new(server)), TlsConnector::from(Arc::new(client))))
 }
 
-/// Whom a connection must lead to.
+/// Returns the name that the server's certificate must have.
 pub(super) fn server_name() -> ServerName<'static> {
     ServerName::try_from(NAME).expect("a valid name")
 }

@@ -1,25 +1,26 @@
-//! The limit program's few paths: `/f/` files, `/log` records, `/stat/` and `/list` reads.
+//! Maps operations to the limit program's paths: `/f/`, `/log`, `/stat/` and `/list/`.
 
 use http::Method;
 
-use super::{Call, Operation};
+use super::{CheckedRequest, Operation};
 use crate::fault::Fault;
 
-pub(super) fn call(operation: &Operation) -> Result<Call, Fault> {
+pub(super) fn call(operation: &Operation) -> Result<CheckedRequest, Fault> {
     let file = |name: &str| format!("/f/{name}");
-    // A record of the log for each name, as long as the names are.
-    let logged = |lines: Vec<String>| Ok(Call::new(Method::POST, "/log")?.text(lines.join("\n")));
+    // Metadata changes become one log record per name.
+    let logged =
+        |lines: Vec<String>| Ok(CheckedRequest::new(Method::POST, "/log")?.text(lines.join("\n")));
     Ok(match operation {
         Operation::Put(name, content)
         | Operation::PutIf(name, content)
         | Operation::PutLocked(name, content) => {
-            Call::new(Method::PUT, &file(name))?.sending(*content)
+            CheckedRequest::new(Method::PUT, &file(name))?.sending(*content)
         }
         Operation::Get(name, content, range) => {
-            Call::new(Method::GET, &file(name))?.reading(*content, *range)
+            CheckedRequest::new(Method::GET, &file(name))?.reading(*content, *range)
         }
         Operation::GetAt(name, content, _at) => {
-            Call::new(Method::GET, &file(name))?.reading(*content, None)
+            CheckedRequest::new(Method::GET, &file(name))?.reading(*content, None)
         }
         Operation::CreateFiles(names) | Operation::CreateFolders(names) => {
             return logged(names.clone());
@@ -29,7 +30,7 @@ pub(super) fn call(operation: &Operation) -> Result<Call, Fault> {
         }
         Operation::BatchDelete(names) => return logged(names.clone()),
         Operation::Stat(name) | Operation::StatAt(name, _) => {
-            Call::new(Method::GET, &format!("/stat/{name}"))?
+            CheckedRequest::new(Method::GET, &format!("/stat/{name}"))?
         }
         Operation::List(_folder, page) | Operation::ListAt(_folder, page, _) => {
             listed(page.offset, page.limit)?
@@ -51,6 +52,7 @@ pub(super) fn call(operation: &Operation) -> Result<Call, Fault> {
     })
 }
 
-fn listed(offset: u64, limit: u64) -> Result<Call, Fault> {
-    Ok(Call::new(Method::GET, &format!("/list/{offset}/{limit}"))?.expecting(r#""Uuid""#, limit))
+fn listed(offset: u64, limit: u64) -> Result<CheckedRequest, Fault> {
+    Ok(CheckedRequest::new(Method::GET, &format!("/list/{offset}/{limit}"))?
+        .expecting(r#""Uuid""#, limit))
 }

@@ -1,4 +1,5 @@
-//! Any S3 server, path style, requests signed with version 4, bodies unsigned. Source: AWS, "Authenticating Requests (Signature Version 4)".
+//! Any S3 server, path style, requests signed with version 4, bodies unsigned. Source: AWS,
+//! "Authenticating Requests (Signature Version 4)".
 
 use http::header::AUTHORIZATION;
 use http::{HeaderValue, Method, Request};
@@ -6,16 +7,16 @@ use ring::{digest, hmac};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::{Call, Operation};
+use super::{CheckedRequest, Operation};
 use crate::fault::Fault;
 use crate::http_client::SendBody;
 
 const PAYLOAD: &str = "UNSIGNED-PAYLOAD";
 
-/// A bucket and who may use it.
+/// A bucket and its credentials.
 #[derive(Clone)]
 pub struct S3 {
-    /// Name of the bucket; it exists.
+    /// The name of an existing bucket.
     pub bucket: String,
     /// Region, as the server expects it.
     pub region: String,
@@ -32,22 +33,25 @@ impl std::fmt::Debug for S3 {
 }
 
 impl S3 {
-    /// `None` for what S3 has no request for: folders, renames, many files at once, pages by number.
-    pub(super) fn call(&self, operation: &Operation) -> Result<Option<Call>, Fault> {
+    /// Builds a request. Returns `None` if S3 has no equivalent, as for folders, renames, batches
+    /// and pages by offset.
+    pub(super) fn call(&self, operation: &Operation) -> Result<Option<CheckedRequest>, Fault> {
         let url = |name: &str| format!("/{}/{name}", self.bucket);
         let call = match operation {
-            Operation::Put(name, content) => Call::new(Method::PUT, &url(name))?.sending(*content),
+            Operation::Put(name, content) => {
+                CheckedRequest::new(Method::PUT, &url(name))?.sending(*content)
+            }
             Operation::Get(name, content, range) => {
-                Call::new(Method::GET, &url(name))?.reading(*content, *range)
+                CheckedRequest::new(Method::GET, &url(name))?.reading(*content, *range)
             }
             Operation::CreateFiles(names) => match names.as_slice() {
-                [name] => Call::new(Method::PUT, &url(name))?,
+                [name] => CheckedRequest::new(Method::PUT, &url(name))?,
                 _many => return Ok(None),
             },
-            Operation::Stat(name) => Call::new(Method::HEAD, &url(name))?,
-            Operation::Delete(name) => Call::new(Method::DELETE, &url(name))?,
+            Operation::Stat(name) => CheckedRequest::new(Method::HEAD, &url(name))?,
+            Operation::Delete(name) => CheckedRequest::new(Method::DELETE, &url(name))?,
             Operation::Copy(from, to) => {
-                Call::new(Method::PUT, &url(to))?.header("x-amz-copy-source", &url(from))
+                CheckedRequest::new(Method::PUT, &url(to))?.header("x-amz-copy-source", &url(from))
             }
             Operation::CreateFolders(_)
             | Operation::List(..)
@@ -134,7 +138,8 @@ impl S3 {
     }
 }
 
-/// The keys of the signature, each made by the one before it; the last one of the text to sign is the signature.
+/// Chains HMACs, using each result as the next key. If the last part is the string to sign, the
+/// result is the signature.
 fn chained(secret: &str, parts: &[&str]) -> Vec<u8> {
     let start = format!("AWS4{secret}").into_bytes();
     parts.iter().fold(start, |key, part| {

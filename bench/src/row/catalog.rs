@@ -1,6 +1,6 @@
 //! All rows, and which of them a run measures.
 
-use super::{Across, Aim, Family, Row, Setting, Work};
+use super::{Aim, Family, Row, Setting, TransferSize, Workload};
 use crate::fault::Fault;
 
 const KIB: u64 = 1 << 10;
@@ -8,7 +8,8 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 const SIZES: [u64; 4] = [4 * KIB, 16 * KIB, 100 * KIB, MIB];
 const CLIENTS: [usize; 4] = [1, 16, 64, 256];
-/// Folders that are listed as they were: how many entries, and how many in a hundred have changed since. A folder of which all have takes 21 times its entries to make.
+/// The folders listed at a past instant, as (entries, percentage changed since). Preparing a fully
+/// changed folder takes 21 writes per entry.
 const PAST_FOLDERS: [(u64, u64); 7] = [
     (10_000, 0),
     (10_000, 5),
@@ -20,7 +21,7 @@ const PAST_FOLDERS: [(u64, u64); 7] = [
 ];
 /// Entries of the largest folder.
 const MANY: u64 = 1_000_000;
-/// Large files: how many bytes, by how many clients.
+/// The large-file rows, as (bytes, clients).
 const LARGE: [(u64, usize); 2] = [(GIB, 1), (64 * MIB, 16)];
 
 const fn setting(nodes: usize, one_dead: bool) -> Setting {
@@ -30,7 +31,7 @@ const fn setting(nodes: usize, one_dead: bool) -> Setting {
 const SETTINGS: [Setting; 5] =
     [setting(3, false), setting(3, true), setting(1, false), setting(6, false), setting(6, true)];
 
-/// What the default run measures where it does not measure everything; the setting's name and the rest of the row's.
+/// The rows that the default run measures on each cluster other than `3n`.
 const DEFAULT_ELSEWHERE: [(&str, &[&str]); 4] = [
     (
         "3n-1",
@@ -48,7 +49,7 @@ const DEFAULT_ELSEWHERE: [(&str, &[&str]); 4] = [
     ("6n", &["put/4k/c64", "get/4k/c64", "put/64m/c16", "get/64m/c16"]),
     ("6n-1", &[]),
 ];
-/// What it leaves out on three nodes.
+/// The rows that the default run skips on `3n`.
 const LEFT_OUT: [&str; 26] = [
     "put/4k/c16",
     "get/4k/c16",
@@ -78,7 +79,7 @@ const LEFT_OUT: [&str; 26] = [
     "move-across/64m/c1",
 ];
 
-/// Every row there is; those of one setting stand together.
+/// Returns all rows, grouped by setting.
 pub fn all() -> Vec<Row> {
     let mut rows = Vec::new();
     for setting in SETTINGS {
@@ -95,74 +96,83 @@ fn of_setting(setting: Setting) -> Vec<Row> {
         rows.push(row);
     };
     if setting.one_dead {
-        row(Family::Node, Work::TakeOver, 1, Some(Aim::Below(10.0)));
+        row(Family::Node, Workload::TakeOver, 1, Some(Aim::Below(10.0)));
     } else {
-        row(Family::Node, Work::IdleMemory, 1, Some(Aim::Below(64.0 * 1_048_576.0)));
+        row(Family::Node, Workload::IdleMemory, 1, Some(Aim::Below(64.0 * 1_048_576.0)));
     }
     for size in SIZES {
         for clients in CLIENTS {
-            row(Family::Put, Work::Put(size), clients, put_aim(setting, size, clients));
+            row(Family::Put, Workload::Put(size), clients, put_aim(setting, size, clients));
         }
         for clients in CLIENTS {
             row(
                 Family::Get,
-                Work::Get { size, cold: false },
+                Workload::Get { size, cold: false },
                 clients,
                 get_aim(setting, size, clients),
             );
         }
-        row(Family::Parts, Work::Get { size, cold: true }, 16, None);
+        row(Family::Parts, Workload::Get { size, cold: true }, 16, None);
     }
     for work in [
-        Work::Range { size: 64 * MIB, length: 64 * KIB },
-        Work::Range { size: 64 * MIB, length: 4 * KIB },
+        Workload::Range { size: 64 * MIB, length: 64 * KIB },
+        Workload::Range { size: 64 * MIB, length: 4 * KIB },
     ] {
         row(Family::Parts, work, 16, None);
     }
-    row(Family::Tree, Work::CreateFiles(1), 64, aim_on_three(setting, Aim::RateAtLeast(5_000.0)));
     row(
         Family::Tree,
-        Work::CreateFiles(100),
+        Workload::CreateFiles(1),
+        64,
+        aim_on_three(setting, Aim::RateAtLeast(5_000.0)),
+    );
+    row(
+        Family::Tree,
+        Workload::CreateFiles(100),
         16,
         aim_on_three(setting, Aim::RateAtLeast(20_000.0)),
     );
-    row(Family::Tree, Work::CreateFolder, 64, aim_on_three(setting, Aim::PerLogSyncAbove(8.0)));
-    row(Family::Tree, Work::Stat, 1, None);
-    row(Family::Tree, Work::Stat, 64, aim_on_three(setting, Aim::RateAtLeast(15_000.0)));
+    row(Family::Tree, Workload::CreateFolder, 64, aim_on_three(setting, Aim::PerLogSyncAbove(8.0)));
+    row(Family::Tree, Workload::Stat, 1, None);
+    row(Family::Tree, Workload::Stat, 64, aim_on_three(setting, Aim::RateAtLeast(15_000.0)));
     for (work, clients, aim) in folder_of(10_000, setting) {
         row(Family::Tree, work, clients, aim);
     }
-    row(Family::Tree, Work::RenameFile, 16, None);
-    row(Family::Tree, Work::Delete, 16, None);
-    row(Family::Tree, Work::Copy(16 * KIB), 16, None);
+    row(Family::Tree, Workload::RenameFile, 16, None);
+    row(Family::Tree, Workload::Delete, 16, None);
+    row(Family::Tree, Workload::Copy(16 * KIB), 16, None);
     for (work, clients, aim) in history(setting) {
         row(Family::History, work, clients, aim);
     }
-    row(Family::Mixed, Work::Mixed(16 * KIB), 64, None);
+    row(Family::Mixed, Workload::Mixed(16 * KIB), 64, None);
     for (size, clients) in LARGE {
-        row(Family::Large, Work::Put(size), clients, Some(Aim::PercentOfLimit(50.0)));
+        row(Family::Large, Workload::Put(size), clients, Some(Aim::PercentOfLimit(50.0)));
         row(
             Family::Large,
-            Work::Get { size, cold: false },
+            Workload::Get { size, cold: false },
             clients,
             Some(Aim::PercentOfLimit(50.0)),
         );
     }
-    row(Family::Parts, Work::Get { size: 64 * MIB, cold: true }, 16, None);
+    row(Family::Parts, Workload::Get { size: 64 * MIB, cold: true }, 16, None);
+    add_final_rows(setting, row);
+    rows
+}
+
+/// Adds the rows that must run last because they disturb the cluster.
+fn add_final_rows(setting: Setting, mut row: impl FnMut(Family, Workload, usize, Option<Aim>)) {
     if !setting.one_dead {
-        // So late because what it has written is still being compacted after it.
-        row(Family::History, Work::Restore { entries: 10_000 }, 1, None);
+        // These run late, because compaction of their writes would disturb the following rows.
+        row(Family::History, Workload::Restore { entries: 10_000 }, 1, None);
         row(
             Family::History,
-            Work::Restore { entries: 100_000 },
+            Workload::Restore { entries: 100_000 },
             1,
             aim_on_three(setting, Aim::Below(5.0)),
         );
-    }
-    if !setting.one_dead {
         row(
             Family::Node,
-            Work::MemoryWith { entries: MANY },
+            Workload::MemoryWith { entries: MANY },
             1,
             Some(Aim::Below(1_024.0 * 1_048_576.0)),
         );
@@ -170,55 +180,57 @@ fn of_setting(setting: Setting) -> Vec<Row> {
     for (work, clients, aim) in folder_of(MANY, setting) {
         row(Family::Tree, work, clients, aim);
     }
-    // What comes after a node was started again would begin with another one dead, and of the limit with two.
+    // The restart must come last. A later row would kill another node, leaving the limit program
+    // with two dead nodes.
     if setting.one_dead {
-        row(Family::Node, Work::Restart { entries: 0 }, 1, Some(Aim::Below(10.0)));
+        row(Family::Node, Workload::Restart { entries: 0 }, 1, Some(Aim::Below(10.0)));
     } else {
         if setting.nodes > 1 {
-            row(Family::Node, Work::Restart { entries: MANY }, 1, Some(Aim::Below(10.0)));
+            row(Family::Node, Workload::Restart { entries: MANY }, 1, Some(Aim::Below(10.0)));
         }
-        row(Family::Node, Work::LoadedMemory, 1, Some(Aim::Below(512.0 * 1_048_576.0)));
+        row(Family::Node, Workload::LoadedMemory, 1, Some(Aim::Below(512.0 * 1_048_576.0)));
     }
-    rows
 }
 
-/// What is asked of a folder of so many entries.
-fn folder_of(entries: u64, setting: Setting) -> [(Work, usize, Option<Aim>); 2] {
-    let list = Work::List { entries, page: 1_000 };
+/// Returns the workloads for a folder with the given number of entries.
+fn folder_of(entries: u64, setting: Setting) -> [(Workload, usize, Option<Aim>); 2] {
+    let list = Workload::List { entries, page: 1_000 };
     [
         (list, 16, aim_on_three(setting, Aim::RateAtLeast(200_000.0))),
-        (Work::RenameFolder { entries }, 1, Some(Aim::P99Below(10.0))),
+        (Workload::RenameFolder { entries }, 1, Some(Aim::P99Below(10.0))),
     ]
 }
 
-/// What was, many changes at once, and who meets whom.
-fn history(setting: Setting) -> Vec<(Work, usize, Option<Aim>)> {
+/// Returns the workloads for history, batches and concurrency control.
+fn history(setting: Setting) -> Vec<(Workload, usize, Option<Aim>)> {
     let mut rows = vec![
-        (Work::PutIf(16 * KIB), 16, None),
-        (Work::LockedPut(4 * KIB), 16, None),
-        (Work::SetTag, 16, None),
-        (Work::FindTag, 16, None),
-        (Work::Recycle, 16, None),
-        (Work::Revert, 16, None),
-        (Work::Versions, 16, None),
-        (Work::StatAt, 64, None),
-        (Work::GetAt(16 * KIB), 64, None),
+        (Workload::PutIf(16 * KIB), 16, None),
+        (Workload::LockedPut(4 * KIB), 16, None),
+        (Workload::SetTag, 16, None),
+        (Workload::FindTag, 16, None),
+        (Workload::Recycle, 16, None),
+        (Workload::Revert, 16, None),
+        (Workload::Versions, 16, None),
+        (Workload::StatAt, 64, None),
+        (Workload::GetAt(16 * KIB), 64, None),
     ];
     for (entries, changed) in PAST_FOLDERS {
         let aim = (changed == 5).then_some(Aim::TimesOfBase(1.5));
-        rows.push((Work::ListAt { entries, page: 1_000, changed }, 16, aim));
+        rows.push((Workload::ListAt { entries, page: 1_000, changed }, 16, aim));
     }
-    rows.extend([(Work::Batch(1_000), 4, None), (Work::Changes(1_000), 16, None)]);
+    rows.extend([(Workload::Batch(1_000), 4, None), (Workload::Changes(1_000), 16, None)]);
     if setting.nodes > 1 {
-        rows.push((Work::Feed(4 * KIB), 1, None));
-        rows.push((Work::Feed(4 * KIB), 16, None));
+        rows.push((Workload::Feed(4 * KIB), 1, None));
+        rows.push((Workload::Feed(4 * KIB), 16, None));
     }
-    for what in [Across { files: 200, size: 4 * KIB }, Across { files: 1, size: 64 * MIB }] {
-        rows.push((Work::CopyAcross(what), 1, None));
-        rows.push((Work::MoveAcross(what), 1, None));
+    for what in
+        [TransferSize { files: 200, size: 4 * KIB }, TransferSize { files: 1, size: 64 * MIB }]
+    {
+        rows.push((Workload::CopyAcross(what), 1, None));
+        rows.push((Workload::MoveAcross(what), 1, None));
     }
-    // At the end, for it leaves a workspace more.
-    rows.push((Work::PutInQuota(4 * KIB), 64, None));
+    // This comes last because it leaves an extra workspace behind.
+    rows.push((Workload::PutInQuota(4 * KIB), 64, None));
     rows
 }
 
@@ -226,10 +238,10 @@ fn is_long(row: &Row) -> bool {
     let id = row.id();
     let (setting, rest) = id.split_once('/').unwrap_or_default();
     let is_rare = match row.work {
-        Work::ListAt { entries, changed, .. } => {
+        Workload::ListAt { entries, changed, .. } => {
             entries >= 100_000 || (changed == 100 && entries >= 10_000)
         }
-        Work::Restore { entries } => entries < 100_000,
+        Workload::Restore { entries } => entries < 100_000,
         _usual => false,
     };
     match DEFAULT_ELSEWHERE.iter().find(|(name, _)| *name == setting) {
@@ -241,7 +253,7 @@ fn is_long(row: &Row) -> bool {
     }
 }
 
-/// Aims in requests a second are those of three whole nodes.
+/// Applies an aim only to the healthy three-node cluster, for which absolute aims are defined.
 fn aim_on_three(setting: Setting, aim: Aim) -> Option<Aim> {
     (setting == SETTINGS[0]).then_some(aim)
 }
@@ -262,12 +274,12 @@ fn get_aim(setting: Setting, size: u64, clients: usize) -> Option<Aim> {
     }
 }
 
-/// The rows of a run: those that a filter names, else all or the default ones.
+/// Selects the rows that match the filter or, without one, all rows or the default rows.
 ///
-/// A filter is a list of words with commas between; a word names every row whose name contains it.
+/// A filter is a comma-separated list of substrings of row names.
 ///
 /// # Errors
-/// If a word names no row.
+/// If a substring matches no row.
 pub fn select(rows: Vec<Row>, filter: Option<&str>, long: bool) -> Result<Vec<Row>, Fault> {
     let Some(filter) = filter else {
         return Ok(rows.into_iter().filter(|row| long || !row.is_long).collect());
@@ -276,8 +288,8 @@ pub fn select(rows: Vec<Row>, filter: Option<&str>, long: bool) -> Result<Vec<Ro
         filter.split(',').map(str::trim).filter(|word| !word.is_empty()).collect();
     for word in &words {
         if !rows.iter().any(|row| row.id().contains(word)) {
-            return Err(Fault::new(format!("no row is called like `{word}`"))
-                .advise("`cargo xtask bench --list` names them all"));
+            return Err(Fault::new(format!("no row matches `{word}`"))
+                .advise("`cargo xtask bench --list` lists the rows"));
         }
     }
     let named = |row: &Row| {
@@ -285,7 +297,7 @@ pub fn select(rows: Vec<Row>, filter: Option<&str>, long: bool) -> Result<Vec<Ro
             && (long || !row.is_long || words.contains(&row.id().as_str()))
     };
     let selected: Vec<Row> = rows.iter().filter(|row| named(row)).cloned().collect();
-    // A word that names only long rows means them.
+    // If the filter matches only long rows, run those.
     if selected.is_empty() {
         Ok(rows
             .into_iter()
@@ -307,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_unique_and_settings_stand_together() {
+    fn names_are_unique_and_grouped_by_setting() {
         let names = ids(None, true);
         assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len());
         let mut settings: Vec<String> =
@@ -321,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lists_of_the_default_run_name_rows_that_are_there() {
+    fn the_default_lists_refer_to_existing_rows() {
         let names: BTreeSet<String> = ids(None, true).into_iter().collect();
         for rest in LEFT_OUT {
             assert!(names.contains(&format!("3n/{rest}")), "{rest}");
@@ -392,7 +404,7 @@ mod tests {
         assert_eq!(
             ids(Some("3n/put/4k/c16,3n/stat/c1"), false),
             ["3n/put/4k/c16", "3n/stat/c1"],
-            "a long row named whole is meant"
+            "a long row is selected by its full name"
         );
         assert_eq!(ids(Some("3n/list/1000-of-1000000"), false), ["3n/list/1000-of-1000000/c16"]);
         assert!(

@@ -1,147 +1,151 @@
-//! What the clients of a row do, and what it is called.
+//! The benchmark's workloads and their names.
 
 use std::fmt;
 
 use super::Unit;
 
-/// What a client asks for again and again.
+/// The operation that a row's clients repeat, or the quantity that it measures. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Work {
-    /// New files of so many bytes.
+pub enum Workload {
+    /// Writes new files of the given size.
     Put(u64),
-    /// Files of so many bytes; cold: each once, after the page cache was dropped.
+    /// Reads whole files.
     Get {
         /// Bytes of each file.
         size: u64,
-        /// Not from the page cache.
+        /// True to drop the page cache first and read each file only once.
         cold: bool,
     },
-    /// Parts at random places of files.
+    /// Reads ranges at random offsets.
     Range {
         /// Bytes of each file.
         size: u64,
-        /// Bytes of a part.
+        /// The length of each range.
         length: u64,
     },
-    /// Empty files, so many in one request.
+    /// Creates the given number of empty files per request.
     CreateFiles(usize),
-    /// Folders, one in a request.
+    /// Creates one folder per request.
     CreateFolder,
-    /// A file's entry.
+    /// Reads a file's metadata.
     Stat,
-    /// A page of a folder.
+    /// Lists a page of a folder.
     List {
         /// Entries of the folder.
         entries: u64,
         /// Entries of a page.
         page: u64,
     },
-    /// Files of a few bytes, so many in one batch.
+    /// Writes the given number of tiny files per atomic batch.
     Batch(usize),
-    /// A page of a folder as it was, of whose entries so many percent have changed since.
+    /// Lists a page of a folder at a past instant.
     ListAt {
         /// Entries of the folder.
         entries: u64,
         /// Entries of a page.
         page: u64,
-        /// Entries changed since, in hundredths; 100: all, 20 times each, and half of them deleted.
+        /// The percentage of entries changed since. At 100, each was changed 20 times and half were
+        /// then deleted.
         changed: u64,
     },
-    /// A page of the same folder as it is now.
+    /// Lists a page of the current state of the [`Workload::ListAt`] folder.
     ListNow {
         /// Entries that the folder had.
         entries: u64,
         /// Entries of a page.
         page: u64,
-        /// As of [`Work::ListAt`].
+        /// The percentage of changed entries, as in [`Workload::ListAt`].
         changed: u64,
     },
-    /// A file's entry as it was before it changed.
+    /// Reads the past metadata of a file that has since changed.
     StatAt,
-    /// Files of so many bytes as they were before they changed.
+    /// Reads the past contents of files of the given size.
     GetAt(u64),
-    /// The 20 versions of a file.
+    /// Lists the 20 versions of a file.
     Versions,
-    /// A file goes back to one of its two first versions.
+    /// Reverts a file to one of its first two versions.
     Revert,
-    /// A page of the change feed.
+    /// Reads a change feed page with the given number of changes.
     Changes(u64),
-    /// From the answer of a PUT of so many bytes at one node until the event of it is at who follows the feed at another.
+    /// Measures the time from a PUT's response until a feed subscriber on another node gets the
+    /// event.
     Feed(u64),
-    /// From the answer of a PUT of so many bytes at one node until another has answered a look at the file.
+    /// Measures the time from a PUT's response until a stat on another node returns the file.
     SeenElsewhere(u64),
-    /// From the request to bring a folder back of which a tenth has changed until it is done.
+    /// Measures the time to restore a folder in which a tenth of the files have changed.
     Restore {
         /// Entries of the folder.
         entries: u64,
     },
-    /// New versions of files of so many bytes, on the condition that the current one is what this client wrote last.
+    /// Overwrites a file of the given size, conditional on the ETag of the client's last write.
     PutIf(u64),
-    /// A lock, a PUT of so many bytes under it, the lock given back.
+    /// Locks a file, writes the given number of bytes and unlocks it.
     LockedPut(u64),
-    /// New files of so many bytes where a quota is far from reached.
+    /// Writes new files of the given size under a quota that is never reached.
     PutInQuota(u64),
-    /// A tag at a file.
+    /// Sets a tag on a file.
     SetTag,
-    /// The file with a tag, by its exact value.
+    /// Finds a file by its exact tag value.
     FindTag,
-    /// A file into the recycle bin, and out of it to its old place.
+    /// Moves a file to the recycle bin and restores it.
     Recycle,
-    /// A job that copies to another datasource.
-    CopyAcross(Across),
-    /// A job that moves to another datasource, the next one back.
-    MoveAcross(Across),
-    /// A file's name.
+    /// Runs jobs that copy to another datasource.
+    CopyAcross(TransferSize),
+    /// Runs jobs that move to another datasource and back.
+    MoveAcross(TransferSize),
+    /// Renames a file.
     RenameFile,
-    /// A folder's name.
+    /// Renames a folder.
     RenameFolder {
         /// Entries of the folder.
         entries: u64,
     },
-    /// Empty files, for good.
+    /// Deletes empty files permanently.
     Delete,
-    /// Copies of a file of so many bytes.
+    /// Copies files of the given size.
     Copy(u64),
-    /// 70 % GET, 20 % PUT, 10 % stat of files of so many bytes.
+    /// Runs 70 % GET, 20 % PUT and 10 % stat on files of the given size.
     Mixed(u64),
-    /// Resident memory of a node that nobody asks anything.
+    /// Measures the resident memory of an idle node.
     IdleMemory,
-    /// Peak memory of a node over all rows of its cluster.
+    /// Measures a node's peak memory over all rows of its cluster.
     LoadedMemory,
-    /// From the kill of a node until all others have written and read.
+    /// Measures the time from killing a node until all others can write and read.
     TakeOver,
-    /// Peak memory of a node while a folder of so many files is there and read once; if it is made for this row, also while it is made.
+    /// Measures a node's peak memory while a large folder is listed once. This includes creating
+    /// the folder if no earlier row did.
     MemoryWith {
         /// Entries of the folder.
         entries: u64,
     },
-    /// From the new start of a killed node until it is ready.
+    /// Measures the time from restarting a killed node until it serves requests.
     Restart {
-        /// Entries of a folder that is there; 0: only what other rows have made.
+        /// The size of a folder to create first, or 0 to use only the data of earlier rows.
         entries: u64,
     },
 }
 
-/// What goes from one datasource to another: a folder of files, or one file.
+/// The data that a cross-datasource job transfers: a folder of files or a single file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Across {
-    /// How many files; 1: no folder.
+pub struct TransferSize {
+    /// The number of files. A single file is transferred without a folder.
     pub files: u64,
-    /// Bytes of each.
+    /// The size of each file, in bytes.
     pub size: u64,
 }
 
-/// Large enough to count bytes.
+/// The file size from which rates are reported in bytes instead of requests.
 const LARGE_BYTES: u64 = 1 << 20;
-/// Clients that write what a job copies file by file, for comparison.
+/// The number of clients in the base workload of a multi-file transfer.
 const WRITERS: usize = 16;
 
-impl Work {
-    /// What a rate counts.
+impl Workload {
+    /// Returns the unit of the workload's result.
     pub fn unit(self) -> Unit {
         match self {
             Self::Put(size) | Self::Get { size, .. } if size >= LARGE_BYTES => Unit::Bytes,
-            Self::CopyAcross(Across { size, .. }) | Self::MoveAcross(Across { size, .. })
+            Self::CopyAcross(TransferSize { size, .. })
+            | Self::MoveAcross(TransferSize { size, .. })
                 if size >= LARGE_BYTES =>
             {
                 Unit::Bytes
@@ -159,7 +163,7 @@ impl Work {
         }
     }
 
-    /// The ordinary work that stands beside this one in its row, and by how many clients it is done.
+    /// Returns the plainer workload to compare with, and its number of clients.
     pub fn base(self, clients: usize) -> Option<(Self, usize)> {
         match self {
             Self::PutIf(size) | Self::PutInQuota(size) => Some((Self::Put(size), clients)),
@@ -169,16 +173,16 @@ impl Work {
                 Some((Self::ListNow { entries, page, changed }, clients))
             }
             Self::Feed(size) => Some((Self::SeenElsewhere(size), clients)),
-            Self::CopyAcross(Across { files: 1, size })
-            | Self::MoveAcross(Across { files: 1, size }) => Some((Self::Put(size), 1)),
-            Self::CopyAcross(Across { size, .. }) | Self::MoveAcross(Across { size, .. }) => {
-                Some((Self::Put(size), WRITERS))
-            }
+            Self::CopyAcross(TransferSize { files: 1, size })
+            | Self::MoveAcross(TransferSize { files: 1, size }) => Some((Self::Put(size), 1)),
+            Self::CopyAcross(TransferSize { size, .. })
+            | Self::MoveAcross(TransferSize { size, .. }) => Some((Self::Put(size), WRITERS)),
             _alone => None,
         }
     }
 
-    /// Whether the limit program has this work. It has no feed, no jobs and one store.
+    /// Returns whether the limit program supports this workload. It has no feed, jobs or second
+    /// datasource.
     pub fn has_limit(self) -> bool {
         !matches!(
             self,
@@ -187,7 +191,7 @@ impl Work {
     }
 }
 
-impl fmt::Display for Across {
+impl fmt::Display for TransferSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.files {
             1 => write!(f, "{}", size_word(self.size)),
@@ -196,7 +200,7 @@ impl fmt::Display for Across {
     }
 }
 
-impl fmt::Display for Work {
+impl fmt::Display for Workload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Put(size) => write!(f, "put/{}", size_word(*size)),
@@ -248,7 +252,7 @@ impl fmt::Display for Work {
     }
 }
 
-/// `4k`, `64m`, `1g`.
+/// Formats a size, such as `4k`, `64m` or `1g`.
 fn size_word(bytes: u64) -> String {
     match bytes {
         _ if bytes >= 1 << 30 => format!("{}g", bytes >> 30),
@@ -259,35 +263,35 @@ fn size_word(bytes: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Across, Work};
+    use super::{TransferSize, Workload};
 
     #[test]
-    fn the_base_is_the_same_without_what_the_row_is_about() {
-        let base = |work: Work, clients| {
+    fn the_base_omits_the_measured_feature() {
+        let base = |work: Workload, clients| {
             work.base(clients).map(|(base, clients)| format!("{base}/c{clients}"))
         };
-        assert_eq!(base(Work::PutInQuota(4 << 10), 64).as_deref(), Some("put/4k/c64"));
-        assert_eq!(base(Work::StatAt, 64).as_deref(), Some("stat/c64"));
-        let at = Work::ListAt { entries: 10_000, page: 1_000, changed: 5 };
+        assert_eq!(base(Workload::PutInQuota(4 << 10), 64).as_deref(), Some("put/4k/c64"));
+        assert_eq!(base(Workload::StatAt, 64).as_deref(), Some("stat/c64"));
+        let at = Workload::ListAt { entries: 10_000, page: 1_000, changed: 5 };
         assert_eq!(base(at, 16).as_deref(), Some("list-now/1000-of-10000-changed-5/c16"));
         for (files, size, expected) in [(200, 4 << 10, "put/4k/c16"), (1, 64 << 20, "put/64m/c1")] {
             assert_eq!(
-                base(Work::MoveAcross(Across { files, size }), 1).as_deref(),
+                base(Workload::MoveAcross(TransferSize { files, size }), 1).as_deref(),
                 Some(expected)
             );
         }
-        assert_eq!(base(Work::Put(4 << 10), 64), None);
+        assert_eq!(base(Workload::Put(4 << 10), 64), None);
     }
 
     #[test]
     fn a_base_is_counted_in_the_same_unit_or_by_files() {
-        let at = Work::ListAt { entries: 10_000, page: 1_000, changed: 5 };
+        let at = Workload::ListAt { entries: 10_000, page: 1_000, changed: 5 };
         for work in [
-            Work::PutIf(16 << 10),
-            Work::StatAt,
-            Work::GetAt(4 << 10),
+            Workload::PutIf(16 << 10),
+            Workload::StatAt,
+            Workload::GetAt(4 << 10),
             at,
-            Work::CopyAcross(Across { files: 1, size: 64 << 20 }),
+            Workload::CopyAcross(TransferSize { files: 1, size: 64 << 20 }),
         ] {
             assert_eq!(work.base(1).map(|(base, _)| base.unit()), Some(work.unit()), "{work}");
         }

@@ -1,11 +1,11 @@
-//! The clusters of so many nodes, side by side, and the rows that run on them.
+//! A stage: one cluster per side, all of the same size, and the rows that run on them.
 
 use std::time::Duration;
 
 use indicatif::ProgressBar;
 
 use crate::cli::RunOptions;
-use crate::cluster::{Cluster, Killed, free_ports};
+use crate::cluster::{BenchCluster, KilledNode, free_ports};
 use crate::fault::Fault;
 use crate::limit::cluster::LimitCluster;
 use crate::measure::{Round, Summary};
@@ -13,18 +13,20 @@ use crate::output;
 use crate::peer;
 use crate::processes;
 use crate::results::{BASE, RowResult, SKEP, SideResult};
-use crate::row::{Family, Row, Work};
+use crate::row::{Family, Row, Workload};
 use crate::side::{Side, TAKE_OVER_MAX};
 use crate::table::amount;
-use crate::workload::{Data, as_f64, can_drop_page_cache, list_whole, prepare, restore, round};
+use crate::workload::{
+    PreparedData, as_f64, can_drop_page_cache, list_whole, prepare, restore, round,
+};
 
-/// Nobody asks a node anything for so long before its idle memory is read.
+/// How long nodes are left idle before their idle memory is read.
 const IDLE: Duration = Duration::from_secs(3);
-/// Rounds of rows about the past last no longer in the default run, which has many of them.
+/// The maximum round length for history rows in the default run, which has many of them.
 const HISTORY_SECONDS_MAX: f64 = 0.8;
 
-/// Says what became of a row at once: a failure above the bar, and everything where there is no bar.
-fn tell(bar: &ProgressBar, result: &RowResult) {
+/// Reports a finished row. While the progress bar is visible, only failures are printed.
+fn report_progress(bar: &ProgressBar, result: &RowResult) {
     match (&result.fault, bar.is_hidden()) {
         (Some(fault), false) => bar.println(format!("FAILED {}: {fault}", result.id)),
         (Some(fault), true) => output::progress(&format!("FAILED {}: {fault}", result.id)),
@@ -43,31 +45,32 @@ fn tell(bar: &ProgressBar, result: &RowResult) {
     }
 }
 
-/// Everything that runs at once.
+/// The clusters that run at the same time.
 #[derive(Debug)]
 pub(super) struct Stage<'a> {
     options: &'a RunOptions,
-    skep: Cluster,
-    before: Option<Cluster>,
+    skep: BenchCluster,
+    before: Option<BenchCluster>,
     limit: LimitCluster,
     peer: Option<Side>,
-    /// In the order of [`Stage::sides`].
-    data: Vec<Data>,
-    /// Of Skep, once a node was killed.
-    killed: Option<(Killed, Duration)>,
-    /// The largest node of Skep over all rows with so many nodes.
+    /// The prepared data of each side, in the order of [`Stage::sides`].
+    data: Vec<PreparedData>,
+    /// The killed Skep node, if any, and how long the takeover took.
+    killed: Option<(KilledNode, Duration)>,
+    /// The peak memory of any Skep node over all rows with this cluster size.
     peak_resident_bytes: u64,
 }
 
 impl<'a> Stage<'a> {
-    /// Starts Skep, the limit program, and what else is to be measured.
+    /// Starts Skep, the limit program and any other side.
     pub(super) async fn start(options: &'a RunOptions, nodes: usize) -> Result<Self, Fault> {
-        let binary = options.skep.as_deref().ok_or_else(|| Fault::new("say --skep FILE"))?;
-        let skep = Cluster::start(binary, SKEP, &options.dir, nodes).await?;
+        let binary =
+            options.skep.as_deref().ok_or_else(|| Fault::new("--skep FILE is required"))?;
+        let skep = BenchCluster::start(binary, SKEP, &options.dir, nodes).await?;
         let before = match &options.before {
             Some(binary) => {
                 let name = options.before_name.as_deref().unwrap_or("before");
-                Some(Cluster::start(binary, name, &options.dir, nodes).await?)
+                Some(BenchCluster::start(binary, name, &options.dir, nodes).await?)
             }
             None => None,
         };
@@ -87,7 +90,7 @@ impl<'a> Stage<'a> {
     }
 
     fn sides(&self) -> Vec<Side> {
-        let before = self.before.as_ref().map(Cluster::side);
+        let before = self.before.as_ref().map(BenchCluster::side);
         std::iter::once(self.skep.side())
             .chain(before)
             .chain([self.limit.side()])
@@ -95,7 +98,7 @@ impl<'a> Stage<'a> {
             .collect()
     }
 
-    /// Runs rows in their order; `peak` is the largest node of Skep so far, in bytes of memory.
+    /// Runs the rows in order and updates `peak`, the peak memory of any Skep node in bytes.
     pub(super) async fn run(
         &mut self,
         rows: &[Row],
@@ -104,11 +107,11 @@ impl<'a> Stage<'a> {
         peak: &mut u64,
     ) {
         self.peak_resident_bytes = *peak;
-        self.data.resize_with(self.sides().len(), Data::default);
+        self.data.resize_with(self.sides().len(), PreparedData::default);
         for (place, row) in rows.iter().enumerate() {
             bar.set_message(row.id());
             let mut result = RowResult::new(row);
-            let measured = match self.set_the_stage(&rows[place..]).await {
+            let measured = match self.prepare_clusters(&rows[place..]).await {
                 Ok(()) => self.measure(row, &mut result, bar).await,
                 Err(fault) => Err(fault),
             };
@@ -118,15 +121,16 @@ impl<'a> Stage<'a> {
                 result.sides.clear();
             }
             result.judge(row.aim);
-            tell(bar, &result);
+            report_progress(bar, &result);
             found.push(result);
             bar.inc(1);
         }
         *peak = self.peak_resident_bytes;
     }
 
-    /// Kills a node when the first of the rows still to come needs that. What they read is written before.
-    async fn set_the_stage(&mut self, rows: &[Row]) -> Result<(), Fault> {
+    /// Renews the sessions, and kills a node if the next row requires it. The data for all
+    /// remaining rows is written before the kill.
+    async fn prepare_clusters(&mut self, rows: &[Row]) -> Result<(), Fault> {
         self.skep.sign_in().await?;
         if let Some(before) = &self.before {
             before.sign_in().await?;
@@ -136,7 +140,7 @@ impl<'a> Stage<'a> {
         }
         for (side, data) in self.sides().iter().zip(&mut self.data) {
             for row in rows.iter().flat_map(|row| std::iter::once(row.clone()).chain(row.base())) {
-                if crate::workload::can(side, row.work) {
+                if crate::workload::supports(side, row.work) {
                     prepare(side, &row, data).await?;
                 }
             }
@@ -160,26 +164,26 @@ impl<'a> Stage<'a> {
         bar: &ProgressBar,
     ) -> Result<(), Fault> {
         match row.work {
-            Work::IdleMemory => {
+            Workload::IdleMemory => {
                 tokio::time::sleep(IDLE).await;
                 result.value = Some(as_f64(self.skep.side().resident_bytes()));
                 Ok(())
             }
-            Work::LoadedMemory => {
+            Workload::LoadedMemory => {
                 match self.peak_resident_bytes {
                     0 => {
                         result.skipped =
-                            Some("no row of this run has loaded the cluster".to_owned())
+                            Some("no row of this run has loaded the cluster".to_owned());
                     }
                     peak => result.value = Some(as_f64(peak)),
                 }
                 Ok(())
             }
-            Work::TakeOver => {
+            Workload::TakeOver => {
                 result.value = self.killed.as_ref().map(|(_, took)| took.as_secs_f64());
                 Ok(())
             }
-            Work::MemoryWith { entries } => {
+            Workload::MemoryWith { entries } => {
                 let side = self.skep.side();
                 processes::reset_peaks(&side.pids);
                 let data =
@@ -189,12 +193,12 @@ impl<'a> Stage<'a> {
                 result.value = Some(as_f64(processes::peak_resident_bytes(&side.pids)));
                 Ok(())
             }
-            Work::Restart { .. } => self.restart(row, result).await,
-            Work::Restore { entries } => {
+            Workload::Restart { .. } => self.restart(row, result).await,
+            Workload::Restore { entries } => {
                 result.value = Some(restore(&self.skep.side(), entries).await?.as_secs_f64());
                 Ok(())
             }
-            Work::Get { cold: true, .. } if !can_drop_page_cache() => {
+            Workload::Get { cold: true, .. } if !can_drop_page_cache() => {
                 result.skipped = Some("the page cache can only be dropped by root".to_owned());
                 Ok(())
             }
@@ -206,7 +210,7 @@ impl<'a> Stage<'a> {
         let killed = match self.killed.take() {
             Some((killed, _took)) => killed,
             None => {
-                // An earlier row has started the one that was killed.
+                // No node is down, so kill one first.
                 let data =
                     self.data.first_mut().ok_or_else(|| Fault::new("the stage has no sides"))?;
                 prepare(&self.skep.side(), row, data).await?;
@@ -216,7 +220,7 @@ impl<'a> Stage<'a> {
             }
         };
         let ready = self.skep.restart(killed).await?;
-        // Ready is not enough: it must also serve.
+        // Include the time until the node actually serves requests.
         let serving = self.skep.side().wait_serving(3, TAKE_OVER_MAX).await?;
         result.value = Some((ready + serving).as_secs_f64());
         Ok(())
@@ -235,7 +239,7 @@ impl<'a> Stage<'a> {
         for number in 0..self.options.rounds {
             for ((side, data), rounds) in sides.iter().zip(&mut self.data).zip(&mut rounds) {
                 bar.set_message(format!("{}: {} round {}", row.id(), side.name, number + 1));
-                if !crate::workload::can(side, row.work) {
+                if !crate::workload::supports(side, row.work) {
                     continue;
                 }
                 rounds.push(

@@ -1,10 +1,10 @@
-//! Jobs that copy or move to another datasource, one after the other; what arrived is read back and compared.
+//! Runs cross-datasource copy or move jobs one at a time, then verifies the transferred files.
 
 use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::data::{Data, Known, all};
+use super::data::{KnownFile, PreparedData, all};
 use super::history_data::across_name;
 use super::meter::Meter;
 use super::{as_f64, job};
@@ -12,22 +12,23 @@ use crate::fault::Fault;
 use crate::measure::Round;
 use crate::protocol::Operation;
 use crate::protocol::skep::rest_path;
-use crate::row::{Across, Unit, Work};
+use crate::row::{TransferSize, Unit, Workload};
 use crate::side::Side;
 
-/// A workspace of another datasource, in every cluster.
+/// A default workspace that belongs to a different datasource.
 const ELSEWHERE: &str = "@personal-files";
 
-/// One round: at least one job.
+/// Runs one round, which has at least one job.
 pub(super) async fn round(
     side: &Side,
-    work: Work,
-    data: &Data,
-    (folder, seconds): (String, f64),
+    work: Workload,
+    data: &PreparedData,
+    folder: String,
+    seconds: f64,
 ) -> Result<Round, Fault> {
     let (what, moves) = match work {
-        Work::MoveAcross(what) => (what, true),
-        Work::CopyAcross(what) => (what, false),
+        Workload::MoveAcross(what) => (what, true),
+        Workload::CopyAcross(what) => (what, false),
         other => return Err(Fault::new(format!("{other} does not go to another datasource"))),
     };
     let files = data.history.across(what);
@@ -44,7 +45,7 @@ pub(super) async fn round(
     let mut done = Round::default();
     while made.is_empty() || Instant::now() < until {
         let target = if moves && now_at != home { home.clone() } else { away(made.len()) };
-        let took = transfer(side, moves, (&now_at, &target)).await?;
+        let took = transfer(side, moves, &now_at, &target).await?;
         done.latencies.record(took);
         done.units += amount;
         done.logical_written_bytes += as_f64(what.files * what.size);
@@ -54,15 +55,15 @@ pub(super) async fn round(
         }
     }
     let used = meter.stop(side).await;
-    // Of moves only the last place has something.
+    // After moves, only the last destination has the files.
     let kept = if moves { vec![now_at.clone()] } else { made };
     for place in kept {
-        compare(side, (&home, &place), &files, what)
+        compare(side, &home, &place, &files, what)
             .await
             .map_err(|fault| fault.at("after the transfer"))?;
     }
     if now_at != home {
-        transfer(side, true, (&now_at, &home)).await?;
+        transfer(side, true, &now_at, &home).await?;
     }
     Ok(Round {
         latencies: done.latencies,
@@ -72,18 +73,19 @@ pub(super) async fn round(
     })
 }
 
-async fn transfer(side: &Side, moves: bool, (from, to): (&str, &str)) -> Result<Duration, Fault> {
+async fn transfer(side: &Side, moves: bool, from: &str, to: &str) -> Result<Duration, Fault> {
     let parameters =
         json!({"nodes": [rest_path(from)], "target": rest_path(to), "targetParent": false});
     job::run(side, if moves { "move" } else { "copy" }, &parameters).await
 }
 
-/// Reads every file at its new place.
+/// Verifies every file at its new path.
 async fn compare(
     side: &Side,
-    (home, place): (&str, &str),
-    files: &[Known],
-    what: Across,
+    home: &str,
+    place: &str,
+    files: &[KnownFile],
+    what: TransferSize,
 ) -> Result<(), Fault> {
     let moved = |name: &str| format!("{place}{}", name.strip_prefix(home).unwrap_or(name));
     if files.len() != usize::try_from(what.files).unwrap_or(usize::MAX) {

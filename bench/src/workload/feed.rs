@@ -1,6 +1,7 @@
-//! How soon another node knows: by the feed, which tells its followers, or by a look at the file.
+//! Measures how soon a write is visible on another node, through the change feed or a stat.
 //!
-//! Each client writes through one node and learns of it through the next. The time begins with the answer of the PUT; an event that came before it took no time.
+//! Each client writes through one node and observes through the next. The clock starts at the PUT's
+//! response, and an event that arrives earlier counts as zero.
 //! Source: WHATWG HTML, "Server-sent events".
 
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 
 use super::as_f64;
-use super::data::{fresh_seed, make_folders};
+use super::data::{create_folders, fresh_seed};
 use super::meter::Meter;
 use crate::content::Content;
 use crate::fault::Fault;
@@ -21,29 +22,32 @@ use crate::http_client::{Connection, SendBody};
 use crate::measure::{Latencies, Round};
 use crate::protocol::skep::{changes, rest_path};
 use crate::protocol::{Operation, PastFiles};
-use crate::row::Work;
+use crate::row::Workload;
 use crate::side::Side;
 
 /// An event that takes longer counts as lost.
 const EVENT_MAX: Duration = Duration::from_secs(10);
-/// Bytes of a stream without the end of a line.
+/// The maximum length of a line in the event stream.
 const LINE_BYTES_MAX: usize = 1 << 20;
 
-/// A file that was told of, its bytes, and when.
-type Told = (String, u64, Instant);
+/// An event's file path, file size and arrival time.
+type FeedArrival = (String, u64, Instant);
 
-/// One round. Its length is that of all waits together, so that its rate is one over the mean wait.
+/// Runs one round. Its duration is the sum of all waits, so its rate is the inverse of the mean
+/// wait.
 pub(super) async fn round(
     side: &Side,
-    (work, clients): (Work, usize),
-    (folder, seconds): (String, f64),
+    work: Workload,
+    clients: usize,
+    folder: String,
+    seconds: f64,
 ) -> Result<Round, Fault> {
     let (by_feed, length) = match work {
-        Work::Feed(length) => (true, length),
-        Work::SeenElsewhere(length) => (false, length),
+        Workload::Feed(length) => (true, length),
+        Workload::SeenElsewhere(length) => (false, length),
         other => return Err(Fault::new(format!("{other} does not wait for another node"))),
     };
-    make_folders(side, vec![folder.clone()]).await?;
+    create_folders(side, vec![folder.clone()]).await?;
     let mut followers = Vec::with_capacity(clients);
     for client in 0..clients {
         followers.push(if by_feed { Some(follow(side, client + 1).await?) } else { None });
@@ -51,7 +55,7 @@ pub(super) async fn round(
     let meter = Meter::start(side).await;
     let until = meter.end_after(seconds);
     let running = followers.into_iter().enumerate().map(|(client, follower)| {
-        let writer = Writer { side: side.clone(), client, folder: folder.clone(), length };
+        let writer = FeedWriter { side: side.clone(), client, folder: folder.clone(), length };
         let task = tokio::spawn(writer.run(follower, until));
         async move { task.await.map_err(|error| Fault::new(error.to_string()))? }
     });
@@ -68,17 +72,17 @@ pub(super) async fn round(
     Ok(round)
 }
 
-struct Writer {
+struct FeedWriter {
     side: Side,
     client: usize,
     folder: String,
     length: u64,
 }
 
-impl Writer {
+impl FeedWriter {
     async fn run(
         self,
-        mut follower: Option<mpsc::UnboundedReceiver<Result<Told, Fault>>>,
+        mut follower: Option<mpsc::UnboundedReceiver<Result<FeedArrival, Fault>>>,
         until: Instant,
     ) -> Result<(Latencies, Duration), Fault> {
         let (mut latencies, mut waited) = (Latencies::default(), Duration::ZERO);
@@ -91,17 +95,14 @@ impl Writer {
             let name = format!("{}/c{}-{count}", self.folder, self.client);
             count += 1;
             let content = Content { seed: fresh_seed(), length: self.length };
-            self.side.speaker.perform(&mut here, &Operation::Put(name.clone(), content)).await?;
+            self.side.client.perform(&mut here, &Operation::Put(name.clone(), content)).await?;
             let answered = Instant::now();
             let known = match &mut follower {
-                Some(follower) => told(follower, &rest_path(&name), self.length).await?,
+                Some(follower) => wait_for_event(follower, &rest_path(&name), self.length).await?,
                 None => {
-                    // Without an instant it is the file as it is now.
+                    // An empty instant selects the current state.
                     let now = PastFiles { at: String::new(), length: self.length };
-                    self.side
-                        .speaker
-                        .perform(&mut elsewhere, &Operation::StatAt(name, now))
-                        .await?;
+                    self.side.client.perform(&mut elsewhere, &Operation::StatAt(name, now)).await?;
                     Instant::now()
                 }
             };
@@ -113,72 +114,72 @@ impl Writer {
     }
 }
 
-/// When a follower was told of a file, which must have so many bytes.
-async fn told(
-    follower: &mut mpsc::UnboundedReceiver<Result<Told, Fault>>,
+/// Waits for the event for `path`, checks its length and returns its arrival time.
+async fn wait_for_event(
+    follower: &mut mpsc::UnboundedReceiver<Result<FeedArrival, Fault>>,
     path: &str,
     length: u64,
 ) -> Result<Instant, Fault> {
     let found = async {
         while let Some(event) = follower.recv().await {
-            let (told, size, at) = event?;
-            if told == path {
+            let (event_path, size, at) = event?;
+            if event_path == path {
                 let wrong = || {
                     Fault::new(format!(
-                        "the feed told of {path} with {size} bytes instead of {length}"
+                        "the feed reported {path} with {size} bytes instead of {length}"
                     ))
                 };
                 return if size == length { Ok(at) } else { Err(wrong()) };
             }
         }
-        Err(Fault::new("the stream of the feed has ended"))
+        Err(Fault::new("the feed stream has ended"))
     };
-    let lost = || Fault::new(format!("the feed did not tell of {path} within {EVENT_MAX:?}"));
+    let lost = || Fault::new(format!("the feed did not report {path} within {EVENT_MAX:?}"));
     tokio::time::timeout(EVENT_MAX, found).await.map_err(|_elapsed| lost())?
 }
 
-/// Follows the feed through a node; returns when the stream has begun.
+/// Subscribes to the feed through a node and returns once the stream has started.
 async fn follow(
     side: &Side,
     node: usize,
-) -> Result<mpsc::UnboundedReceiver<Result<Told, Fault>>, Fault> {
+) -> Result<mpsc::UnboundedReceiver<Result<FeedArrival, Fault>>, Fault> {
     let request = Request::builder()
         .method(Method::GET)
         .uri(changes())
         .header(ACCEPT, "text/event-stream")
         .body(SendBody::Empty);
     let mut request = request.map_err(|error| Fault::new(error.to_string()))?;
-    side.speaker.add_authorization(request.headers_mut());
+    side.client.add_authorization(request.headers_mut());
     let mut connection = side.connection(node);
     let (events, mut receiver) = mpsc::unbounded_channel();
-    // Ends with its receiver or its stream.
+    // The task exits when the receiver is dropped or the stream closes.
     tokio::spawn(async move {
         if let Err(fault) = read(&mut connection, request, &events).await {
             let _nobody_waits = events.send(Err(fault));
         }
     });
-    // The first thing that a stream says is where it stands.
+    // The first event reports the stream's current position.
     let began = tokio::time::timeout(EVENT_MAX, receiver.recv()).await;
     let began = began.map_err(|_elapsed| {
-        Fault::new(format!("the stream of the feed did not begin within {EVENT_MAX:?}"))
+        Fault::new(format!("the feed stream did not begin within {EVENT_MAX:?}"))
     })?;
-    began.ok_or_else(|| Fault::new("the stream of the feed ended at once"))??;
+    began.ok_or_else(|| Fault::new("the feed stream ended at once"))??;
     Ok(receiver)
 }
 
 async fn read(
     connection: &mut Connection,
     request: Request<SendBody>,
-    events: &mpsc::UnboundedSender<Result<Told, Fault>>,
+    events: &mpsc::UnboundedSender<Result<FeedArrival, Fault>>,
 ) -> Result<(), Fault> {
     let mut response = connection.begin(request).await?;
     if !response.status().is_success() {
         return Err(Fault::new(format!("GET {} answered {}", changes(), response.status())));
     }
-    let mut lines = Lines::default();
+    let mut lines = EventLines::default();
     while let Some(frame) = response.body_mut().frame().await {
-        let frame = frame
-            .map_err(|error| Fault::new(format!("the stream of the feed broke off: {error}")))?;
+        let frame =
+            frame.map_err(|error| Fault::new(format!("the feed stream broke off: {error}")))?;
         let at = Instant::now();
         for data in lines.take(frame.data_ref().map_or(&[], |data| data.as_ref()))? {
             let (path, size) = change_of(&data)?;
@@ -190,7 +191,7 @@ async fn read(
     Ok(())
 }
 
-/// The path and the size of what a change is about; both empty for other events.
+/// Returns a change event's path and size, or an empty path and 0 for other events.
 fn change_of(data: &str) -> Result<(String, u64), Fault> {
     let event: Value = serde_json::from_str(data)
         .map_err(|error| Fault::new(format!("the feed: {error}: {data}")))?;
@@ -201,11 +202,11 @@ fn change_of(data: &str) -> Result<(String, u64), Fault> {
 
 /// The `data` lines of a stream of events.
 #[derive(Debug, Default)]
-struct Lines {
+struct EventLines {
     rest: Vec<u8>,
 }
 
-impl Lines {
+impl EventLines {
     fn take(&mut self, bytes: &[u8]) -> Result<Vec<String>, Fault> {
         self.rest.extend_from_slice(bytes);
         let mut found = Vec::new();
@@ -227,11 +228,11 @@ impl Lines {
 
 #[cfg(test)]
 mod tests {
-    use super::{Lines, change_of};
+    use super::{EventLines, change_of};
 
     #[test]
-    fn events_are_cut_from_frames_as_they_come() {
-        let mut lines = Lines::default();
+    fn events_are_parsed_across_frames() {
+        let mut lines = EventLines::default();
         assert!(lines.take(b"event: change\nid: 1.2.3\nda").unwrap().is_empty());
         let found =
             lines.take(b"ta: {\"Target\":{\"Path\":\"w/f\",\"Size\":\"7\"}}\n\n:\n").unwrap();

@@ -1,55 +1,56 @@
-//! What rows about the past, tags, quotas and other datasources read: made once for each side, before the row that needs it.
+//! The data for rows about history, tags, quotas and other datasources. It is created once per
+//! side, when first needed.
 
 use std::collections::BTreeMap;
 
 use http::Method;
 use serde_json::{Value, json};
 
-use super::data::{Known, all, fresh_seed, make_folders, write_set};
+use super::data::{KnownFile, all, create_folders, fresh_seed, write_set};
 use crate::content::Content;
 use crate::fault::Fault;
 use crate::protocol::skep::changes;
 use crate::protocol::{Operation, PastFiles, Protocol, file_of};
-use crate::row::{Across, Work};
+use crate::row::{TransferSize, Workload};
 use crate::side::Side;
 
-/// The file with so many versions.
+/// The name of the file with many versions.
 pub(super) const VERSIONED: &str = "versioned";
-/// Its versions.
+/// The number of versions of that file.
 pub(super) const VERSIONS: u64 = 20;
-/// Changes of one batch.
+/// The number of changes per batch.
 const BATCH: usize = 2_000;
-/// Files that have changed since an instant, for rows that look at one by one.
+/// The number of changed files for rows that read single files at a past instant.
 const PAST_FILES: u64 = 500;
-/// Bytes of those that are only looked at.
+/// The size of the files that are used only for stats.
 pub(super) const STAT_BYTES: u64 = 4 << 10;
-/// Files with a tag each.
+/// The number of tagged files.
 const TAGGED: usize = 500;
 /// The workspace with a quota, and the name of its folder.
 pub(super) const QUOTA_SPACE: &str = "bench-quota";
-/// Far from reached: an exbibyte, and as many entries as no run makes.
+/// Quota limits that no run can reach.
 const QUOTA_BYTES: u64 = 1 << 60;
 const QUOTA_ENTRIES: u64 = 1 << 40;
-/// What the files of a folder that changes hold before.
+/// The content of each file in a folder before it is changed.
 const BEFORE: &str = "before";
 
-/// What lies on one side.
+/// The history data that has been prepared on one side.
 #[derive(Debug, Default)]
 pub(super) struct HistoryData {
-    /// Folders of so many files of which so many percent have changed since an instant.
+    /// The instant before each folder changed, keyed by (entries, percentage changed).
     changed: BTreeMap<(u64, u64), PastFiles>,
-    /// By bytes: files as they were at an instant, and the instant.
-    past: BTreeMap<u64, (Vec<Known>, PastFiles)>,
-    /// A file with 20 versions is there.
+    /// Files as they were at a past instant, and that instant, keyed by file size.
+    past: BTreeMap<u64, (Vec<KnownFile>, PastFiles)>,
+    /// True once the versioned file exists.
     versioned: bool,
-    /// The begin of the change feed.
+    /// The feed position before the prepared changes.
     feed: Option<String>,
     /// Files and their tags.
     tagged: Vec<(String, String)>,
-    /// The workspace with a quota is there.
+    /// True once the workspace with a quota exists.
     quota: bool,
-    /// What goes to another datasource.
-    across: BTreeMap<Across, Vec<Known>>,
+    /// The source files of each cross-datasource transfer.
+    across: BTreeMap<TransferSize, Vec<KnownFile>>,
 }
 
 impl HistoryData {
@@ -59,11 +60,11 @@ impl HistoryData {
     }
 
     /// Files of a size as they were at an instant.
-    pub(super) fn files_at(&self, size: u64) -> (Vec<Known>, PastFiles) {
+    pub(super) fn files_at(&self, size: u64) -> (Vec<KnownFile>, PastFiles) {
         self.past.get(&size).cloned().unwrap_or_default()
     }
 
-    /// The begin of the change feed.
+    /// Returns the feed position before the prepared changes.
     pub(super) fn feed(&self) -> String {
         self.feed.clone().unwrap_or_default()
     }
@@ -74,47 +75,53 @@ impl HistoryData {
     }
 
     /// The files that go to another datasource.
-    pub(super) fn across(&self, what: Across) -> Vec<Known> {
+    pub(super) fn across(&self, what: TransferSize) -> Vec<KnownFile> {
         self.across.get(&what).cloned().unwrap_or_default()
     }
 }
 
-/// The folder of which so many percent have changed.
+/// Returns the name of the folder in which `changed` percent of the entries have changed.
 pub(super) fn changed_folder(entries: u64, changed: u64) -> String {
     format!("changed-{changed}-of-{entries}")
 }
 
-/// How many names are left in it: half of them where all have changed.
+/// Returns how many entries remain in a changed folder. A fully changed folder keeps half.
 pub(super) fn live_entries(entries: u64, changed: u64) -> u64 {
     if changed < 100 { entries } else { entries / 2 }
 }
 
-/// What goes to another datasource: its folder, or the one file.
-pub(super) fn across_name(what: Across) -> String {
+/// Returns the name of the folder or file that a transfer starts from.
+pub(super) fn across_name(what: TransferSize) -> String {
     format!("across-{what}")
 }
 
-/// Makes what some work reads, unless it is there.
-pub(super) async fn prepare(side: &Side, work: Work, data: &mut HistoryData) -> Result<(), Fault> {
+/// Creates the data that a workload reads, unless it already exists.
+pub(super) async fn prepare(
+    side: &Side,
+    work: Workload,
+    data: &mut HistoryData,
+) -> Result<(), Fault> {
     match work {
-        Work::ListAt { entries, changed, .. } | Work::ListNow { entries, changed, .. } => {
-            prepare_changed(side, (entries, changed), data).await
+        Workload::ListAt { entries, changed, .. } | Workload::ListNow { entries, changed, .. } => {
+            prepare_changed(side, entries, changed, data).await
         }
-        Work::StatAt => prepare_past(side, STAT_BYTES, data).await,
-        Work::GetAt(size) => prepare_past(side, size, data).await,
-        Work::Versions if !data.versioned => {
+        Workload::StatAt => prepare_past(side, STAT_BYTES, data).await,
+        Workload::GetAt(size) => prepare_past(side, size, data).await,
+        Workload::Versions if !data.versioned => {
             data.versioned = true;
             let version =
                 |number: u64| Operation::Batch(vec![(VERSIONED.to_owned(), number.to_string())]);
             all_in_order(side, (0..VERSIONS).map(version).collect()).await
         }
-        Work::Changes(page) if data.feed.is_none() => prepare_feed(side, page, data).await,
-        Work::FindTag if data.tagged.is_empty() => prepare_tags(side, data).await,
-        Work::PutInQuota(_) if !data.quota => {
+        Workload::Changes(page) if data.feed.is_none() => prepare_feed(side, page, data).await,
+        Workload::FindTag if data.tagged.is_empty() => prepare_tags(side, data).await,
+        Workload::PutInQuota(_) if !data.quota => {
             data.quota = true;
             prepare_quota(side).await
         }
-        Work::CopyAcross(what) | Work::MoveAcross(what) => prepare_across(side, what, data).await,
+        Workload::CopyAcross(what) | Workload::MoveAcross(what) => {
+            prepare_across(side, what, data).await
+        }
         _makes_its_own => Ok(()),
     }
 }
@@ -139,18 +146,19 @@ pub(crate) async fn write_files(
 
 async fn prepare_changed(
     side: &Side,
-    (entries, changed): (u64, u64),
+    entries: u64,
+    changed: u64,
     data: &mut HistoryData,
 ) -> Result<(), Fault> {
     if data.changed.contains_key(&(entries, changed)) {
         return Ok(());
     }
-    if matches!(side.speaker.protocol(), Protocol::Limit) {
+    if matches!(side.client.protocol(), Protocol::Limit) {
         data.changed.insert((entries, changed), PastFiles::default());
         return Ok(());
     }
     let folder = changed_folder(entries, changed);
-    make_folders(side, vec![folder.clone()]).await?;
+    create_folders(side, vec![folder.clone()]).await?;
     write_files(side, &folder, (0..entries).collect(), BEFORE).await?;
     let at = instant_now().await;
     data.changed.insert(
@@ -182,7 +190,7 @@ async fn prepare_changed(
     .await
 }
 
-/// Now, with a gap on both sides that no clock of this machine closes.
+/// Returns the current instant, pausing before and after so that no write is too close to it.
 pub(crate) async fn instant_now() -> String {
     tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     let now =
@@ -191,14 +199,15 @@ pub(crate) async fn instant_now() -> String {
     format!("{}.{:06}", now.as_secs(), now.subsec_micros())
 }
 
-/// Files that all have other bytes, and another number of them, since an instant. The limit program has them as they were.
+/// Writes files, records an instant, then overwrites them with a different content and length. The
+/// limit program has no history, so it keeps the originals.
 async fn prepare_past(side: &Side, size: u64, data: &mut HistoryData) -> Result<(), Fault> {
     if data.past.contains_key(&size) {
         return Ok(());
     }
     let files = write_set(side, &format!("past-{size}"), PAST_FILES, size).await?;
     let at = instant_now().await;
-    if matches!(side.speaker.protocol(), Protocol::Skep) {
+    if matches!(side.client.protocol(), Protocol::Skep) {
         let since = || Content { seed: fresh_seed(), length: size - 1 };
         all(
             side,
@@ -211,15 +220,15 @@ async fn prepare_past(side: &Side, size: u64, data: &mut HistoryData) -> Result<
 }
 
 async fn prepare_feed(side: &Side, page: u64, data: &mut HistoryData) -> Result<(), Fault> {
-    if matches!(side.speaker.protocol(), Protocol::Limit) {
+    if matches!(side.client.protocol(), Protocol::Limit) {
         data.feed = Some(String::new());
         return Ok(());
     }
-    let told = side.get(0, &changes()).await?;
-    let told: Value = serde_json::from_str(&told)
-        .map_err(|error| Fault::new(format!("the change feed: {error}: {told}")))?;
-    data.feed = told["Position"].as_str().map(str::to_owned);
-    make_folders(side, vec!["feed".to_owned()]).await?;
+    let response = side.get(0, &changes()).await?;
+    let response: Value = serde_json::from_str(&response)
+        .map_err(|error| Fault::new(format!("the change feed: {error}: {response}")))?;
+    data.feed = response["Position"].as_str().map(str::to_owned);
+    create_folders(side, vec!["feed".to_owned()]).await?;
     write_files(side, "feed", (0..page).collect(), "told").await
 }
 
@@ -240,18 +249,30 @@ async fn prepare_tags(side: &Side, data: &mut HistoryData) -> Result<(), Fault> 
     .await
 }
 
-/// A workspace of its own, in the datasource that every cluster has.
+/// Creates a workspace with a quota in the default datasource.
 async fn prepare_quota(side: &Side) -> Result<(), Fault> {
-    if !matches!(side.speaker.protocol(), Protocol::Skep) {
+    if !matches!(side.client.protocol(), Protocol::Skep) {
         return Ok(());
     }
-    let attributes = json!({"QUOTA": QUOTA_BYTES.to_string(), "QUOTA_ENTRIES": QUOTA_ENTRIES.to_string(), "DEFAULT_RIGHTS": "rw"});
+    let attributes = json!({
+        "QUOTA": QUOTA_BYTES.to_string(),
+        "QUOTA_ENTRIES": QUOTA_ENTRIES.to_string(),
+        "DEFAULT_RIGHTS": "rw",
+    });
     let path = format!("pydiods1/{QUOTA_SPACE}");
-    let body = json!({"Label": QUOTA_SPACE, "Attributes": attributes.to_string(), "RootNodes": {"root": {"Path": path}}});
+    let body = json!({
+        "Label": QUOTA_SPACE,
+        "Attributes": attributes.to_string(),
+        "RootNodes": {"root": {"Path": path}},
+    });
     side.send(Method::PUT, &format!("/a/workspace/{QUOTA_SPACE}"), &body).await.map(|_workspace| ())
 }
 
-async fn prepare_across(side: &Side, what: Across, data: &mut HistoryData) -> Result<(), Fault> {
+async fn prepare_across(
+    side: &Side,
+    what: TransferSize,
+    data: &mut HistoryData,
+) -> Result<(), Fault> {
     if data.across.contains_key(&what) {
         return Ok(());
     }
@@ -271,7 +292,7 @@ async fn prepare_across(side: &Side, what: Across, data: &mut HistoryData) -> Re
 async fn all_in_order(side: &Side, operations: Vec<Operation>) -> Result<(), Fault> {
     let mut connection = side.connection(0);
     for operation in operations {
-        side.speaker
+        side.client
             .perform(&mut connection, &operation)
             .await
             .map_err(|fault| fault.at("while preparing"))?;

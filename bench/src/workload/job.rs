@@ -1,4 +1,4 @@
-//! Jobs, begun and watched as clients do.
+//! Starts jobs and polls them through the REST API.
 
 use std::time::{Duration, Instant};
 
@@ -10,13 +10,13 @@ use crate::side::Side;
 
 /// A job that takes longer has failed.
 const JOB_MAX: Duration = Duration::from_secs(120);
-/// Between two looks at a job.
+/// The time between two polls.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Begins a job and waits until it is done; how long that took.
+/// Starts a job, waits for it to finish and returns how long it took.
 ///
 /// # Errors
-/// If it is refused, fails or takes too long.
+/// If the job is rejected, fails or times out.
 pub(crate) async fn run(side: &Side, name: &str, parameters: &Value) -> Result<Duration, Fault> {
     let begun = Instant::now();
     let started = side
@@ -35,7 +35,7 @@ pub(crate) async fn run(side: &Side, name: &str, parameters: &Value) -> Result<D
         match task["Status"].as_str() {
             Some("Finished") => return Ok(begun.elapsed()),
             Some("Queued" | "Running") if begun.elapsed() < JOB_MAX => {
-                tokio::time::sleep(PAUSE).await
+                tokio::time::sleep(PAUSE).await;
             }
             other => {
                 let (state, said) = (

@@ -1,4 +1,4 @@
-//! What servers and generator use while a round is measured.
+//! Measures the resources that the servers and the load generator use during a round.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use crate::measure::Round;
 use crate::processes::{self, Counters};
 use crate::side::{Side, Syncs};
 
-/// A measurement that has begun.
+/// The counters at the start of a round.
 #[derive(Debug)]
 pub(super) struct Meter {
     syncs: Option<Syncs>,
@@ -17,7 +17,7 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    /// Begins.
+    /// Resets the memory peaks and records the current counters.
     pub(super) async fn start(side: &Side) -> Self {
         processes::reset_peaks(&side.pids);
         let syncs = side.syncs().await;
@@ -26,12 +26,12 @@ impl Meter {
         Self { syncs, servers, own, begun: Instant::now() }
     }
 
-    /// When a round of so many seconds that began with this is over.
+    /// Returns the deadline of a round of the given length.
     pub(super) fn end_after(&self, seconds: f64) -> Instant {
         self.begun + Duration::from_secs_f64(seconds)
     }
 
-    /// Ends; what was done is still to be filled in.
+    /// Returns the resources used. The caller fills in the latencies and the work done.
     pub(super) async fn stop(self, side: &Side) -> Round {
         let seconds = self.begun.elapsed().as_secs_f64();
         let servers = processes::counters(&side.pids) - self.servers;

@@ -1,25 +1,26 @@
-//! Files that each client of a round has for itself, and changes again and again: on conditions, under locks, with tags, into the bin and back, to old versions.
+//! Per-client files for workloads that repeatedly change one file: conditional writes, locks, tags,
+//! recycling and reverts.
 //!
-//! Invariant: at the end of a round every client's file is read, and has the bytes that its last request gave it.
+//! Invariant: after a round, every client's file is read back and must match its last write.
 
 use http::Method;
 use serde_json::json;
 
-use super::data::{Known, all, fresh_seed};
-use super::steps::{ClientState, Step};
+use super::data::{KnownFile, all, fresh_seed};
+use super::steps::{ClientState, TimedStep};
 use crate::content::Content;
 use crate::fault::Fault;
 use crate::protocol::skep::rest_path;
 use crate::protocol::{Operation, Protocol};
-use crate::row::Work;
+use crate::row::Workload;
 use crate::side::Side;
 
-/// Bytes of files whose contents no request changes.
+/// The file size for workloads that do not specify one.
 const SMALL: u64 = 1 << 10;
 
-/// A version that can be used again.
+/// A version that a client can revert to.
 #[derive(Clone, Debug, Default)]
-struct Version {
+struct RevertTarget {
     id: String,
     content: Option<Content>,
 }
@@ -29,10 +30,10 @@ struct Version {
 struct OwnFile {
     name: String,
     content: Content,
-    /// Its id, where requests need it.
+    /// The file's id, if the workload needs it.
     uuid: String,
-    /// The two that it was made with.
-    versions: [Version; 2],
+    /// The two versions written during setup.
+    versions: [RevertTarget; 2],
 }
 
 /// The files of all clients of a round.
@@ -42,28 +43,34 @@ pub(super) struct OwnFiles {
 }
 
 impl OwnFiles {
-    /// Whether some work needs such files.
-    pub(super) fn are_used_by(work: Work) -> bool {
+    /// Returns whether a workload needs per-client files.
+    pub(super) fn are_used_by(work: Workload) -> bool {
         matches!(
             work,
-            Work::PutIf(_) | Work::LockedPut(_) | Work::SetTag | Work::Recycle | Work::Revert
+            Workload::PutIf(_)
+                | Workload::LockedPut(_)
+                | Workload::SetTag
+                | Workload::Recycle
+                | Workload::Revert
         )
     }
 
-    /// Makes a file for each client in the folder of a round.
+    /// Creates one file per client in the round's folder.
     pub(super) async fn make(
         side: &Side,
-        (work, clients): (Work, usize),
+        work: Workload,
+        clients: usize,
         folder: &str,
     ) -> Result<Self, Fault> {
-        let size = if let Work::PutIf(size) | Work::LockedPut(size) = work { size } else { SMALL };
+        let size =
+            if let Workload::PutIf(size) | Workload::LockedPut(size) = work { size } else { SMALL };
         let content = || Content { seed: fresh_seed(), length: size };
-        // Names that no other round has: in the bin they all lie side by side.
+        // Names must be unique across rounds, because all rounds share the recycle bin.
         let name = |client: usize| format!("{folder}/{folder}-c{client}");
-        let first: Vec<Known> = (0..clients).map(|client| (name(client), content())).collect();
+        let first: Vec<KnownFile> = (0..clients).map(|client| (name(client), content())).collect();
         put(side, &first).await?;
-        if work != Work::Revert || !matches!(side.speaker.protocol(), Protocol::Skep) {
-            let own = |(name, content): Known| OwnFile {
+        if work != Workload::Revert || !matches!(side.client.protocol(), Protocol::Skep) {
+            let own = |(name, content): KnownFile| OwnFile {
                 name,
                 content,
                 uuid: String::new(),
@@ -71,9 +78,10 @@ impl OwnFiles {
             };
             return Ok(Self { files: first.into_iter().map(own).collect() });
         }
-        // Of another length, so that an answer tells which of the two it is about.
+        // Use a different length, so that responses identify the version.
         let longer = || Content { seed: fresh_seed(), length: size + 1 };
-        let second: Vec<Known> = first.iter().map(|(name, _)| (name.clone(), longer())).collect();
+        let second: Vec<KnownFile> =
+            first.iter().map(|(name, _)| (name.clone(), longer())).collect();
         put(side, &second).await?;
         let mut files = Vec::with_capacity(clients);
         for ((name, old), (_, new)) in first.into_iter().zip(second) {
@@ -83,49 +91,57 @@ impl OwnFiles {
     }
 
     /// The next requests of a client.
-    pub(super) fn next(&self, work: Work, state: &mut ClientState, count: usize) -> Option<Step> {
+    pub(super) fn next(
+        &self,
+        work: Workload,
+        state: &mut ClientState,
+        count: usize,
+    ) -> Option<TimedStep> {
         let own = self.files.get(state.client)?;
         let (name, content) =
             (own.name.clone(), Content { seed: fresh_seed(), length: own.content.length });
         let operations = match work {
-            // The first one is to get an ETag.
-            Work::PutIf(_) if count == 0 => vec![Operation::Put(name.clone(), content)],
-            Work::PutIf(_) => vec![Operation::PutIf(name.clone(), content)],
-            Work::LockedPut(_) => {
+            // The first write is unconditional, to obtain an ETag.
+            Workload::PutIf(_) if count == 0 => vec![Operation::Put(name.clone(), content)],
+            Workload::PutIf(_) => vec![Operation::PutIf(name.clone(), content)],
+            Workload::LockedPut(_) => {
                 vec![
                     Operation::Lock(name.clone()),
                     Operation::PutLocked(name.clone(), content),
                     Operation::Unlock(name.clone()),
                 ]
             }
-            Work::SetTag => {
-                return Some(Step::one(Operation::SetTag(name, format!("tag-{}", content.seed))));
+            Workload::SetTag => {
+                return Some(TimedStep::one(Operation::SetTag(
+                    name,
+                    format!("tag-{}", content.seed),
+                )));
             }
-            Work::Recycle => {
+            Workload::Recycle => {
                 let in_bin = name.rsplit('/').next().unwrap_or_default().to_owned();
-                return Some(Step::of(
+                return Some(TimedStep::of(
                     vec![Operation::Recycle(name), Operation::Unrecycle(in_bin)],
                     1.0,
                 ));
             }
-            Work::Revert => return Some(self.revert(state, count)),
+            Workload::Revert => return Some(self.revert(state, count)),
             _no_own_file => return None,
         };
         state.left = Some((name, content));
-        Some(Step::of(operations, 1.0))
+        Some(TimedStep::of(operations, 1.0))
     }
 
-    /// The older of the two versions, the newer one, and so on.
-    fn revert(&self, state: &mut ClientState, count: usize) -> Step {
+    /// Reverts to the older and the newer version alternately.
+    fn revert(&self, state: &mut ClientState, count: usize) -> TimedStep {
         let own = &self.files[state.client];
         let version = own.versions[count % 2].clone();
         let content = version.content.unwrap_or(own.content);
         state.left = version.content.map(|content| (own.name.clone(), content));
         let file = if own.uuid.is_empty() { own.name.clone() } else { own.uuid.clone() };
-        Step::one(Operation::Revert { file, version: version.id, length: content.length })
+        TimedStep::one(Operation::Revert { file, version: version.id, length: content.length })
     }
 
-    /// Reads what each client has left.
+    /// Verifies the final content of each client's file.
     pub(super) async fn compare(&self, side: &Side, states: &[ClientState]) -> Result<(), Fault> {
         let left = self.files.iter().enumerate().map(|(client, own)| {
             let left = states
@@ -137,16 +153,16 @@ impl OwnFiles {
             })
         });
         let reads = left.map(|(name, content)| Operation::Get(name, content, None)).collect();
-        all(side, reads).await.map_err(|fault| fault.at("reading what the clients have left"))
+        all(side, reads).await.map_err(|fault| fault.at("verifying the clients' files"))
     }
 }
 
-async fn put(side: &Side, files: &[Known]) -> Result<(), Fault> {
+async fn put(side: &Side, files: &[KnownFile]) -> Result<(), Fault> {
     all(side, files.iter().map(|(name, content)| Operation::Put(name.clone(), *content)).collect())
         .await
 }
 
-/// The ids of a file and its two versions.
+/// Looks up the ids of a file and its two versions.
 async fn with_versions(
     side: &Side,
     name: String,
@@ -163,7 +179,7 @@ async fn with_versions(
         let id = ids.next().ok_or_else(|| {
             Fault::new(format!("{name} has no version of {size} bytes: {listed}"))
         })?;
-        Ok::<_, Fault>(Version { id: id.to_owned(), content: Some(content) })
+        Ok::<_, Fault>(RevertTarget { id: id.to_owned(), content: Some(content) })
     };
     let versions = [of_size(contents[0])?, of_size(contents[1])?];
     let uuid = listed["Nodes"][0]["Uuid"].as_str().unwrap_or_default().to_owned();

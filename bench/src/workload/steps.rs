@@ -1,33 +1,33 @@
-//! What each client asks for next.
+//! Generates each client's sequence of requests.
 
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
 use super::as_f64;
-use super::data::{Data, Known, folder_of, fresh_seed, make_files, make_folders};
+use super::data::{KnownFile, PreparedData, create_files, create_folders, folder_of, fresh_seed};
 use super::history_data::{
     QUOTA_SPACE, STAT_BYTES, VERSIONED, VERSIONS, changed_folder, live_entries,
 };
 use super::own_files::OwnFiles;
 use crate::content::Content;
 use crate::fault::Fault;
-use crate::protocol::{Operation, Page, PastFiles, Protocol};
-use crate::row::Work;
+use crate::protocol::{ListingPage, Operation, PastFiles, Protocol};
+use crate::row::Workload;
 use crate::side::Side;
 
-/// Files that a round of deletions finds; the round ends when they are gone.
+/// The number of files prepared for a deletion round. The round stops when all are deleted.
 const DELETABLE: usize = 2_000;
 
-/// What is timed as one: a request, or several that belong together; and what they count.
+/// One or more requests that are timed together.
 #[derive(Debug)]
-pub(super) struct Step {
+pub(super) struct TimedStep {
     pub(super) operations: Vec<Operation>,
-    /// `None`: the bytes that went through.
+    /// The units of work that the step counts as, or `None` to count the bytes transferred.
     units: Option<f64>,
     writes: bool,
 }
 
-impl Step {
+impl TimedStep {
     pub(super) fn units(&self, bytes: u64) -> f64 {
         self.units.unwrap_or_else(|| as_f64(bytes))
     }
@@ -36,7 +36,7 @@ impl Step {
         if self.writes { as_f64(bytes) } else { 0.0 }
     }
 
-    /// Several, in their order.
+    /// Creates a step that runs several operations in order.
     pub(super) fn of(operations: Vec<Operation>, units: f64) -> Self {
         let is_put = |operation: &Operation| {
             matches!(
@@ -47,7 +47,7 @@ impl Step {
         Self { writes: operations.iter().any(is_put), operations, units: Some(units) }
     }
 
-    /// One that counts one.
+    /// Creates a step with one operation that counts as one unit.
     pub(super) fn one(operation: Operation) -> Self {
         Self::counting(operation, 1.0)
     }
@@ -66,48 +66,49 @@ impl Step {
 /// The requests of one round.
 #[derive(Debug)]
 pub(super) struct Steps {
-    work: Work,
+    work: Workload,
     clients: usize,
     folder: String,
-    set: Vec<Known>,
-    /// Before files changed.
+    set: Vec<KnownFile>,
+    /// The instant before the files changed.
     past: PastFiles,
-    /// The begin of the change feed.
+    /// The feed position before the prepared changes.
     feed: String,
     /// Files and their tags.
     tagged: Vec<(String, String)>,
     own: OwnFiles,
 }
 
-/// Where one client is.
+/// One client's progress within a round.
 #[derive(Debug)]
 pub(super) struct ClientState {
     pub(super) client: usize,
     count: usize,
     random: SmallRng,
-    /// What the last answer gave that the next request may send.
+    /// The ETag or lock token saved from an earlier response.
     pub(super) held: String,
     /// The client's own file as its last request left it.
-    pub(super) left: Option<Known>,
+    pub(super) left: Option<KnownFile>,
 }
 
 impl Steps {
-    pub(super) fn new(work: Work, clients: usize, folder: String, data: &Data) -> Self {
+    pub(super) fn new(work: Workload, clients: usize, folder: String, data: &PreparedData) -> Self {
         let (set, past) = match work {
-            Work::Get { size, .. }
-            | Work::Range { size, .. }
-            | Work::Copy(size)
-            | Work::Mixed(size) => (data.set(size), PastFiles::default()),
-            Work::Stat => (data.set(4 << 10), PastFiles::default()),
-            Work::StatAt => data.history.files_at(STAT_BYTES),
-            Work::GetAt(size) => data.history.files_at(size),
-            Work::ListAt { entries, changed, .. } => {
+            Workload::Get { size, .. }
+            | Workload::Range { size, .. }
+            | Workload::Copy(size)
+            | Workload::Mixed(size) => (data.set(size), PastFiles::default()),
+            Workload::Stat => (data.set(4 << 10), PastFiles::default()),
+            Workload::StatAt => data.history.files_at(STAT_BYTES),
+            Workload::GetAt(size) => data.history.files_at(size),
+            Workload::ListAt { entries, changed, .. } => {
                 (Vec::new(), data.history.folder_at(entries, changed))
             }
             _none => Default::default(),
         };
-        let feed = if let Work::Changes(_) = work { data.history.feed() } else { String::new() };
-        let tagged = if work == Work::FindTag { data.history.tagged() } else { Vec::new() };
+        let feed =
+            if let Workload::Changes(_) = work { data.history.feed() } else { String::new() };
+        let tagged = if work == Workload::FindTag { data.history.tagged() } else { Vec::new() };
         Self { work, clients, folder, set, past, feed, tagged, own: OwnFiles::default() }
     }
 
@@ -115,9 +116,9 @@ impl Steps {
         self.clients
     }
 
-    /// Whether the page cache is to be dropped before.
+    /// Returns whether the page cache must be dropped before the round.
     pub(super) fn are_cold(&self) -> bool {
-        matches!(self.work, Work::Get { cold: true, .. })
+        matches!(self.work, Workload::Get { cold: true, .. })
     }
 
     pub(super) fn client(&self, client: usize) -> ClientState {
@@ -131,44 +132,47 @@ impl Steps {
         }
     }
 
-    /// Makes what only this round uses.
+    /// Creates the files and folders that only this round uses.
     pub(super) async fn set_up(&mut self, side: &Side) -> Result<(), Fault> {
         let makes_names = !matches!(
             self.work,
-            Work::Get { .. }
-                | Work::Range { .. }
-                | Work::Stat
-                | Work::List { .. }
-                | Work::ListAt { .. }
-                | Work::ListNow { .. }
-                | Work::StatAt
-                | Work::GetAt(_)
-                | Work::FindTag
-                | Work::Versions
-                | Work::Changes(_)
+            Workload::Get { .. }
+                | Workload::Range { .. }
+                | Workload::Stat
+                | Workload::List { .. }
+                | Workload::ListAt { .. }
+                | Workload::ListNow { .. }
+                | Workload::StatAt
+                | Workload::GetAt(_)
+                | Workload::FindTag
+                | Workload::Versions
+                | Workload::Changes(_)
         );
-        if matches!(self.work, Work::PutInQuota(_)) {
-            return make_folders(side, vec![format!("@{QUOTA_SPACE}/{}", self.folder)]).await;
+        if matches!(self.work, Workload::PutInQuota(_)) {
+            return create_folders(side, vec![format!("@{QUOTA_SPACE}/{}", self.folder)]).await;
         }
         if makes_names {
-            make_folders(side, vec![self.folder.clone()]).await?;
+            create_folders(side, vec![self.folder.clone()]).await?;
         }
         if OwnFiles::are_used_by(self.work) {
-            self.own = OwnFiles::make(side, (self.work, self.clients), &self.folder).await?;
+            self.own = OwnFiles::make(side, self.work, self.clients, &self.folder).await?;
         }
         match self.work {
-            Work::RenameFile => {
-                make_files(side, (0..self.clients).map(|client| self.renamed(client, 0)).collect())
-                    .await
+            Workload::RenameFile => {
+                create_files(
+                    side,
+                    (0..self.clients).map(|client| self.renamed(client, 0)).collect(),
+                )
+                .await
             }
-            Work::Delete => {
-                make_files(side, (0..DELETABLE).map(|file| self.deletable(file)).collect()).await
+            Workload::Delete => {
+                create_files(side, (0..DELETABLE).map(|file| self.deletable(file)).collect()).await
             }
             _nothing_more => Ok(()),
         }
     }
 
-    /// Puts back what the round has moved away by its last request, and compares what clients have left.
+    /// Undoes an unpaired folder rename, and verifies the per-client files.
     pub(super) async fn tear_down(
         &self,
         side: &Side,
@@ -177,8 +181,8 @@ impl Steps {
     ) -> Result<(), Fault> {
         match self.work {
             work if OwnFiles::are_used_by(work) => self.own.compare(side, states).await,
-            Work::RenameFolder { entries } if requests % 2 == 1 => side
-                .speaker
+            Workload::RenameFolder { entries } if requests % 2 == 1 => side
+                .client
                 .perform(
                     &mut side.connection(0),
                     &Operation::Rename(self.away(), folder_of(entries)),
@@ -202,105 +206,129 @@ impl Steps {
     }
 
     /// The next request of a client; `None` when there is nothing left.
-    pub(super) fn next(&self, state: &mut ClientState) -> Option<Step> {
+    pub(super) fn next(&self, state: &mut ClientState) -> Option<TimedStep> {
         let (client, count) = (state.client, state.count);
         state.count += 1;
         let fresh = |suffix: &str| format!("{}/c{client}-{count}{suffix}", self.folder);
         let step = match self.work {
-            Work::Put(size) => Step::of_content(Operation::Put(fresh(""), content(size)), size),
-            Work::Get { size, cold } => {
+            Workload::Put(size) => {
+                TimedStep::of_content(Operation::Put(fresh(""), content(size)), size)
+            }
+            Workload::CreateFiles(many) => {
+                let names = (0..many).map(|index| fresh(&format!("-{index}"))).collect();
+                TimedStep::counting(
+                    Operation::CreateFiles(names),
+                    as_f64(u64::try_from(many).ok()?),
+                )
+            }
+            Workload::CreateFolder => {
+                TimedStep::counting(Operation::CreateFolders(vec![fresh("")]), 1.0)
+            }
+            Workload::Batch(many) => {
+                let files = (0..many)
+                    .map(|index| (fresh(&format!("-{index}")), "a few bytes".to_owned()))
+                    .collect();
+                TimedStep::counting(Operation::Batch(files), as_f64(u64::try_from(many).ok()?))
+            }
+            Workload::PutInQuota(size) => TimedStep::of_content(
+                Operation::Put(format!("@{QUOTA_SPACE}/{}", fresh("")), content(size)),
+                size,
+            ),
+            work if OwnFiles::are_used_by(work) => self.own.next(work, state, count)?,
+            Workload::RenameFile => {
+                let names = (self.renamed(client, count), self.renamed(client, count + 1));
+                TimedStep::counting(Operation::Rename(names.0, names.1), 1.0)
+            }
+            Workload::RenameFolder { entries } => {
+                let (there, away) = (folder_of(entries), self.away());
+                let (from, to) =
+                    if count.is_multiple_of(2) { (there, away) } else { (away, there) };
+                TimedStep::counting(Operation::Rename(from, to), 1.0)
+            }
+            Workload::Delete => {
+                let file = count * self.clients + client;
+                (file < DELETABLE)
+                    .then(|| TimedStep::counting(Operation::Delete(self.deletable(file)), 1.0))?
+            }
+            Workload::Copy(_) => {
+                TimedStep::counting(Operation::Copy(self.any(state)?.0, fresh("")), 1.0)
+            }
+            Workload::Mixed(size) => self.mixed(state, fresh(""), size)?,
+            _read_only => self.next_read(state, count)?,
+        };
+        Some(step)
+    }
+
+    /// Returns step number `count` of a read-only workload.
+    fn next_read(&self, state: &mut ClientState, count: usize) -> Option<TimedStep> {
+        let step = match self.work {
+            Workload::Get { size, cold } => {
                 let place = if cold {
-                    count * self.clients + client
+                    count * self.clients + state.client
                 } else {
                     state.random.random_range(0..self.set.len().max(1))
                 };
                 let (name, content) = self.set.get(place)?.clone();
-                Step::of_content(Operation::Get(name, content, None), size)
+                TimedStep::of_content(Operation::Get(name, content, None), size)
             }
-            Work::Range { size, length } => {
+            Workload::Range { size, length } => {
                 let (name, content) = self.any(state)?;
                 let offset = state.random.random_range(0..size / length) * length;
-                Step {
+                TimedStep {
                     units: None,
-                    ..Step::counting(Operation::Get(name, content, Some((offset, length))), 1.0)
+                    ..TimedStep::counting(
+                        Operation::Get(name, content, Some((offset, length))),
+                        1.0,
+                    )
                 }
             }
-            Work::CreateFiles(many) => {
-                let names = (0..many).map(|index| fresh(&format!("-{index}"))).collect();
-                Step::counting(Operation::CreateFiles(names), as_f64(u64::try_from(many).ok()?))
+            Workload::Stat => TimedStep::one(Operation::Stat(self.any(state)?.0)),
+            Workload::StatAt => {
+                TimedStep::one(Operation::StatAt(self.any(state)?.0, self.past.clone()))
             }
-            Work::CreateFolder => Step::counting(Operation::CreateFolders(vec![fresh("")]), 1.0),
-            Work::Stat => Step::one(Operation::Stat(self.any(state)?.0)),
-            Work::StatAt => Step::one(Operation::StatAt(self.any(state)?.0, self.past.clone())),
-            Work::GetAt(size) => {
+            Workload::GetAt(size) => {
                 let (name, content) = self.any(state)?;
-                Step::of_content(Operation::GetAt(name, content, self.past.at.clone()), size)
+                TimedStep::of_content(Operation::GetAt(name, content, self.past.at.clone()), size)
             }
-            Work::List { entries, page } => Step::counting(
+            Workload::List { entries, page } => TimedStep::counting(
                 Operation::List(folder_of(entries), any_page(state, entries, page)),
                 as_f64(page),
             ),
-            Work::Batch(many) => {
-                let files = (0..many)
-                    .map(|index| (fresh(&format!("-{index}")), "a few bytes".to_owned()))
-                    .collect();
-                Step::counting(Operation::Batch(files), as_f64(u64::try_from(many).ok()?))
-            }
-            Work::ListAt { entries, page, changed } => {
+            Workload::ListAt { entries, page, changed } => {
                 let operation = Operation::ListAt(
                     changed_folder(entries, changed),
                     any_page(state, entries, page),
                     self.past.clone(),
                 );
-                Step::counting(operation, as_f64(page))
+                TimedStep::counting(operation, as_f64(page))
             }
-            Work::ListNow { entries, page, changed } => {
+            Workload::ListNow { entries, page, changed } => {
                 let live = live_entries(entries, changed);
-                let asked = Page { step: entries / live, ..any_page(state, live, page) };
-                Step::counting(
+                let asked = ListingPage { step: entries / live, ..any_page(state, live, page) };
+                TimedStep::counting(
                     Operation::List(changed_folder(entries, changed), asked),
                     as_f64(page),
                 )
             }
-            Work::Versions => Step::one(Operation::Versions(VERSIONED.to_owned(), VERSIONS)),
-            Work::Changes(page) => {
-                Step::counting(Operation::Changes(self.feed.clone(), page), as_f64(page))
+            Workload::Versions => {
+                TimedStep::one(Operation::Versions(VERSIONED.to_owned(), VERSIONS))
             }
-            Work::PutInQuota(size) => Step::of_content(
-                Operation::Put(format!("@{QUOTA_SPACE}/{}", fresh("")), content(size)),
-                size,
-            ),
-            Work::FindTag => {
+            Workload::Changes(page) => {
+                TimedStep::counting(Operation::Changes(self.feed.clone(), page), as_f64(page))
+            }
+            Workload::FindTag => {
                 let (name, tag) = self
                     .tagged
                     .get(state.random.random_range(0..self.tagged.len().max(1)))?
                     .clone();
-                Step::one(Operation::FindTag(tag, name))
+                TimedStep::one(Operation::FindTag(tag, name))
             }
-            work if OwnFiles::are_used_by(work) => self.own.next(work, state, count)?,
-            Work::RenameFile => {
-                let names = (self.renamed(client, count), self.renamed(client, count + 1));
-                Step::counting(Operation::Rename(names.0, names.1), 1.0)
-            }
-            Work::RenameFolder { entries } => {
-                let (there, away) = (folder_of(entries), self.away());
-                let (from, to) =
-                    if count.is_multiple_of(2) { (there, away) } else { (away, there) };
-                Step::counting(Operation::Rename(from, to), 1.0)
-            }
-            Work::Delete => {
-                let file = count * self.clients + client;
-                (file < DELETABLE)
-                    .then(|| Step::counting(Operation::Delete(self.deletable(file)), 1.0))?
-            }
-            Work::Copy(_) => Step::counting(Operation::Copy(self.any(state)?.0, fresh("")), 1.0),
-            Work::Mixed(size) => self.mixed(state, fresh(""), size)?,
-            _not_by_requests_alone => return None,
+            _not_request_based => return None,
         };
         Some(step)
     }
 
-    fn mixed(&self, state: &mut ClientState, fresh: String, size: u64) -> Option<Step> {
+    fn mixed(&self, state: &mut ClientState, fresh: String, size: u64) -> Option<TimedStep> {
         let operation = match state.random.random_range(0..10) {
             0..7 => {
                 let (name, content) = self.any(state)?;
@@ -309,53 +337,53 @@ impl Steps {
             7..9 => Operation::Put(fresh, content(size)),
             _rest => Operation::Stat(self.any(state)?.0),
         };
-        Some(Step::counting(operation, 1.0))
+        Some(TimedStep::counting(operation, 1.0))
     }
 
-    fn any(&self, state: &mut ClientState) -> Option<Known> {
+    fn any(&self, state: &mut ClientState) -> Option<KnownFile> {
         self.set.get(state.random.random_range(0..self.set.len().max(1))).cloned()
     }
 }
 
-fn any_page(state: &mut ClientState, entries: u64, page: u64) -> Page {
-    Page {
+fn any_page(state: &mut ClientState, entries: u64, page: u64) -> ListingPage {
+    ListingPage {
         offset: state.random.random_range(0..(entries / page).max(1)) * page,
         limit: page,
         step: 1,
     }
 }
 
-/// Whether a side's protocol has the requests of some work.
-pub(super) fn can(side: &Side, work: Work) -> bool {
-    let protocol = side.speaker.protocol();
+/// Returns whether a side's protocol supports a workload.
+pub(super) fn supports(side: &Side, work: Workload) -> bool {
+    let protocol = side.client.protocol();
     if !work.has_limit() {
         return matches!(protocol, Protocol::Skep);
     }
     let name = || "a".to_owned();
-    let page = Page { offset: 0, limit: 1, step: 1 };
+    let page = ListingPage { offset: 0, limit: 1, step: 1 };
     let one = match work {
-        Work::CreateFiles(many) => Operation::CreateFiles(vec![name(); many]),
-        Work::CreateFolder => Operation::CreateFolders(vec![name()]),
-        Work::List { .. } => Operation::List(name(), page),
-        Work::ListAt { .. } => Operation::ListAt(name(), page, PastFiles::default()),
-        Work::StatAt => Operation::StatAt(name(), PastFiles::default()),
-        Work::GetAt(size) => Operation::GetAt(name(), content(size), name()),
-        Work::PutIf(size) => Operation::PutIf(name(), content(size)),
-        Work::LockedPut(_) => Operation::Lock(name()),
-        // Quotas are set by no protocol of peers.
-        Work::PutInQuota(_) => return matches!(protocol, Protocol::Skep | Protocol::Limit),
-        Work::SetTag => Operation::SetTag(name(), name()),
-        Work::FindTag => Operation::FindTag(name(), name()),
-        Work::Recycle => Operation::Recycle(name()),
-        Work::Revert => Operation::Revert { file: name(), version: name(), length: 0 },
-        Work::Batch(_) => Operation::Batch(Vec::new()),
-        Work::Versions => Operation::Versions(name(), 1),
-        Work::Changes(_) => Operation::Changes(name(), 1),
-        Work::RenameFile | Work::RenameFolder { .. } => Operation::Rename(name(), name()),
-        Work::Copy(_) => Operation::Copy(name(), name()),
+        Workload::CreateFiles(many) => Operation::CreateFiles(vec![name(); many]),
+        Workload::CreateFolder => Operation::CreateFolders(vec![name()]),
+        Workload::List { .. } => Operation::List(name(), page),
+        Workload::ListAt { .. } => Operation::ListAt(name(), page, PastFiles::default()),
+        Workload::StatAt => Operation::StatAt(name(), PastFiles::default()),
+        Workload::GetAt(size) => Operation::GetAt(name(), content(size), name()),
+        Workload::PutIf(size) => Operation::PutIf(name(), content(size)),
+        Workload::LockedPut(_) => Operation::Lock(name()),
+        // Peer protocols cannot set quotas.
+        Workload::PutInQuota(_) => return matches!(protocol, Protocol::Skep | Protocol::Limit),
+        Workload::SetTag => Operation::SetTag(name(), name()),
+        Workload::FindTag => Operation::FindTag(name(), name()),
+        Workload::Recycle => Operation::Recycle(name()),
+        Workload::Revert => Operation::Revert { file: name(), version: name(), length: 0 },
+        Workload::Batch(_) => Operation::Batch(Vec::new()),
+        Workload::Versions => Operation::Versions(name(), 1),
+        Workload::Changes(_) => Operation::Changes(name(), 1),
+        Workload::RenameFile | Workload::RenameFolder { .. } => Operation::Rename(name(), name()),
+        Workload::Copy(_) => Operation::Copy(name(), name()),
         _of_files => return true,
     };
-    side.speaker.can(&one)
+    side.client.supports(&one)
 }
 
 fn content(length: u64) -> Content {

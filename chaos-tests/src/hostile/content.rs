@@ -1,4 +1,4 @@
-//! Contents from a small stock: the same bytes, or bytes that differ in one place, come up again and again.
+//! Contents drawn from a small set, so that identical and nearly identical bytes recur.
 
 use bytes::{Bytes, BytesMut};
 use rand::Rng;
@@ -8,25 +8,26 @@ use crate::content::random_bytes;
 
 /// How many different contents there are of each length.
 const SEEDS: u64 = 3;
-/// Lengths of each class: in the metadata, whole copies, coded, several chunks, and registered uploads.
+/// Lengths that cover each class: inline, replicated, erasure-coded, multi-chunk and registered
+/// upload.
 const LENGTHS: [usize; 8] = [0, 700, 9_000, 120_000, 300_000, 5 << 20, 9 << 20, 68 << 20];
-/// How often each of them is drawn, in percent.
+/// The probability of each length, in percent.
 const SHARES: [u32; 8] = [2, 18, 28, 20, 18, 8, 4, 2];
 /// The length of a block that some contents repeat, as disk images do.
 const BLOCK: usize = 4 << 20;
 
-/// A content that can be made again.
+/// The parameters from which a content can be regenerated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Content {
+pub(super) struct StockContent {
     seed: u64,
     length: usize,
-    /// It repeats one block.
+    /// True if the content repeats a single block.
     repeats: bool,
-    /// One byte is another than in the stock.
+    /// The offset of the one byte that differs from the base content, if any.
     changed_at: Option<usize>,
 }
 
-impl Content {
+impl StockContent {
     pub(super) fn draw(random: &mut StdRng) -> Self {
         let mut share = random.random_range(0..100);
         let mut class = 0;

@@ -1,4 +1,4 @@
-//! An upload whose client goes away in the middle.
+//! An upload whose client disconnects midway.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -10,11 +10,12 @@ use tokio::sync::oneshot;
 
 use crate::client::{Client, Outcome, outcome};
 
-/// Bytes handed over at once.
+/// The size of each piece of the body, in bytes.
 const PIECE: usize = 64 << 10;
 
-/// Sends the first bytes of a file and closes the connection a moment later. Returns the answer if it came before.
-pub(super) async fn broken_off(
+/// Sends the first `sent_max` bytes and disconnects after `leave_after`. Returns the outcome if the
+/// response arrived before that.
+pub async fn broken_off(
     client: &Client,
     path: &str,
     bytes: Bytes,
@@ -28,7 +29,7 @@ pub(super) async fn broken_off(
         .collect();
     let (all_sent, was_sent) = oneshot::channel();
     let is_whole = sent_max == length;
-    // After the last piece the body says so; one that is not whole stays open and is never finished.
+    // Signal that the last piece was sent. A partial body then stays open indefinitely.
     let end = stream::once(async move {
         let _nobody_waits = all_sent.send(());
         if !is_whole {

@@ -1,5 +1,5 @@
-//! Administration of a running cluster: accounts, rights and tokens by the command line, in force at once on every node; what lies where; and
-//! no secret in any log.
+//! Administers a running cluster from the command line. Changes to accounts, rights and tokens
+//! apply immediately on every node, data placement can be inspected, and no secret is logged.
 
 use std::io::{Read, Write};
 use std::path::Path;
@@ -19,10 +19,10 @@ use skep_chaos_tests::wait::wait_for;
 const LIMIT: Duration = Duration::from_secs(30);
 const NEW_PASSWORD: &str = "a new password of the administrator";
 const OWN_PASSWORD: &str = "what alice chose for herself";
-/// In a request, to be found in the log.
+/// A request id that the test looks for in the log.
 const REQUEST_ID: &str = "found-in-the-log-0815";
 
-/// Everything that may never be in a log.
+/// Strings that must never appear in a log.
 #[derive(Default)]
 struct Secrets(Vec<String>);
 
@@ -31,7 +31,7 @@ impl Secrets {
         self.0.push(secret.to_owned());
     }
 
-    /// A password, also as Basic carries it.
+    /// Records a password and its Basic authentication encoding.
     fn note_password(&mut self, login: &str, password: &str) {
         self.note(password);
         self.note(&STANDARD.encode(format!("{login}:{password}")));
@@ -49,18 +49,18 @@ async fn a_cluster_is_administered_by_the_command_line() {
     .await;
     let mut secrets = Secrets::default();
     secrets.note_password("admin", PASSWORD);
-    what_lies_where_is_shown(&cluster).await;
-    a_lost_password_is_set_anew(&cluster, &mut secrets).await;
-    let alice = an_account_is_made(&cluster, &mut secrets).await;
-    a_right_taken_away_is_gone_everywhere(&cluster, &alice).await;
-    a_token_taken_back_is_refused_everywhere(&cluster, &mut secrets).await;
-    a_datasource_is_made_and_used(&cluster).await;
-    a_request_repeated_is_done_once(&mut cluster).await;
+    debug_commands_show_placement(&cluster).await;
+    a_lost_password_is_reset(&cluster, &mut secrets).await;
+    let alice = an_account_is_created(&cluster, &mut secrets).await;
+    a_revoked_right_is_denied_everywhere(&cluster, &alice).await;
+    a_revoked_token_is_rejected_everywhere(&cluster, &mut secrets).await;
+    a_datasource_is_created_and_used(&cluster).await;
+    a_retried_request_is_applied_once(&mut cluster).await;
     no_secret_is_in_a_log(&cluster, &mut secrets).await;
 }
 
-fn administrator(cluster: &Cluster, place: usize) -> Client {
-    cluster.client(place).signed_in_as("admin", NEW_PASSWORD)
+fn administrator(cluster: &Cluster, index: usize) -> Client {
+    cluster.client(index).signed_in_as("admin", NEW_PASSWORD)
 }
 
 fn file_of(cluster: &Cluster, name: &str, text: &str) -> String {
@@ -69,18 +69,20 @@ fn file_of(cluster: &Cluster, name: &str, text: &str) -> String {
     path.display().to_string()
 }
 
-async fn what_lies_where_is_shown(cluster: &Cluster) {
+async fn debug_commands_show_placement(cluster: &Cluster) {
     let length = 9 << 20;
     assert_eq!(
         cluster.client(0).put("/common-files/large.bin", random_bytes(1, length)).await,
         Outcome::Acknowledged
     );
     cluster.wait_repaired(0, LIMIT).await;
-    let said =
-        cluster.skep(1, &["debug", "chunk", "--path", "common-files/large.bin"]).good().unwrap();
-    assert!(said.starts_with(&format!("common-files/large.bin: {length} bytes")), "{said}");
-    let chunks: Vec<&str> = said.split("\nchunk ").skip(1).collect();
-    assert_eq!(chunks.len(), 3, "4 MiB a chunk: {said}");
+    let output = cluster
+        .skep(1, &["debug", "chunk", "--path", "common-files/large.bin"])
+        .into_stdout()
+        .unwrap();
+    assert!(output.starts_with(&format!("common-files/large.bin: {length} bytes")), "{output}");
+    let chunks: Vec<&str> = output.split("\nchunk ").skip(1).collect();
+    assert_eq!(chunks.len(), 3, "4 MiB a chunk: {output}");
     for chunk in &chunks {
         assert!(chunk.contains("in code 2+1") && chunk.contains("at home"), "{chunk}");
         let rows: Vec<&str> = chunk.lines().filter(|line| line.contains("stored")).collect();
@@ -89,20 +91,20 @@ async fn what_lies_where_is_shown(cluster: &Cluster) {
         assert_eq!((rows.len(), nodes.len()), (3, 3), "three shards on three nodes: {chunk}");
     }
     let id = chunks[0].split_whitespace().next().unwrap();
-    let one = cluster.skep(2, &["debug", "chunk", "--chunk", id]).good().unwrap();
+    let one = cluster.skep(2, &["debug", "chunk", "--chunk", id]).into_stdout().unwrap();
     assert!(one.contains(id) && one.contains("in code 2+1"), "{one}");
     let unknown = cluster.skep(0, &["debug", "chunk", "--path", "absent.bin"]);
     assert!(!unknown.is_success && unknown.err.contains("absent.bin"), "{unknown:?}");
 
-    let listed = cluster.skep(0, &["debug", "segment"]).good().unwrap();
+    let listed = cluster.skep(0, &["debug", "segment"]).into_stdout().unwrap();
     let name = listed
         .split_whitespace()
         .find(|word| word.starts_with("large-"))
         .unwrap_or_else(|| panic!("no large segment: {listed}"));
-    let records = cluster.skep(0, &["debug", "segment", "--name", name]).good().unwrap();
+    let records = cluster.skep(0, &["debug", "segment", "--name", name]).into_stdout().unwrap();
     assert!(records.contains(id), "the segment holds a shard of chunk {id}: {records}");
 
-    let log = cluster.skep(0, &["debug", "log"]).good().unwrap();
+    let log = cluster.skep(0, &["debug", "log"]).into_stdout().unwrap();
     assert!(log.contains("segment-") && log.contains("leader"), "{log}");
     let replicas = log.lines().filter(|line| line.contains("node ")).count();
     assert_eq!(replicas, 3, "the system group and two datasources, each with a leader: {log}");
@@ -110,7 +112,7 @@ async fn what_lies_where_is_shown(cluster: &Cluster) {
     device_bytes_follow_the_profile(cluster, u64::try_from(length).unwrap()).await;
 }
 
-/// Device bytes for each byte of the large class: half as many more, and little besides.
+/// Checks that a large file uses little more than 1.5 times its size on the devices.
 async fn device_bytes_follow_the_profile(cluster: &Cluster, logical: u64) {
     let fits = |bytes: u64| bytes * 10 >= logical * 15 && bytes * 10 <= logical * 17;
     let status = cluster.status(0).unwrap();
@@ -123,7 +125,7 @@ async fn device_bytes_follow_the_profile(cluster: &Cluster, logical: u64) {
         .clone();
     assert_eq!(row["logical_bytes"].as_u64(), Some(logical), "{row}");
     assert!(row["stored_bytes"].as_u64().is_some_and(fits), "{row}");
-    // Devices tell of their use now and then.
+    // Devices report their usage periodically.
     wait_for("the use of the devices", LIMIT, async || {
         let status = cluster.status(0)?;
         let devices = status["devices"].as_array().cloned().unwrap_or_default();
@@ -137,11 +139,11 @@ async fn device_bytes_follow_the_profile(cluster: &Cluster, logical: u64) {
     .await;
 }
 
-/// The way back after a lost password: it is set by whoever can read a node's files, and nothing signed in before holds any more.
-async fn a_lost_password_is_set_anew(cluster: &Cluster, secrets: &mut Secrets) {
+/// Anyone who can read a node's files can reset a password. This invalidates existing sessions.
+async fn a_lost_password_is_reset(cluster: &Cluster, secrets: &mut Secrets) {
     let mut sessions = Vec::new();
     for client in cluster.clients() {
-        // Each node has verified the old password and remembers it.
+        // Make each node verify and cache the old password.
         assert_eq!(
             client
                 .request(Method::GET, "/dav/common-files/large.bin")
@@ -155,22 +157,24 @@ async fn a_lost_password_is_set_anew(cluster: &Cluster, secrets: &mut Secrets) {
         sessions.push(client.token().await.unwrap());
     }
     let file = file_of(cluster, "password", NEW_PASSWORD);
-    let said =
-        cluster.skep(1, &["user", "password", "admin", "--password-file", &file]).good().unwrap();
-    assert!(said.contains("admin") && !said.contains(NEW_PASSWORD), "{said}");
+    let output = cluster
+        .skep(1, &["user", "password", "admin", "--password-file", &file])
+        .into_stdout()
+        .unwrap();
+    assert!(output.contains("admin") && !output.contains(NEW_PASSWORD), "{output}");
     secrets.note_password("admin", NEW_PASSWORD);
-    for (place, client) in cluster.clients().into_iter().enumerate() {
+    for (index, client) in cluster.clients().into_iter().enumerate() {
         let by_password =
             client.request(Method::GET, "/dav/common-files/large.bin").send().await.unwrap();
         assert_eq!(
             by_password.status(),
             StatusCode::UNAUTHORIZED,
-            "the old password through node {place}"
+            "the old password through node {index}"
         );
         assert!(by_password.headers().contains_key("www-authenticate"));
         assert!(
             client.token().await.is_err(),
-            "a sign-in with the old password through node {place}"
+            "a sign-in with the old password through node {index}"
         );
         for session in &sessions {
             let (status, answer) = client
@@ -180,10 +184,10 @@ async fn a_lost_password_is_set_anew(cluster: &Cluster, secrets: &mut Secrets) {
             assert_eq!(
                 status,
                 StatusCode::UNAUTHORIZED,
-                "an old session through node {place}: {answer}"
+                "an old session through node {index}: {answer}"
             );
         }
-        let fresh = administrator(cluster, place);
+        let fresh = administrator(cluster, index);
         assert_eq!(
             fresh.get_range("/common-files/large.bin", 0, 9).await.unwrap(),
             random_bytes(1, 9 << 20).slice(0..10)
@@ -199,18 +203,20 @@ async fn a_lost_password_is_set_anew(cluster: &Cluster, secrets: &mut Secrets) {
     sessions.iter().for_each(|session| secrets.note(session));
 }
 
-/// A user with a drawn password, a workspace of its own, and a password that it chose.
-async fn an_account_is_made(cluster: &Cluster, secrets: &mut Secrets) -> String {
-    let said =
-        cluster.skep(0, &["user", "create", "alice", "--display-name", "Alice"]).good().unwrap();
-    let drawn = said
+/// Creates a user with a generated password and a workspace, then changes the password.
+async fn an_account_is_created(cluster: &Cluster, secrets: &mut Secrets) -> String {
+    let output = cluster
+        .skep(0, &["user", "create", "alice", "--display-name", "Alice"])
+        .into_stdout()
+        .unwrap();
+    let drawn = output
         .split("password: ")
         .nth(1)
         .and_then(|rest| rest.split_whitespace().next())
         .unwrap()
         .to_owned();
     secrets.note_password("alice", &drawn);
-    let listed = cluster.skep(2, &["user", "list"]).good().unwrap();
+    let listed = cluster.skep(2, &["user", "list"]).into_stdout().unwrap();
     assert!(
         listed.lines().any(|line| line.contains("alice")
             && line.contains("Alice")
@@ -219,12 +225,12 @@ async fn an_account_is_made(cluster: &Cluster, secrets: &mut Secrets) -> String 
     );
     let twice = cluster.skep(1, &["user", "create", "alice"]);
     assert!(!twice.is_success && twice.err.contains("alice"), "{twice:?}");
-    cluster.skep(0, &["workspace", "create", "plans", "--folder", "plans"]).good().unwrap();
+    cluster.skep(0, &["workspace", "create", "plans", "--folder", "plans"]).into_stdout().unwrap();
     cluster
         .skep(1, &["workspace", "grant", "plans", "--user", "alice", "--permission", "rw"])
-        .good()
+        .into_stdout()
         .unwrap();
-    let listed = cluster.skep(2, &["workspace", "list"]).good().unwrap();
+    let listed = cluster.skep(2, &["workspace", "list"]).into_stdout().unwrap();
     assert!(
         listed.lines().any(|line| line.contains("plans") && line.contains("alice:rw")),
         "{listed}"
@@ -248,31 +254,31 @@ async fn an_account_is_made(cluster: &Cluster, secrets: &mut Secrets) -> String 
     OWN_PASSWORD.to_owned()
 }
 
-/// A write that has begun and waits for its body: the node has decided that it may begin, and said so.
-struct WriteUnderWay(std::net::TcpStream);
+/// A write that the node has accepted with `100 Continue` and whose body is not yet sent.
+struct InFlightWrite(std::net::TcpStream);
 
-impl WriteUnderWay {
-    fn begin(client: &Client, path: &str, (login, password): (&str, &str), length: usize) -> Self {
+impl InFlightWrite {
+    fn begin(client: &Client, path: &str, login: &str, password: &str, length: usize) -> Self {
         let address = client.base().strip_prefix("http://").unwrap();
         let mut connection = std::net::TcpStream::connect(address).unwrap();
         connection.set_read_timeout(Some(LIMIT)).unwrap();
         let basic = STANDARD.encode(format!("{login}:{password}"));
         let head = format!(
-            "PUT /dav{path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Basic {basic}\r\nContent-Length: {length}\r\n\
-             Expect: 100-continue\r\nConnection: close\r\n\r\n"
+            "PUT /dav{path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Basic {basic}\r\n\
+             Content-Length: {length}\r\nExpect: 100-continue\r\nConnection: close\r\n\r\n"
         );
         connection.write_all(head.as_bytes()).unwrap();
-        let mut said = [0; 25];
-        connection.read_exact(&mut said).unwrap();
+        let mut output = [0; 25];
+        connection.read_exact(&mut output).unwrap();
         assert_eq!(
-            String::from_utf8_lossy(&said),
+            String::from_utf8_lossy(&output),
             "HTTP/1.1 100 Continue\r\n\r\n",
             "the node asks for the body"
         );
         Self(connection)
     }
 
-    /// Sends the body; gives the answer.
+    /// Sends the body and returns the response.
     fn send(mut self, body: &[u8]) -> String {
         self.0.write_all(body).unwrap();
         let mut answer = Vec::new();
@@ -281,15 +287,15 @@ impl WriteUnderWay {
     }
 }
 
-/// What the command line takes away through one node is gone on the others when the command has ended, also for a write under way.
-async fn a_right_taken_away_is_gone_everywhere(cluster: &Cluster, password: &str) {
-    let grant = |place: usize, permission: &str| {
+/// Once the command returns, a revoked right is denied on all nodes, even for in-flight writes.
+async fn a_revoked_right_is_denied_everywhere(cluster: &Cluster, password: &str) {
+    let grant = |index: usize, permission: &str| {
         cluster
             .skep(
-                place,
+                index,
                 &["workspace", "grant", "plans", "--user", "alice", "--permission", permission],
             )
-            .good()
+            .into_stdout()
             .unwrap()
     };
     for (round, length) in [1_000, 300_000].into_iter().enumerate() {
@@ -300,14 +306,14 @@ async fn a_right_taken_away_is_gone_everywhere(cluster: &Cluster, password: &str
             Outcome::Acknowledged
         );
         let path = format!("/plans/under-way-{round}.bin");
-        let under_way = WriteUnderWay::begin(&alice, &path, ("alice", password), length);
+        let under_way = InFlightWrite::begin(&alice, &path, "alice", password, length);
         grant(taker, "r");
-        for place in 0..3 {
-            let alice = cluster.client(place).signed_in_as("alice", password);
+        for index in 0..3 {
+            let alice = cluster.client(index).signed_in_as("alice", password);
             let write = alice.put("/plans/late.txt", Bytes::from_static(b"late")).await;
             assert!(
                 matches!(&write, Outcome::Refused(StatusCode::FORBIDDEN, _)),
-                "a write through node {place}: {write:?}"
+                "a write through node {index}: {write:?}"
             );
             assert_eq!(
                 alice.get("/plans/kept.txt").await.unwrap(),
@@ -316,14 +322,17 @@ async fn a_right_taken_away_is_gone_everywhere(cluster: &Cluster, password: &str
             );
         }
         let answer = under_way.send(&random_bytes(7, length));
-        assert!(answer.starts_with("HTTP/1.1 403"), "a commit after the right was taken: {answer}");
+        assert!(
+            answer.starts_with("HTTP/1.1 403"),
+            "a commit after the right was revoked: {answer}"
+        );
         grant(other, "none");
-        for place in 0..3 {
+        for index in 0..3 {
             let read =
-                cluster.client(place).signed_in_as("alice", password).get("/plans/kept.txt").await;
+                cluster.client(index).signed_in_as("alice", password).get("/plans/kept.txt").await;
             assert!(
                 !matches!(read, Ok(Some(_))),
-                "a read through node {place} without any right: {read:?}"
+                "a read through node {index} without any right: {read:?}"
             );
         }
         grant(taker, "rw");
@@ -331,49 +340,55 @@ async fn a_right_taken_away_is_gone_everywhere(cluster: &Cluster, password: &str
         assert_eq!(
             alice.put("/plans/kept.txt", Bytes::from_static(b"again")).await,
             Outcome::Acknowledged,
-            "and back at once"
+            "a restored right applies immediately"
         );
     }
 }
 
-async fn a_token_taken_back_is_refused_everywhere(cluster: &Cluster, secrets: &mut Secrets) {
+async fn a_revoked_token_is_rejected_everywhere(cluster: &Cluster, secrets: &mut Secrets) {
     let secret = cluster
         .skep(0, &["token", "create", "--user", "alice", "--label", "backup", "--days", "1"])
-        .good()
+        .into_stdout()
         .unwrap()
         .trim()
         .to_owned();
     secrets.note(&secret);
-    let stat = async |place: usize| {
+    let stat = async |index: usize| {
         cluster
-            .client(place)
+            .client(index)
             .rest(&secret, Method::GET, "/a/tree/stat/plans/first.txt", None)
             .await
             .unwrap()
             .0
     };
-    for place in 0..3 {
-        assert_eq!(stat(place).await, StatusCode::OK, "at once through node {place}");
+    for index in 0..3 {
+        assert_eq!(stat(index).await, StatusCode::OK, "at once through node {index}");
     }
-    let listed = cluster.skep(1, &["token", "list", "--user", "alice"]).good().unwrap();
-    assert!(!listed.contains(&secret), "nobody has the secret");
+    let listed = cluster.skep(1, &["token", "list", "--user", "alice"]).into_stdout().unwrap();
+    assert!(!listed.contains(&secret), "the token list must not show the secret");
     let row = listed.lines().find(|line| line.contains("backup")).unwrap();
-    cluster.skep(2, &["token", "delete", row.split_whitespace().next().unwrap()]).good().unwrap();
-    for place in 0..3 {
-        assert_eq!(stat(place).await, StatusCode::UNAUTHORIZED, "through node {place}");
+    cluster
+        .skep(2, &["token", "delete", row.split_whitespace().next().unwrap()])
+        .into_stdout()
+        .unwrap();
+    for index in 0..3 {
+        assert_eq!(stat(index).await, StatusCode::UNAUTHORIZED, "through node {index}");
     }
 }
 
-async fn a_datasource_is_made_and_used(cluster: &Cluster) {
-    cluster.skep(1, &["datasource", "create", "archive", "--profile", "1+2"]).good().unwrap();
-    let listed = cluster.skep(2, &["datasource", "list"]).good().unwrap();
+async fn a_datasource_is_created_and_used(cluster: &Cluster) {
+    cluster
+        .skep(1, &["datasource", "create", "archive", "--profile", "1+2"])
+        .into_stdout()
+        .unwrap();
+    let listed = cluster.skep(2, &["datasource", "list"]).into_stdout().unwrap();
     assert!(
         listed.lines().any(|line| line.contains("archive") && line.contains("1+2")),
         "{listed}"
     );
     cluster
         .skep(0, &["workspace", "create", "kept", "--datasource", "archive", "--everybody", "rw"])
-        .good()
+        .into_stdout()
         .unwrap();
     let bytes = random_bytes(5, 200_000);
     wait_for("the new group to serve", LIMIT, async || {
@@ -384,13 +399,14 @@ async fn a_datasource_is_made_and_used(cluster: &Cluster) {
     })
     .await;
     assert_eq!(administrator(cluster, 2).get("/kept/a.bin").await.unwrap(), Some(bytes));
-    cluster.skep(1, &["workspace", "delete", "kept"]).good().unwrap();
+    cluster.skep(1, &["workspace", "delete", "kept"]).into_stdout().unwrap();
     let gone = administrator(cluster, 0).get("/kept/a.bin").await;
     assert_eq!(gone, Ok(None), "a workspace that is gone shows nothing");
 }
 
-/// `Idempotency-Key`: the same request through another node, and after the leader died, gets the first one's answer and does nothing.
-async fn a_request_repeated_is_done_once(cluster: &mut Cluster) {
+/// A retry with the same `Idempotency-Key` returns the original response and has no effect, even
+/// through another node or after the leader died.
+async fn a_retried_request_is_applied_once(cluster: &mut Cluster) {
     let send = async |client: Client, text: &'static str| {
         let request = client
             .request(Method::PUT, "/dav/common-files/once.txt")
@@ -445,9 +461,9 @@ async fn versions(client: &Client, path: &str) -> usize {
     found["Versions"].as_array().map_or(0, Vec::len)
 }
 
-/// At the level that tells most, over everything that was done above.
+/// Searches the debug-level logs of all previous steps for secrets.
 async fn no_secret_is_in_a_log(cluster: &Cluster, secrets: &mut Secrets) {
-    let token = cluster.skep(0, &["join-token"]).good().unwrap().trim().to_owned();
+    let token = cluster.skep(0, &["join-token"]).into_stdout().unwrap().trim().to_owned();
     secrets.note(&token);
     let client = administrator(cluster, 1);
     let wrong = "not the password at all";

@@ -1,4 +1,4 @@
-//! Any node serves everything: what one stored, all others give back.
+//! Files written through one node can be read through every node.
 
 use bytes::Bytes;
 use reqwest::{Method, StatusCode};
@@ -7,7 +7,7 @@ use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
 
-/// Around every edge between size classes, and over several chunks.
+/// Lengths around each size class boundary, and one that spans several chunks.
 const LENGTHS: [usize; 12] = [
     0,
     1,
@@ -24,14 +24,14 @@ const LENGTHS: [usize; 12] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_one_node_stores_the_others_give_back() {
+async fn every_node_reads_what_one_node_wrote() {
     let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let clients = cluster.clients();
-    for (place, length) in LENGTHS.iter().enumerate() {
+    for (index, length) in LENGTHS.iter().enumerate() {
         let path = format!("/common-files/length-{length}.bin");
-        let bytes = random_bytes(u64::try_from(place).unwrap(), *length);
+        let bytes = random_bytes(u64::try_from(index).unwrap(), *length);
         assert_eq!(
-            clients[place % 3].put(&path, bytes.clone()).await,
+            clients[index % 3].put(&path, bytes.clone()).await,
             Outcome::Acknowledged,
             "{path}"
         );
@@ -64,15 +64,15 @@ async fn ranges_read_only_their_blocks(cluster: &Cluster) {
             .unwrap();
         assert_eq!(read, whole.slice(first..=last), "bytes {first} to {last}");
     }
-    // What is asked for again, because a machine with other work was slow, is counted apart.
+    // Count only first attempts, since a busy machine may cause repeated reads.
     let asked = async || {
         client.counter_of("skep_shard_blocks_read_total", "asked=\"first\"").await.unwrap()
     };
     let before = asked().await;
     client.get_range(&path, 100, 299).await.unwrap();
-    assert_eq!(asked().await - before, 1, "200 bytes lie in one block of 64 KiB; the chunk has 64");
+    assert_eq!(asked().await - before, 1, "200 bytes span one block of 64 KiB; the chunk has 64");
     client.get_range(&path, 65_530, 65_545).await.unwrap();
-    assert_eq!(asked().await - before, 3, "16 bytes over a border lie in two");
+    assert_eq!(asked().await - before, 3, "16 bytes across a boundary span two blocks");
 }
 
 async fn rest_sees_the_same(cluster: &Cluster) {
@@ -101,7 +101,7 @@ async fn rest_sees_the_same(cluster: &Cluster) {
 }
 
 async fn large_uploads_are_registered(cluster: &Cluster) {
-    // 70 MiB is above what one commit names; a repeated pattern also exercises chunks that are equal.
+    // 70 MiB is too large for a single commit. The repeated pattern also produces identical chunks.
     let block = random_bytes(99, 1 << 20);
     let whole: Bytes = std::iter::repeat_n(block, 70).flatten().collect::<Vec<u8>>().into();
     assert_eq!(
@@ -128,7 +128,7 @@ async fn deleted_things_are_in_the_bin(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_node_with_one_disk_works_and_says_what_it_lacks() {
+async fn a_single_disk_works_and_warns_about_redundancy() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(1)).await;
     let bytes = random_bytes(1, 300_000);
     assert_eq!(

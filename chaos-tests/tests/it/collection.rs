@@ -1,4 +1,4 @@
-//! Deleted bytes come back: devices take what live files need and little more, and no live file is touched.
+//! Garbage collection reclaims the space of deleted files and leaves live files intact.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -9,18 +9,22 @@ use reqwest::{Method, StatusCode};
 use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
+use skep_chaos_tests::hostile::upload;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_long_run;
 use skep_chaos_tests::wait::wait_for;
 
 const FILES: usize = 60;
-/// Of so many files one stays.
+/// With `--long`, the files add up to 5 GB.
+const FILES_LONG: usize = 3_200;
+/// One in this many files is kept.
 const KEPT_OF: usize = 5;
-/// The history of a second, the grace period of two, and the intervals at which leaders look.
+/// Covers one second of history, two seconds of grace and the leaders' polling intervals.
 const FREED_WITHIN: Duration = Duration::from_secs(90);
-/// What a device takes beside the bytes of shards: its index, and the segment that it writes to.
-const BESIDE_BYTES: u64 = 6 << 20;
+/// A device's overhead: its index and its active segment.
+const OVERHEAD_BYTES: u64 = 6 << 20;
 
-/// Returns what the files below a folder take on its disk, as `du` counts.
+/// Returns the disk usage of a folder, as `du` reports it.
 fn allocated_bytes(folder: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(folder) else { return 0 };
     let of_entry = |entry: std::fs::DirEntry| match entry.metadata() {
@@ -41,43 +45,55 @@ fn devices_bytes(cluster: &Cluster) -> u64 {
     folders.map(|folder| allocated_bytes(folder)).sum()
 }
 
-/// Starts a cluster that keeps deleted things for seconds.
-async fn forgetful() -> Cluster {
+/// Starts a cluster that retains deleted data for only a few seconds.
+pub(crate) async fn start_with_short_retention(options: ClusterOptions) -> Cluster {
     let arguments = ["--collect-after", "2s"].map(str::to_owned).into();
-    let cluster = Cluster::start(ClusterOptions { arguments, ..ClusterOptions::nodes(3) }).await;
+    let cluster = Cluster::start(ClusterOptions { arguments, ..options }).await;
     cluster
         .skep(0, &["datasource", "set", "pydiods1", "--history", "1s", "--policy", "none"])
-        .good()
+        .into_stdout()
         .unwrap();
     cluster
         .skep(0, &["workspace", "set", "common-files", "--skip-recycle", "true"])
-        .good()
+        .into_stdout()
         .unwrap();
     cluster
 }
 
-/// Waits until devices take no more than the live files need, and a tenth.
+/// Waits until device usage is at most 10% above the size of the live files.
 async fn wait_until_freed(cluster: &Cluster, live_bytes: u64) {
     let nodes = u64::try_from(cluster.file.nodes.len()).unwrap();
-    wait_for("deleted bytes to come back", FREED_WITHIN, async || {
+    wait_for("space to be reclaimed", FREED_WITHIN, async || {
         let (taken, wanted) =
-            (devices_bytes(cluster), live_bytes + live_bytes / 10 + nodes * BESIDE_BYTES);
+            (devices_bytes(cluster), live_bytes + live_bytes / 10 + nodes * OVERHEAD_BYTES);
         if taken <= wanted {
             Ok(())
         } else {
-            Err(format!("devices take {taken} bytes, {wanted} at most are wanted"))
+            Err(format!("devices use {taken} bytes, expected at most {wanted}"))
         }
     })
     .await;
 }
 
+/// Waits until no device holds a shard. Orphans can take two sweeps to disappear.
+pub(crate) async fn wait_until_no_shard_is_left(cluster: &Cluster) {
+    wait_for("all shards to be deleted", 2 * FREED_WITHIN, async || {
+        let status = cluster.status(0)?;
+        let devices = status["devices"].as_array().unwrap();
+        let empty = devices.iter().filter(|row| row["state"] == "active" && row["shards"] == 0);
+        if empty.count() == cluster.file.nodes.len() { Ok(()) } else { Err(status.to_string()) }
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deleted_bytes_come_back() {
-    let cluster = forgetful().await;
+async fn deleted_space_is_reclaimed() {
+    let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
     let (mut kept, mut deleted, mut live_bytes) =
         (Oracle::from_seed(1), Oracle::from_seed(1_000), 0);
-    for file in 0..FILES {
-        // Half of the shards are punched out of their segment, the others are packed with their neighbours.
+    let files = if is_long_run() { FILES_LONG } else { FILES };
+    for file in 0..files {
+        // Large shards are freed by hole punching, small ones by compacting their segment.
         let length = if file % 2 == 0 { 3 << 20 } else { 40_000 };
         let (client, path) = (cluster.client(file % 3), format!("/common-files/file-{file}.bin"));
         if file % KEPT_OF == 0 {
@@ -88,13 +104,27 @@ async fn deleted_bytes_come_back() {
             assert_eq!(deleted.put(&client, &path, length).await, Outcome::Acknowledged);
         }
     }
-    for file in (0..FILES).filter(|file| file % KEPT_OF != 0) {
+    for file in (0..files).filter(|file| file % KEPT_OF != 0) {
         assert_eq!(
             cluster.client(file % 3).delete(&format!("/common-files/file-{file}.bin")).await,
             Outcome::Acknowledged
         );
     }
-    wait_until_freed(&cluster, u64::try_from(live_bytes).unwrap()).await;
+    let live_bytes = u64::try_from(live_bytes).unwrap();
+    wait_until_freed(&cluster, live_bytes).await;
+    wait_for("the status to agree with the disks", FREED_WITHIN, async || {
+        let (disk, taken) = (cluster.status(0)?["disk"].take(), devices_bytes(&cluster));
+        let is_near = |name: &str, bytes: u64| {
+            disk[name].as_u64().is_some_and(|shown| shown.abs_diff(bytes) <= bytes / 20)
+        };
+        let report = format!("{live_bytes} bytes are live and {taken} are taken; status: {disk}");
+        if is_near("live_bytes", live_bytes) && is_near("total_bytes", taken) {
+            println!("{report}");
+            return Ok(());
+        }
+        Err(report)
+    })
+    .await;
     for client in cluster.clients() {
         kept.check(&client).await;
     }
@@ -102,11 +132,14 @@ async fn deleted_bytes_come_back() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn refused_uploads_leave_nothing() {
-    let cluster = forgetful().await;
+    let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
     let client = cluster.client(0);
-    cluster.skep(0, &["workspace", "set", "common-files", "--quota", "1MiB"]).good().unwrap();
+    cluster
+        .skep(0, &["workspace", "set", "common-files", "--quota", "1MiB"])
+        .into_stdout()
+        .unwrap();
     for size in [9 << 20, 80 << 20] {
-        // Without a length nothing can be refused before the bytes are here.
+        // Without a Content-Length, the node cannot reject the upload before it receives the body.
         let pieces = random_bytes(7, size)
             .chunks(64 << 10)
             .map(|piece| Ok::<_, std::io::Error>(Bytes::copy_from_slice(piece)))
@@ -122,4 +155,38 @@ async fn refused_uploads_leave_nothing() {
         );
     }
     wait_until_freed(&cluster, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_download_finishes_although_its_file_is_deleted() {
+    let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
+    let client = cluster.client(0);
+    // The file is much larger than the node's read-ahead and the sockets' buffers.
+    let bytes = random_bytes(3, 60 << 20);
+    let paths = ["/common-files/read.bin", "/common-files/unread.bin"];
+    for path in paths {
+        assert_eq!(client.put(path, bytes.clone()).await, Outcome::Acknowledged);
+    }
+    let download = client.request(Method::GET, "/dav/common-files/read.bin").send().await.unwrap();
+    for path in paths {
+        assert_eq!(client.delete(path).await, Outcome::Acknowledged);
+    }
+    // The unread file was deleted last. Once it is gone, only the pin protects the other one.
+    wait_until_freed(&cluster, 90 << 20).await;
+    assert!(download.bytes().await.unwrap() == bytes, "the download differs from the file");
+    wait_until_no_shard_is_left(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upload_repeated_after_a_disconnect_at_its_end_is_readable() {
+    let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
+    let (client, path) = (cluster.client(0), "/common-files/repeated.bin");
+    let rounds = if is_long_run() { 100 } else { 3 };
+    for round in 0..rounds {
+        let bytes = random_bytes(round, 68 << 20);
+        let delay = Duration::from_micros(500 + 7_500 * round / rounds);
+        upload::broken_off(&client, path, bytes.clone(), bytes.len(), delay).await;
+        assert_eq!(client.put(path, bytes.clone()).await, Outcome::Acknowledged);
+        assert!(cluster.client(1).get(path).await.unwrap() == Some(bytes), "round {round}");
+    }
 }

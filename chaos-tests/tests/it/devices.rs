@@ -1,4 +1,4 @@
-//! A node with a device that cannot be opened: it says so, and serves with what is left.
+//! A node reports a device that it cannot open and serves from its remaining devices.
 
 use std::fs;
 use std::path::Path;
@@ -7,11 +7,11 @@ use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::oracle::Oracle;
 
-/// The node whose device fails, by its place.
+/// The index of the node whose device fails.
 const NODE: usize = 1;
 
-/// Brings a device folder into a state in which it cannot be opened.
-type Fault = fn(folder: &Path, other: &Path);
+/// A function that makes a device folder impossible to open.
+type DeviceFault = fn(folder: &Path, other: &Path);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_starts_without_a_device_that_cannot_be_opened() {
@@ -33,7 +33,7 @@ async fn node_starts_without_a_device_that_cannot_be_opened() {
         .collect();
     let [device, other] = devices.as_slice() else { panic!("two devices, not {devices:?}") };
     let aside = device.with_extension("aside");
-    let faults: [(&str, Fault); 3] = [
+    let faults: [(&str, DeviceFault); 3] = [
         ("does not exist", |_folder, _other| {}),
         ("can't be used", |folder, _other| fs::write(folder, "a file, not a folder").unwrap()),
         ("belongs there", |folder, other| {

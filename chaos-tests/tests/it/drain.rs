@@ -1,4 +1,4 @@
-//! A node that is told to end fails no request: not its own, and none of the others, the leader least of all.
+//! A graceful shutdown, even of the leader, fails no request on any node.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -7,18 +7,19 @@ use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
 
-/// Files that the load has to have written for the test to mean anything.
+/// The minimum number of files written for the test to be meaningful.
 const WRITTEN_MIN: u64 = 30;
 
-/// Whether a load balancer would send the next request there.
+/// Returns whether a load balancer would route the next request to this node.
 async fn is_ready(client: &Client) -> bool {
     matches!(client.open("/readyz").await, Ok((status, _)) if status.is_success())
 }
 
-/// Writes and reads back until told to end, or until the node is not ready any more, as through a load balancer: what was written last is then read
-/// through another node.
+/// Writes files and reads them back until stopped or until the node is no longer ready. As with a
+/// load balancer, the last file is then read through `other`.
 async fn load(
-    [client, other]: [Client; 2],
+    client: Client,
+    other: Client,
     worker: usize,
     ending: Arc<AtomicBool>,
     written: Arc<AtomicU64>,
@@ -47,17 +48,17 @@ async fn load(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_ends_in_order_fails_no_request() {
+async fn graceful_shutdown_fails_no_request() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
-    // Each in turn: one of them leads.
-    for place in 0..3 {
+    // Stop each node in turn, so that the leader is covered.
+    for index in 0..3 {
         let (ending, written) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
         let workers: Vec<_> = (0..6)
             .map(|worker| {
-                let clients = [cluster.client(worker % 3), cluster.client((worker + 1) % 3)];
                 tokio::spawn(load(
-                    clients,
-                    10 * place + worker,
+                    cluster.client(worker % 3),
+                    cluster.client((worker + 1) % 3),
+                    10 * index + worker,
                     Arc::clone(&ending),
                     Arc::clone(&written),
                 ))
@@ -72,10 +73,10 @@ async fn a_node_that_ends_in_order_fails_no_request() {
             },
         )
         .await;
-        cluster.stop(place).await;
+        cluster.stop(index).await;
         let done = written.load(Ordering::Relaxed);
         skep_chaos_tests::wait::wait_for(
-            "the load to go on",
+            "the load to resume",
             std::time::Duration::from_secs(30),
             async || {
                 let now = written.load(Ordering::Relaxed);
@@ -91,7 +92,7 @@ async fn a_node_that_ends_in_order_fails_no_request() {
         for worker in workers {
             worker.await.unwrap();
         }
-        cluster.start_again(place).await;
-        cluster.wait_repaired(place, std::time::Duration::from_secs(60)).await;
+        cluster.start_again(index).await;
+        cluster.wait_repaired(index, std::time::Duration::from_secs(60)).await;
     }
 }

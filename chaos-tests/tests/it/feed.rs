@@ -1,4 +1,5 @@
-//! The change feed by HTTP: a client whose node is killed goes on at another one; it misses nothing that was acknowledged and sees nothing twice.
+//! A change feed client resumes on another node when its node is killed. It sees every acknowledged
+//! change exactly once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -12,24 +13,24 @@ use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::wait::wait_for;
 
-/// How long anything may take, an election among it.
+/// The time limit for any step, including an election.
 const LIMIT: Duration = Duration::from_secs(60);
-/// Files between two events of the test.
+/// The number of files written between two steps of the test.
 const FILES: usize = 15;
 
-/// What a follower has seen: how often each path came to be, and where it stands.
+/// A follower's observations: creations per path, its last position and its failovers.
 #[derive(Default)]
-struct Seen {
+struct FeedObservations {
     created: BTreeMap<String, u32>,
     last: (u64, u64, u64),
     moves: usize,
 }
 
-struct Follower {
+struct FeedReader {
     clients: Vec<Client>,
-    /// The node that it asks.
+    /// The index of the node being polled.
     at: Arc<AtomicUsize>,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<FeedObservations>>,
     end: Arc<AtomicBool>,
 }
 
@@ -53,8 +54,8 @@ fn parts(position: &Value) -> (u64, u64, u64) {
     (parts.next().unwrap(), parts.next().unwrap(), parts.next().unwrap())
 }
 
-impl Follower {
-    /// Follows until told to end; who does not answer is left for the next node.
+impl FeedReader {
+    /// Follows the feed until stopped, failing over to the next node when one does not respond.
     async fn run(self, mut position: String) {
         while !self.end.load(Ordering::Relaxed) {
             let at = self.at.load(Ordering::Relaxed);
@@ -79,7 +80,7 @@ impl Follower {
             let position = parts(&change["Position"]);
             assert!(
                 position > seen.last,
-                "in order, and none twice: {change} behind {:?}",
+                "change repeated or out of order: {change} after {:?}",
                 seen.last
             );
             seen.last = position;
@@ -93,7 +94,8 @@ impl Follower {
     }
 }
 
-/// Writes files under names of their own until told to end; gives those that were acknowledged, and those of which nothing is known.
+/// Writes uniquely named files until stopped. Returns the acknowledged paths and the paths with an
+/// unknown outcome.
 async fn write(
     client: Client,
     round: usize,
@@ -113,7 +115,7 @@ async fn write(
     (acknowledged, unknown)
 }
 
-async fn wait_until_seen(seen: &Mutex<Seen>, count: usize) {
+async fn wait_until_seen(seen: &Mutex<FeedObservations>, count: usize) {
     wait_for("the follower to see more", LIMIT, async || {
         let now = seen.lock().unwrap().created.len();
         if now >= count { Ok(()) } else { Err(format!("{now} of {count}")) }
@@ -122,12 +124,12 @@ async fn wait_until_seen(seen: &Mutex<Seen>, count: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_whose_node_is_killed_goes_on_at_another() {
+async fn a_feed_client_resumes_on_another_node() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     assert_eq!(cluster.client(0).make_folder("/common-files/feed").await, Outcome::Acknowledged);
     let (status, begin) = ask(&cluster.client(0), "").await.unwrap();
     assert_eq!(status, StatusCode::OK, "{begin}");
-    let follower = Follower {
+    let follower = FeedReader {
         clients: cluster.clients(),
         at: Arc::default(),
         seen: Arc::default(),
@@ -147,7 +149,7 @@ async fn a_client_whose_node_is_killed_goes_on_at_another() {
         cluster.kill(victim);
         let before = seen.lock().unwrap().created.len();
         wait_until_seen(&seen, before + FILES).await;
-        assert_ne!(at.load(Ordering::Relaxed), victim, "it went on elsewhere");
+        assert_ne!(at.load(Ordering::Relaxed), victim, "the follower must fail over");
         stop.store(true, Ordering::Relaxed);
         let (done, maybe) = writing.await.unwrap();
         acknowledged.extend(done);
@@ -164,12 +166,12 @@ async fn a_client_whose_node_is_killed_goes_on_at_another() {
     end.store(true, Ordering::Relaxed);
     following.await.unwrap();
     let seen = seen.lock().unwrap();
-    assert!(seen.moves >= 3, "it was never sent elsewhere: {}", seen.moves);
+    assert!(seen.moves >= 3, "too few failovers: {}", seen.moves);
     for (path, times) in &seen.created {
-        assert_eq!(*times, 1, "{path} came to be once");
+        assert_eq!(*times, 1, "{path} must be created exactly once");
         assert!(
             acknowledged.contains(path) || unknown.contains(path),
-            "{path} was refused, and told"
+            "{path} was rejected but appears in the feed"
         );
     }
 }

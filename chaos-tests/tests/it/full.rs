@@ -1,4 +1,5 @@
-//! A full device: writes go elsewhere, or are refused as 507 where there is no elsewhere; reads and deletions go on.
+//! When a device is full, writes use other devices or fail with 507. Reads and deletions still
+//! work.
 
 use std::io::Write;
 use std::path::Path;
@@ -16,7 +17,7 @@ use tempfile::TempDir;
 const DISK_MIB: u64 = 128;
 const FILE_BYTES: usize = 5 << 20;
 
-/// The only device of a node, on a small disk of its own.
+/// Creates a small disk for a node's only device.
 fn small_device(cluster: &Path, node: usize) -> Disk {
     let folder = cluster.join(format!("n{node}"));
     std::fs::create_dir_all(&folder).unwrap();
@@ -50,8 +51,8 @@ async fn writes_go_around_a_full_device() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_another_device_a_write_is_refused_as_507_and_reads_go_on() {
-    if is_skipped("without_another_device_a_write_is_refused_as_507_and_reads_go_on") {
+async fn a_full_cluster_rejects_writes_with_507_and_serves_reads() {
+    if is_skipped("a_full_cluster_rejects_writes_with_507_and_serves_reads") {
         return;
     }
     let images = TempDir::new().unwrap();
@@ -78,16 +79,18 @@ async fn without_another_device_a_write_is_refused_as_507_and_reads_go_on() {
     assert_eq!(status, StatusCode::INSUFFICIENT_STORAGE, "{text}");
     assert!(text.contains("full"), "{text}");
     oracle.check(&client).await;
-    // What is small enough for the metadata has room still, and so has a deletion.
+    // Inline files and deletions still succeed.
     assert_eq!(oracle.put(&client, "/common-files/small.txt", 100).await, Outcome::Acknowledged);
     assert_eq!(client.delete("/common-files/0.bin").await, Outcome::Acknowledged);
 }
 
-/// Takes the last byte of a file system.
+/// Fills a file system to the last byte.
 fn fill(folder: &Path) {
     let mut ballast = std::fs::File::create(folder.join("ballast")).unwrap();
     for bytes in [1 << 20, 4096, 1] {
-        while ballast.write_all(&vec![1; bytes]).and_then(|()| ballast.sync_data()).is_ok() {}
+        while ballast.write_all(&vec![1; bytes]).is_ok() {}
+        // A sync releases blocks that the file system had reserved for delayed allocation.
+        let _may_be_full = ballast.sync_data();
     }
 }
 
@@ -97,7 +100,7 @@ async fn node_starts_on_a_full_disk_and_serves_reads_and_deletions() {
         return;
     }
     let images = TempDir::new().unwrap();
-    // Everything lies on it: data folder, device and the ballast of another program.
+    // The disk holds the data folder, the device and another program's ballast file.
     let disk = Disk::create(images.path(), "disk", 400).unwrap();
     let folder = disk.folder().join("cluster");
     let mut cluster =

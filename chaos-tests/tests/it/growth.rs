@@ -1,5 +1,5 @@
-//! A cluster grows by hand, node by node and with files in it: they are readable throughout, and each step protects them better.
-//! One of the nodes speaks HTTPS.
+//! Grows a populated cluster node by node. Files stay readable throughout, and each step increases
+//! their redundancy. One node serves HTTPS.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,22 +7,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hyper::Version;
-use skep_chaos_tests::by_hand::ByHand;
 use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::content::random_bytes;
+use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::wait::{INTERVAL, wait_for};
 
-/// How long the cluster may take to follow a new node.
+/// How long the cluster may take to adapt to a new node.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(120);
 
-/// The node whose API speaks HTTPS.
+/// The index of the node that serves HTTPS.
 const HTTPS: usize = 1;
 
-/// Waits until the pools have a code, everything is stored in it, and nothing waits for repair.
-async fn settled(hand: &ByHand, code: &str, voters: usize) {
+/// Waits until all pools and all stored data use `code` and the repair queue is empty.
+async fn settled(cluster: &ManualCluster, code: &str, voters: usize) {
     wait_for(&format!("everything in {code}"), FOLLOWED_WITHIN, async || {
-        let status = hand.status(0)?;
+        let status = cluster.status(0)?;
         let rows = |name: &str| status[name].as_array().cloned().unwrap_or_default();
         let follows =
             rows("pools").iter().all(|pool| pool["code"] == code && pool["incomplete"] == 0);
@@ -36,25 +36,29 @@ async fn settled(hand: &ByHand, code: &str, voters: usize) {
         }
     })
     .await;
-    let status = hand.status(0).unwrap();
+    let status = cluster.status(0).unwrap();
     assert_eq!(status["nodes"].as_array().unwrap().len(), voters, "{status}");
     let warnings = status["warnings"].to_string();
     assert_eq!(
         warnings.contains("one copy"),
         voters == 1,
-        "what one copy does not protect from is said, and only then: {warnings}"
+        "the one-copy warning must appear exactly when there is one node: {warnings}"
     );
     assert_eq!(
         warnings.contains("two voters"),
         voters == 2,
-        "what two voters do not give is said, and only then: {warnings}"
+        "the two-voter warning must appear exactly when there are two nodes: {warnings}"
     );
 }
 
-/// Reads everything over and over until told to end; what was refused or wrong.
-async fn read_on(oracle: Oracle, client: Client, ending: Arc<AtomicBool>) -> Option<String> {
+/// Reads all files repeatedly until stopped. Returns the first failed or wrong read.
+async fn read_until_stopped(
+    oracle: Oracle,
+    client: Client,
+    ending: Arc<AtomicBool>,
+) -> Option<String> {
     while !ending.load(Ordering::Relaxed) {
-        if let Some(wrong) = oracle.first_wrong(&client, Duration::ZERO).await {
+        if let Some(wrong) = oracle.first_mismatch(&client, Duration::ZERO).await {
             return Some(wrong.why);
         }
         tokio::time::sleep(INTERVAL).await;
@@ -63,58 +67,62 @@ async fn read_on(oracle: Oracle, client: Client, ending: Arc<AtomicBool>) -> Opt
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cluster_grows_by_hand_with_its_files_in_it() {
-    let mut hand = ByHand::new(3).await;
-    let first = hand.configure(false);
-    hand.init(first).good().unwrap();
-    hand.start(first).await;
-    settled(&hand, "1+0", 1).await;
+async fn files_stay_readable_while_nodes_join() {
+    let mut cluster = ManualCluster::new(3).await;
+    let first = cluster.configure(false);
+    cluster.init(first).into_stdout().unwrap();
+    cluster.start(first).await;
+    settled(&cluster, "1+0", 1).await;
     let mut oracle = Oracle::default();
-    for (place, code, is_https) in [(HTTPS, "1+1", true), (2, "2+1", false)] {
+    for (index, code, is_https) in [(HTTPS, "1+1", true), (2, "2+1", false)] {
         for _ in 0..10 {
             assert_eq!(
-                oracle.put_next(&hand.client(first), "/common-files").await,
+                oracle.put_next(&cluster.client(first), "/common-files").await,
                 Outcome::Acknowledged
             );
         }
         let ending = Arc::new(AtomicBool::new(false));
-        let reader = tokio::spawn(read_on(oracle.clone(), hand.client(first), Arc::clone(&ending)));
-        let token = hand.skep(first, &["join-token"]).good().unwrap().trim().to_owned();
-        assert_eq!(hand.configure(is_https), place);
-        hand.join(place, &token).good().unwrap();
-        let again = hand.configure_elsewhere(place);
-        let refused = hand.join_as(&again, &token);
+        let reader = tokio::spawn(read_until_stopped(
+            oracle.clone(),
+            cluster.client(first),
+            Arc::clone(&ending),
+        ));
+        let token = cluster.skep(first, &["join-token"]).into_stdout().unwrap().trim().to_owned();
+        assert_eq!(cluster.configure(is_https), index);
+        cluster.join(index, &token).into_stdout().unwrap();
+        let again = cluster.configure_elsewhere(index);
+        let refused = cluster.join_as(&again, &token);
         assert!(
             !refused.is_success && refused.err.contains("token"),
-            "a token lets one node in: {refused:?}"
+            "a join token is valid only once: {refused:?}"
         );
-        hand.start(place).await;
-        settled(&hand, code, place + 1).await;
+        cluster.start(index).await;
+        settled(&cluster, code, index + 1).await;
         ending.store(true, Ordering::Relaxed);
         assert_eq!(
             reader.await.unwrap(),
             None,
             "every file could be read at any time while node {} joined",
-            place + 1
+            index + 1
         );
     }
-    oracle.check(&hand.client(2)).await;
-    https_speaks_both_versions(&hand, "/common-files/over-https.bin").await;
-    // Now the first node may go, with everything that was written when it was alone.
-    hand.kill(first);
-    oracle.check(&hand.client(2)).await;
+    oracle.check(&cluster.client(2)).await;
+    https_speaks_both_versions(&cluster, "/common-files/over-https.bin").await;
+    // Files written while the first node was alone must now survive its loss.
+    cluster.kill(first);
+    oracle.check(&cluster.client(2)).await;
     assert_eq!(
-        oracle.put_next(&hand.client(2), "/common-files").await,
+        oracle.put_next(&cluster.client(2), "/common-files").await,
         Outcome::Acknowledged,
-        "and the others write on"
+        "the remaining nodes must accept writes"
     );
 }
 
-/// HTTP/2 by what client and server agree on, HTTP/1.1 for who speaks nothing else, and nothing without TLS.
-async fn https_speaks_both_versions(hand: &ByHand, path: &str) {
+/// Checks that the HTTPS port negotiates both HTTP/2 and HTTP/1.1, and rejects plain HTTP.
+async fn https_speaks_both_versions(cluster: &ManualCluster, path: &str) {
     let bytes = random_bytes(9, 600_000);
-    let newer = hand.https(HTTPS, Version::HTTP_2);
-    let older = hand.https(HTTPS, Version::HTTP_11);
+    let newer = cluster.https(HTTPS, Version::HTTP_2);
+    let older = cluster.https(HTTPS, Version::HTTP_11);
     let written = newer.send("PUT", &format!("/dav{path}"), bytes.clone()).await.unwrap();
     assert_eq!(
         (written.status.as_u16(), written.version),
@@ -131,12 +139,12 @@ async fn https_speaks_both_versions(hand: &ByHand, path: &str) {
         assert!(listed.text().contains("over-https.bin"), "{}", listed.text());
     }
     assert_eq!(
-        hand.client(2).get(path).await.unwrap(),
+        cluster.client(2).get(path).await.unwrap(),
         Some(bytes),
         "through a node that speaks HTTP"
     );
-    let plain = Client::new(&hand.base(HTTPS).replace("https://", "http://"), "admin", "x")
+    let plain = Client::new(&cluster.base(HTTPS).replace("https://", "http://"), "admin", "x")
         .open("/healthz")
         .await;
-    assert!(plain.is_err(), "a port of HTTPS answers nothing without TLS: {plain:?}");
+    assert!(plain.is_err(), "an HTTPS port must reject plain HTTP: {plain:?}");
 }

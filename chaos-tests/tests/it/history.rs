@@ -1,4 +1,5 @@
-//! Batches, restorations and moves across datasources are all or nothing whoever dies; conditional writes are decided in one order.
+//! Batches, restores and cross-datasource moves are atomic no matter which node dies. Conditional
+//! writes are totally ordered.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +16,7 @@ const FILES: usize = 300;
 /// How long a change may take while a leader is elected.
 const CHANGE_LIMIT: Duration = Duration::from_secs(30);
 
-/// The place of the node that leads the group of the common files.
+/// Returns the index of the node that leads the datasource of `common-files`.
 pub(crate) fn leader(cluster: &Cluster, asked: usize) -> Option<usize> {
     cluster.leader(asked, "pydiods1")
 }
@@ -35,7 +36,7 @@ async fn rest(
         .map_err(|error| format!("{status}: {error}: {text}"))
 }
 
-/// Names and versions of a folder's members, now or at an instant.
+/// Returns the paths and content hashes of a folder's members, at `at` or now if it is empty.
 async fn listed(
     client: &Client,
     folder: &str,
@@ -60,7 +61,7 @@ async fn listed(
         .collect())
 }
 
-async fn listed_in_the_end(client: &Client, folder: &str, at: &str) -> BTreeMap<String, String> {
+async fn list_with_retries(client: &Client, folder: &str, at: &str) -> BTreeMap<String, String> {
     wait_for("a listing", CHANGE_LIMIT, async || listed(client, folder, at).await).await
 }
 
@@ -73,25 +74,26 @@ fn seconds_now() -> String {
     format!("{}.{:06}", now.as_secs(), now.subsec_micros())
 }
 
-/// Runs a change at one node while the leader dies; gives the node that was killed.
+/// Runs `change` and kills the leader after at most `delay`. Returns the killed node's index and
+/// the result.
 async fn with_dying_leader<T>(
     cluster: &mut Cluster,
     delay: Duration,
     change: impl Future<Output = T>,
 ) -> (usize, T) {
-    let place = (0..3).find_map(|place| leader(cluster, place)).unwrap_or(0);
+    let index = (0..3).find_map(|index| leader(cluster, index)).unwrap_or(0);
     let mut change = std::pin::pin!(change);
     let early = tokio::time::timeout(delay, &mut change).await;
-    cluster.kill(place);
+    cluster.kill(index);
     let done = match early {
         Ok(done) => done,
         Err(_still_open) => change.await,
     };
-    (place, done)
+    (index, done)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_batch_is_done_whole_or_not_at_all_when_the_leader_dies() {
+async fn a_batch_is_atomic_when_the_leader_dies() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let folder = "common-files/batch";
     assert_eq!(cluster.client(0).make_folder("/common-files/batch").await, Outcome::Acknowledged);
@@ -99,9 +101,9 @@ async fn a_batch_is_done_whole_or_not_at_all_when_the_leader_dies() {
     for round in 0_u64..6 {
         let text = format!("round {round}");
         let operations: Vec<Value> = (0..FILES).map(|number| put(folder, number, &text)).collect();
-        let before = listed_in_the_end(&cluster.client(0), folder, "").await;
+        let before = list_with_retries(&cluster.client(0), folder, "").await;
         if let Some(expected) = &expected {
-            assert_eq!(&before, expected, "what was acknowledged stays, round {round}");
+            assert_eq!(&before, expected, "acknowledged writes must persist, round {round}");
         }
         let leads = leader(&cluster, 0).unwrap_or(0);
         let client = cluster.client((leads + 1) % 3);
@@ -110,29 +112,32 @@ async fn a_batch_is_done_whole_or_not_at_all_when_the_leader_dies() {
         let (dead, answer) =
             with_dying_leader(&mut cluster, Duration::from_millis(5 + 25 * round), change).await;
         let alive = cluster.client((dead + 1) % 3);
-        let after = listed_in_the_end(&alive, folder, "").await;
+        let after = list_with_retries(&alive, folder, "").await;
         let hashes: std::collections::BTreeSet<&String> = after.values().collect();
         let changed = after != before;
         assert!(
             !changed || (after.len() == FILES && hashes.len() == 1),
-            "round {round}: a part of a batch is there: {} files",
+            "round {round}: a batch was partly applied: {} files",
             after.len()
         );
         if answer.is_ok_and(|(status, _)| status == StatusCode::OK) {
             assert!(changed, "round {round}: an acknowledged batch is not there");
         }
         cluster.start_again(dead).await;
-        expected = Some(listed_in_the_end(&cluster.client(dead), folder, "").await);
+        expected = Some(list_with_retries(&cluster.client(dead), folder, "").await);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restoration_goes_on_elsewhere_and_leaves_no_half() {
+async fn a_restore_is_atomic_and_resumes_after_failover() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let folder = "common-files/past";
     let client = cluster.client(0);
     assert_eq!(client.make_folder("/common-files/past").await, Outcome::Acknowledged);
-    let batch = |text: &str| json!({"Operations": (0..FILES).map(|number| put(folder, number, text)).collect::<Vec<_>>()});
+    let batch = |text: &str| {
+        let operations: Vec<_> = (0..FILES).map(|number| put(folder, number, text)).collect();
+        json!({"Operations": operations})
+    };
     assert_eq!(
         rest(&client, Method::POST, "/a/tree/batch", batch("then")).await.unwrap().0,
         StatusCode::OK
@@ -142,8 +147,8 @@ async fn a_restoration_goes_on_elsewhere_and_leaves_no_half() {
         client.put("/common-files/past/large.bin", large.clone()).await,
         Outcome::Acknowledged
     );
-    let then = listed_in_the_end(&client, folder, "").await;
-    // The clocks of three processes on one machine are one clock.
+    let then = list_with_retries(&client, folder, "").await;
+    // All processes share this machine's clock.
     let at = seconds_now();
     tokio::time::sleep(Duration::from_millis(20)).await;
     assert_eq!(
@@ -155,12 +160,12 @@ async fn a_restoration_goes_on_elsewhere_and_leaves_no_half() {
         client.put("/common-files/past/new.bin", Bytes::from_static(b"new")).await,
         Outcome::Acknowledged
     );
-    let later = listed_in_the_end(&client, folder, "").await;
+    let later = list_with_retries(&client, folder, "").await;
     assert_ne!(then, later);
     assert_eq!(
-        listed_in_the_end(&cluster.client(1), folder, &at).await,
+        list_with_retries(&cluster.client(1), folder, &at).await,
         then,
-        "the past is there on another node"
+        "another node must serve the past state"
     );
 
     let parameters = json!({"node": folder, "at": at}).to_string();
@@ -178,16 +183,16 @@ async fn a_restoration_goes_on_elsewhere_and_leaves_no_half() {
     let (dead, ()) =
         with_dying_leader(&mut cluster, Duration::from_millis(10), std::future::ready(())).await;
     let alive = cluster.client((dead + 1) % 3);
-    let seen = listed_in_the_end(&alive, folder, "").await;
-    assert!(seen == then || seen == later, "half of a restoration is seen: {} files", seen.len());
+    let seen = list_with_retries(&alive, folder, "").await;
+    assert!(seen == then || seen == later, "a partial restore is visible: {} files", seen.len());
     finished(&alive, &job).await;
-    assert_eq!(listed_in_the_end(&alive, folder, "").await, then, "restored");
+    assert_eq!(list_with_retries(&alive, folder, "").await, then, "restored");
     assert_eq!(alive.get("/common-files/past/large.bin").await.unwrap(), Some(large));
 }
 
-/// A copy and a move across datasources are under way, each on some node, and that node dies: another one goes on where it stood.
+/// When the node that runs a copy or a cross-datasource move dies, another node resumes the job.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_job_goes_on_where_its_node_died() {
+async fn a_job_resumes_after_its_node_dies() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let client = cluster.client(0);
     for folder in ["common-files/source", "common-files/copied", "common-files/moved"] {
@@ -208,10 +213,10 @@ async fn a_job_goes_on_where_its_node_died() {
         client.put("/common-files/moved/large.bin", large.clone()).await,
         Outcome::Acknowledged
     );
-    let to_copy = listed_in_the_end(&client, "common-files/source", "").await;
-    let to_move = listed_in_the_end(&client, "common-files/moved", "").await;
+    let to_copy = list_with_retries(&client, "common-files/source", "").await;
+    let to_move = list_with_retries(&client, "common-files/moved", "").await;
 
-    // One entry after the other, so that it is seen half done.
+    // List the entries individually, so that the job can be observed half done.
     let nodes: Vec<&String> = to_copy.keys().collect();
     let copy = begin_job(
         &client,
@@ -221,7 +226,8 @@ async fn a_job_goes_on_where_its_node_died() {
     .await;
     let died = kill_the_owner(&mut cluster, &copy, 1..1_000).await;
     cluster.start_again(died).await;
-    // To another datasource: the source goes only when the target is whole. The first job's lease runs out meanwhile.
+    // A cross-datasource move removes the source only once the target is complete. The first job's
+    // lease expires in the meantime.
     let parameters =
         json!({"nodes": ["common-files/moved"], "target": "personal-files", "targetParent": true});
     let moving = begin_job(&cluster.client(died), "move", parameters).await;
@@ -238,10 +244,10 @@ async fn a_job_goes_on_where_its_node_died() {
     })
     .await;
     finished(&alive, &copy).await;
-    let copied = listed_in_the_end(&alive, "common-files/copied", "").await;
+    let copied = list_with_retries(&alive, "common-files/copied", "").await;
     assert_eq!(names(&copied), names(&to_copy), "each entry was copied once");
     finished(&alive, &moving).await;
-    let moved = listed_in_the_end(&alive, "personal-files/moved", "").await;
+    let moved = list_with_retries(&alive, "personal-files/moved", "").await;
     assert_eq!(names(&moved), names(&to_move), "all of it arrived");
     assert_eq!(alive.get("/personal-files/moved/large.bin").await.unwrap(), Some(large));
     wait_for("the source to be gone", CHANGE_LIMIT, async || {
@@ -253,7 +259,7 @@ async fn a_job_goes_on_where_its_node_died() {
     .await;
 }
 
-/// Names and contents, in order.
+/// Returns the file names and content hashes of a listing, in order.
 fn names(listing: &BTreeMap<String, String>) -> Vec<(String, String)> {
     listing
         .iter()
@@ -269,11 +275,12 @@ async fn begin_job(client: &Client, name: &str, parameters: Value) -> String {
     answer["JobUuid"].as_str().unwrap().to_owned()
 }
 
-/// Kills the node that works on a job while so much of it is done, in thousandths; gives the place of the node.
+/// Kills the node that runs a job once its progress, in permille, is within `done`. Returns the
+/// node's index.
 async fn kill_the_owner(cluster: &mut Cluster, job: &str, done: std::ops::Range<u64>) -> usize {
     let owner = wait_for("a job to be under way", CHANGE_LIMIT, async || {
         let status = cluster.status(0)?;
-        // Clients know it by its kind and its id.
+        // The client-facing job id is the job's kind followed by its internal id.
         let is_it = |row: &&Value| row["id"].as_str().is_some_and(|id| job.ends_with(id));
         let row = status["jobs"]
             .as_array()
@@ -284,7 +291,7 @@ async fn kill_the_owner(cluster: &mut Cluster, job: &str, done: std::ops::Range<
             .unwrap_or_default();
         match (row["state"].as_str(), row["node"].as_u64(), row["progress_permille"].as_u64()) {
             (Some("running"), Some(node), Some(permille)) if done.contains(&permille) => {
-                Ok(cluster.place_of(node).unwrap())
+                Ok(cluster.index_of(node).unwrap())
             }
             _other => Err(format!("{row}")),
         }
@@ -294,7 +301,7 @@ async fn kill_the_owner(cluster: &mut Cluster, job: &str, done: std::ops::Range<
     owner
 }
 
-/// Waits until a job has come to its end, which must be good.
+/// Waits until a job has finished successfully.
 async fn finished(client: &Client, job: &str) {
     wait_for("a job to be finished", Duration::from_secs(90), async || {
         let (_, answer) = rest(
@@ -354,7 +361,8 @@ async fn racing_conditional_writes_are_decided_in_one_order() {
         tokio::join!(racer(cluster.client(0), "a"), racer(cluster.client(1), "b"));
     let wins = first.len() + second.len();
     assert_eq!(wins + lost_first + lost_second, 1_000);
-    // Each state was replaced by one write only, and all states form one chain from the first to the last.
+    // Each state was replaced by one write only, and all states form one chain from the first to
+    // the last.
     let steps: BTreeMap<String, String> = first.into_iter().chain(second).collect();
     assert_eq!(steps.len(), wins, "one state was replaced twice");
     let (mut at, mut length) = (begin, 0);
@@ -375,9 +383,10 @@ async fn racing_conditional_writes_are_decided_in_one_order() {
     );
 }
 
-/// More differs than one change may touch: the command begins a job, waits for it and says what it did.
+/// If a restore is too large for one change, the command starts a job, waits for it and reports the
+/// result.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_command_line_restores_what_one_change_cannot() {
+async fn the_command_line_runs_a_large_restore_as_a_job() {
     let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
     let client = cluster.client(0);
     let folder = "common-files/much";
@@ -389,7 +398,8 @@ async fn the_command_line_restores_what_one_change_cannot() {
     let at = seconds_now();
     tokio::time::sleep(Duration::from_millis(20)).await;
     for numbers in [0..5_001, 5_001..10_001] {
-        let body = json!({"Operations": numbers.map(|number| put(folder, number, "new")).collect::<Vec<_>>()});
+        let operations: Vec<_> = numbers.map(|number| put(folder, number, "new")).collect();
+        let body = json!({"Operations": operations});
         assert_eq!(
             rest(&client, Method::POST, "/a/tree/batch", body).await.unwrap().0,
             StatusCode::OK
@@ -405,13 +415,14 @@ async fn the_command_line_restores_what_one_change_cannot() {
         Ok(Some(Bytes::from_static(b"new"))),
         "nothing was restored"
     );
-    let said = cluster.skep(0, &["restore", folder, "--at", &at, "--as", "admin"]).good().unwrap();
-    assert!(said.contains("is as it was at"), "{said}");
-    let names: Vec<String> = listed_in_the_end(&client, folder, "").await.into_keys().collect();
+    let output =
+        cluster.skep(0, &["restore", folder, "--at", &at, "--as", "admin"]).into_stdout().unwrap();
+    assert!(output.contains("was restored to"), "{output}");
+    let names: Vec<String> = list_with_retries(&client, folder, "").await.into_keys().collect();
     assert_eq!(names, ["common-files/much/kept.txt"]);
     let again = cluster
         .skep(0, &["restore", folder, "--at", &at, "--as", "admin", "--json"])
-        .good()
+        .into_stdout()
         .unwrap();
     assert!(again.contains("\"done\":true"), "{again}");
 }

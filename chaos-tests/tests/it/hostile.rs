@@ -1,42 +1,47 @@
-//! Hostile clients on all nodes, while nodes are killed, paused and restarted: no acknowledged byte may be lost or wrong.
+//! Hostile clients on all nodes, while nodes are killed, paused and restarted: no acknowledged byte
+//! may be lost or wrong.
 //!
-//! It runs for a minute, and for an hour with `--long`. `SKEP_HOSTILE_SECONDS` sets another time, and `SKEP_SEED` repeats a run.
+//! It runs for a minute, and for two hours with `--long`. `SKEP_HOSTILE_SECONDS` sets another time,
+//! and `SKEP_SEED` repeats a run.
 
 use std::time::{Duration, Instant};
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
-use skep_chaos_tests::hostile::Hostile;
+use skep_chaos_tests::hostile::HostileClient;
+use skep_chaos_tests::skipped::is_long_run;
 
 const CLIENTS: usize = 6;
 const SECONDS: u64 = 60;
-const SECONDS_LONG: u64 = 3_600;
+const SECONDS_LONG: u64 = 2 * 3_600;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hostile_clients_lose_nothing() {
     let seed = number("SKEP_SEED").unwrap_or_else(rand::random);
-    let usual = if std::env::var_os("SKEP_LONG").is_some() { SECONDS_LONG } else { SECONDS };
+    let usual = if is_long_run() { SECONDS_LONG } else { SECONDS };
     let time = Duration::from_secs(number("SKEP_HOSTILE_SECONDS").unwrap_or(usual));
     println!("SKEP_SEED={seed} repeats this run");
-    let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+    let mut cluster = start_collecting_cluster().await;
+    // A pause between requests lets a long run share the machine with other work.
+    let pause = Duration::from_millis(number("SKEP_HOSTILE_PAUSE_MS").unwrap_or(0));
     let until = Instant::now() + time;
     let mut running = Vec::new();
-    for place in 0..CLIENTS {
-        let mut hostile = Hostile::new(cluster.clients(), seed, place).await;
+    for index in 0..CLIENTS {
+        let mut hostile = HostileClient::new(cluster.clients(), seed, index).await;
         running.push(tokio::spawn(async move {
-            hostile.run(until).await;
+            hostile.run(until, pause).await;
             hostile
         }));
     }
     disturb(&mut cluster, seed, until).await;
     let mut clients = Vec::new();
     for task in running {
-        clients.push(task.await.expect("what a client reads is right at all times"));
+        clients.push(task.await.expect("no client read wrong data"));
     }
     let mut wrong = Vec::new();
-    for (place, hostile) in clients.iter().enumerate() {
-        println!("client {place}: {:?}, {} files", hostile.tally, hostile.files());
+    for (index, hostile) in clients.iter().enumerate() {
+        println!("client {index}: {:?}, {} files", hostile.tally, hostile.files());
         for client in cluster.clients() {
             wrong.extend(hostile.check(&client).await.err().unwrap_or_default());
         }
@@ -54,11 +59,35 @@ async fn hostile_clients_lose_nothing() {
     );
 }
 
+/// Starts a cluster that prunes, collects and sweeps within seconds, so that everything that
+/// deletes bytes runs during the test.
+async fn start_collecting_cluster() -> Cluster {
+    let arguments = ["--collect-after", "2s"].map(str::to_owned).into();
+    let cluster = Cluster::start(ClusterOptions { arguments, ..ClusterOptions::nodes(3) }).await;
+    let policy = serde_json::json!({
+        "Name": "Brief",
+        "KeepPeriods": [{"IntervalStart": "0", "MaxNumber": 0}],
+        "NodeDeletedStrategy": "KeepNone",
+        "KeepAllSeconds": "20",
+    });
+    let request = cluster.client(0).request(reqwest::Method::POST, "/a/config/versioning/brief");
+    request.json(&policy).send().await.unwrap().error_for_status().unwrap();
+    for (datasource, workspace) in [("pydiods1", "common-files"), ("personal", "personal-files")] {
+        let set = ["datasource", "set", datasource, "--history", "20s", "--policy", "brief"];
+        cluster.skep(0, &set).into_stdout().unwrap();
+        cluster
+            .skep(0, &["workspace", "set", workspace, "--skip-recycle", "true"])
+            .into_stdout()
+            .unwrap();
+    }
+    cluster
+}
+
 fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
-/// Kills, pauses and restarts one node after the other; all run at the end.
+/// Kills, pauses and restarts one node at a time. All nodes are running when it returns.
 async fn disturb(cluster: &mut Cluster, seed: u64, until: Instant) {
     let mut random = StdRng::seed_from_u64(seed);
     let rest = |random: &mut StdRng, most: u64| {
@@ -66,21 +95,21 @@ async fn disturb(cluster: &mut Cluster, seed: u64, until: Instant) {
     };
     while Instant::now() < until {
         rest(&mut random, 6_000).await;
-        let place = random.random_range(0..3);
+        let index = random.random_range(0..3);
         match random.random_range(0..3) {
             0 => {
-                cluster.freeze(place);
+                cluster.freeze(index);
                 rest(&mut random, 5_000).await;
-                cluster.thaw(place);
+                cluster.thaw(index);
             }
             1 => {
-                cluster.kill(place);
+                cluster.kill(index);
                 rest(&mut random, 5_000).await;
-                cluster.start_again(place).await;
+                cluster.start_again(index).await;
             }
             _ => {
-                cluster.stop(place).await;
-                cluster.start_again(place).await;
+                cluster.stop(index).await;
+                cluster.start_again(index).await;
             }
         }
     }

@@ -1,5 +1,5 @@
-//! A node that hangs: its connections stay open and nothing answers. Through the others every read and write succeeds in time, whichever it is;
-//! when it goes on, it says nothing that is out of date.
+//! A hung node keeps its connections open but never responds. Reads and writes through the other
+//! nodes must succeed in time, and the node must not serve stale data once it resumes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -15,10 +15,10 @@ use skep_chaos_tests::wait::wait_for;
 /// Requests of each worker before and while the node hangs.
 const REQUESTS: usize = 15;
 const LIMIT: Duration = Duration::from_secs(60);
-/// Erasure-coded: every read needs two nodes.
+/// A length that is erasure-coded, so that every read needs two nodes.
 const LENGTH: usize = 300_000;
 
-/// Reads what there is and writes new files until it is told to end; each request in time.
+/// Alternates writes and reads until stopped, and checks the latency of each request.
 async fn work(
     client: Client,
     worker: usize,
@@ -30,7 +30,7 @@ async fn work(
         if ending.load(Ordering::Relaxed) {
             break;
         }
-        let begun = Instant::now();
+        let started = Instant::now();
         let seed = u64::try_from(worker * 1_000_000 + number).unwrap();
         let path = format!("/common-files/hung-{worker}-{number}.bin");
         match number % 2 {
@@ -39,7 +39,7 @@ async fn work(
                 other => {
                     return Err(format!(
                         "write {number} of worker {worker} after {:?}: {other:?}",
-                        begun.elapsed()
+                        started.elapsed()
                     ));
                 }
             },
@@ -52,12 +52,12 @@ async fn work(
                     let read = read.map(|bytes| bytes.map(|bytes| bytes.len()));
                     return Err(format!(
                         "read {number} of worker {worker} after {:?}: {read:?}",
-                        begun.elapsed()
+                        started.elapsed()
                     ));
                 }
             }
         }
-        let took = begun.elapsed();
+        let took = started.elapsed();
         if took > PROMISED + SLACK {
             return Err(format!("request {number} of worker {worker} took {took:?}"));
         }
@@ -68,7 +68,7 @@ async fn work(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_hangs_holds_nobody_up() {
+async fn a_hung_node_does_not_block_requests() {
     let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     for known in 0..8 {
         let bytes = random_bytes(known, LENGTH);
@@ -81,7 +81,7 @@ async fn a_node_that_hangs_holds_nobody_up() {
         cluster.leader(0, "pydiods1").ok_or_else(|| "none".to_owned())
     })
     .await;
-    // First one that follows, then the one that leads.
+    // Suspend a follower first, then the leader.
     for (round, hung) in [(leads + 1) % 3, leads].into_iter().enumerate() {
         let leads = cluster.leader((hung + 1) % 3, "pydiods1");
         assert_eq!(leads == Some(hung), round == 1, "the leader has changed by itself: {leads:?}");
@@ -99,11 +99,15 @@ async fn a_node_that_hangs_holds_nobody_up() {
             })
             .collect();
         let reached = async |count: usize| {
-            wait_for("the requests to go on", LIMIT, async || match done.load(Ordering::Relaxed) {
-                now if now >= count || workers.iter().any(tokio::task::JoinHandle::is_finished) => {
-                    Ok(())
+            wait_for("the requests to resume", LIMIT, async || {
+                match done.load(Ordering::Relaxed) {
+                    now if now >= count
+                        || workers.iter().any(tokio::task::JoinHandle::is_finished) =>
+                    {
+                        Ok(())
+                    }
+                    now => Err(format!("{now} of {count}")),
                 }
-                now => Err(format!("{now} of {count}")),
             })
             .await;
         };
@@ -116,7 +120,7 @@ async fn a_node_that_hangs_holds_nobody_up() {
             .await;
         assert_eq!(written, Outcome::Acknowledged, "round {round}");
         cluster.thaw(hung);
-        // It may refuse for a while; what it gives is what was written while it hung.
+        // The node may reject reads for a while, but must then return the write that it missed.
         oracle.check(&cluster.client(hung)).await;
         ending.store(true, Ordering::Relaxed);
         for worker in workers {

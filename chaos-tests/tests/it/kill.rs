@@ -1,4 +1,5 @@
-//! Any node may die, the leader too: the others read everything and write on; when it is back, redundancy is.
+//! When any node dies, including the leader, the others keep serving reads and writes. Redundancy
+//! is restored once it returns.
 
 use std::time::Duration;
 
@@ -7,22 +8,22 @@ use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::wait::wait_for;
 
-/// How long the others may take to write again after a node died: an election and the notice that its devices are gone.
+/// How long the survivors may take to elect a leader and notice that devices are missing.
 const TAKE_OVER_LIMIT: Duration = Duration::from_secs(15);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_node_in_turn_may_die() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let mut oracle = Oracle::default();
-    for place in 0..24 {
+    for index in 0..24 {
         assert_eq!(
-            oracle.put_next(&cluster.client(place % 3), "/common-files").await,
+            oracle.put_next(&cluster.client(index % 3), "/common-files").await,
             Outcome::Acknowledged
         );
     }
     for dead in 0..3 {
         cluster.kill(dead);
-        for alive in (0..3).filter(|place| *place != dead) {
+        for alive in (0..3).filter(|index| *index != dead) {
             let client = cluster.client(alive);
             let mut tries = 0;
             wait_for("a write through a survivor", TAKE_OVER_LIMIT, async || {
@@ -59,9 +60,9 @@ async fn all_nodes_at_once_may_be_killed() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let mut oracle = Oracle::default();
     for round in 0..2 {
-        for place in 0..16 {
+        for index in 0..16 {
             assert_eq!(
-                oracle.put_next(&cluster.client(place % 3), "/common-files").await,
+                oracle.put_next(&cluster.client(index % 3), "/common-files").await,
                 Outcome::Acknowledged,
                 "round {round}"
             );

@@ -1,4 +1,4 @@
-//! Other layouts than three nodes with a device each.
+//! Cluster layouts other than three nodes with one device each.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,8 +27,8 @@ fn rows(status: &Value, name: &str) -> Vec<Value> {
 }
 
 /// Values of a column of `skep debug chunk` in the rows of stored shards.
-fn stored(said: &str, column: usize) -> Vec<String> {
-    let rows = said.lines().filter(|line| line.contains("stored"));
+fn stored(output: &str, column: usize) -> Vec<String> {
+    let rows = output.lines().filter(|line| line.contains("stored"));
     rows.map(|row| row.split_whitespace().nth(column).unwrap().to_owned()).collect()
 }
 
@@ -55,14 +55,16 @@ async fn one_node_spreads_over_its_three_devices() {
         "{status}"
     );
     assert!(!status["warnings"].to_string().contains("one copy"), "{status}");
-    let said =
-        cluster.skep(0, &["debug", "chunk", "--path", "common-files/spread.bin"]).good().unwrap();
+    let output = cluster
+        .skep(0, &["debug", "chunk", "--path", "common-files/spread.bin"])
+        .into_stdout()
+        .unwrap();
     assert_eq!(
-        stored(&said, 1).into_iter().collect::<BTreeSet<_>>().len(),
+        stored(&output, 1).into_iter().collect::<BTreeSet<_>>().len(),
         3,
-        "three devices: {said}"
+        "three devices: {output}"
     );
-    // One device loses its bytes while the node is down.
+    // Corrupt one device while the node is down.
     cluster.kill_all();
     let damaged = crate::refusals::flip_bits(&cluster.file.nodes[0].data[1..2]);
     assert!(damaged > 0, "nothing was there to damage");
@@ -72,12 +74,12 @@ async fn one_node_spreads_over_its_three_devices() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_nodes_keep_two_copies_and_say_what_they_cannot() {
+async fn two_nodes_keep_two_copies_and_warn_about_availability() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(2)).await;
     let mut oracle = Oracle::default();
-    for place in 0..8 {
+    for index in 0..8 {
         assert_eq!(
-            oracle.put_next(&cluster.client(place % 2), "/common-files").await,
+            oracle.put_next(&cluster.client(index % 2), "/common-files").await,
             Outcome::Acknowledged
         );
     }
@@ -94,7 +96,7 @@ async fn two_nodes_keep_two_copies_and_say_what_they_cannot() {
     for client in cluster.clients() {
         oracle.check(&client).await;
     }
-    // Safe, not available: one alone refuses, in time, and has lost nothing when the other is back.
+    // A single survivor rejects requests promptly, and no data is lost once its peer returns.
     cluster.kill(1);
     let client = cluster.client(0);
     timed("a read", client.request(reqwest::Method::GET, "/dav/common-files/file-00004.bin"))
@@ -110,8 +112,8 @@ async fn two_nodes_keep_two_copies_and_say_what_they_cannot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn five_nodes_in_three_zones_serve_from_nodes_that_are_no_members() {
-    if is_short_run("five_nodes_in_three_zones_serve_from_nodes_that_are_no_members") {
+async fn five_nodes_in_three_zones_serve_through_non_members() {
+    if is_short_run("five_nodes_in_three_zones_serve_through_non_members") {
         return;
     }
     let mut cluster = Cluster::start(with(5, &["--zones", "3"])).await;
@@ -127,7 +129,7 @@ async fn five_nodes_in_three_zones_serve_from_nodes_that_are_no_members() {
     let zones: BTreeSet<String> = voters.iter().map(zone_of).collect();
     assert_eq!((voters.len(), zones.len()), (3, 3), "a voter in each zone: {data}");
     let outside: Vec<usize> =
-        (0..5).filter(|place| !voters.contains(&cluster.file.nodes[*place].id.into())).collect();
+        (0..5).filter(|index| !voters.contains(&cluster.file.nodes[*index].id.into())).collect();
     assert_eq!(outside.len(), 2);
     let mut oracle = Oracle::default();
     for number in 0..16 {
@@ -150,15 +152,15 @@ async fn five_nodes_in_three_zones_serve_from_nodes_that_are_no_members() {
     for client in cluster.clients() {
         oracle.check(&client).await;
     }
-    // A whole zone may go: of five nodes in three zones two at most.
+    // Kill a whole zone, which is at most two of the five nodes.
     let of_zone: Vec<usize> = (0..5)
-        .filter(|place| {
-            zone_of(&cluster.file.nodes[*place].id.into())
+        .filter(|index| {
+            zone_of(&cluster.file.nodes[*index].id.into())
                 == zone_of(&cluster.file.nodes[outside[0]].id.into())
         })
         .collect();
     cluster.kill_nodes(&of_zone);
-    let alive = (0..5).find(|place| !of_zone.contains(place)).unwrap();
+    let alive = (0..5).find(|index| !of_zone.contains(index)).unwrap();
     let client = cluster.client(alive);
     wait_for("a write without a zone", LIMIT, async || {
         match oracle.put_next(&client, "/common-files").await {
@@ -169,8 +171,8 @@ async fn five_nodes_in_three_zones_serve_from_nodes_that_are_no_members() {
     .await;
     let answer = client.open("/healthz").await.unwrap();
     assert_eq!(answer.0, StatusCode::OK);
-    for place in of_zone {
-        cluster.start_again(place).await;
+    for index in of_zone {
+        cluster.start_again(index).await;
     }
     cluster.wait_repaired(alive, LIMIT).await;
     for client in cluster.clients() {

@@ -7,12 +7,12 @@ use reqwest::{Method, StatusCode};
 use serde_json::json;
 use skep_chaos_tests::client::Client;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
-use skep_chaos_tests::memory::Memory;
+use skep_chaos_tests::memory::MemoryTracker;
 use skep_chaos_tests::skipped::skip;
 use skep_chaos_tests::wait::wait_for;
 
 const ENTRIES: usize = 200_000;
-/// Created by one request.
+/// The number of entries created per request.
 const BATCH: usize = 500;
 const EXTRA_BYTES_MAX: u64 = 32 << 20;
 
@@ -25,13 +25,13 @@ async fn a_large_folder_is_listed_in_little_memory() {
         );
         return;
     }
-    // A small cache: what stays of the folder in it is not what a listing takes.
+    // Use a small block cache, so that cached rows do not count as the listing's memory.
     let environment = vec![("SKEP_MEMORY_BLOCK_CACHE_MIB".to_owned(), "8".to_owned())];
     let cluster = Cluster::start(ClusterOptions { environment, ..ClusterOptions::nodes(1) }).await;
     let client = cluster.client(0);
     let token = client.token().await.unwrap();
     create_all(&client, &token).await;
-    let memory = Memory::of(cluster.file.nodes[0].pid);
+    let memory = MemoryTracker::of(cluster.file.nodes[0].pid);
     memory.begin();
     assert_eq!(list_whole(&client, &token).await, ENTRIES);
     let whole = memory.extra();
@@ -49,12 +49,14 @@ async fn a_large_folder_is_listed_in_little_memory() {
 async fn create_all(client: &Client, token: &str) {
     let requests = (0..ENTRIES / BATCH).map(|batch| {
         let nodes: Vec<_> = (0..BATCH)
-            .map(|place| json!({"Path": format!("common-files/many/entry-{:06}", batch * BATCH + place), "Type": "COLLECTION"}))
+            .map(|index| format!("common-files/many/entry-{:06}", batch * BATCH + index))
+            .map(|path| json!({"Path": path, "Type": "COLLECTION"}))
             .collect();
         let body = json!({"Nodes": nodes, "Recursive": true});
         async move {
             wait_for("a batch of folders", Duration::from_secs(60), async || {
-                let (status, answer) = client.rest(token, Method::POST, "/a/tree/create", Some(body.clone())).await?;
+                let (status, answer) =
+                    client.rest(token, Method::POST, "/a/tree/create", Some(body.clone())).await?;
                 if status == StatusCode::OK { Ok(()) } else { Err(format!("{status}: {answer}")) }
             })
             .await;
@@ -90,7 +92,7 @@ async fn list_by_webdav(client: &Client) -> usize {
     .await
 }
 
-/// How often a word is in an answer, which is not kept.
+/// Counts the occurrences of `word` in a response without buffering it.
 async fn count(request: reqwest::RequestBuilder, word: &[u8]) -> usize {
     let answer = request.send().await.unwrap();
     assert!(answer.status().is_success(), "{}", answer.status());

@@ -1,4 +1,5 @@
-//! A lock taken through one node is honoured by all and outlives its leader; a holder that was paused beyond its time is refused, whoever came meanwhile.
+//! Every node honours a lock, and it survives the loss of the leader. A holder that was paused past
+//! the lock's expiry is rejected, whether or not another client took the lock.
 
 use std::time::Duration;
 
@@ -16,15 +17,16 @@ use crate::history::leader;
 /// How long a change may take while a leader is elected.
 const CHANGE_LIMIT: Duration = Duration::from_secs(30);
 const PATH: &str = "/dav/common-files/plan.bin";
-const EXCLUSIVE: &str = "<D:lockinfo xmlns:D=\"DAV:\"><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockinfo>";
+const EXCLUSIVE: &str = "<D:lockinfo xmlns:D=\"DAV:\"><D:lockscope><D:exclusive/></D:lockscope>\
+    <D:locktype><D:write/></D:locktype></D:lockinfo>";
 
-/// A lock that was taken: its token in brackets, and its fencing number.
-struct Held {
+/// An acquired lock: its token in angle brackets and its fencing number.
+struct AcquiredLock {
     token: String,
     fence: String,
 }
 
-impl Held {
+impl AcquiredLock {
     fn condition(&self) -> String {
         format!("({})", self.token)
     }
@@ -34,8 +36,8 @@ fn method(name: &str) -> Method {
     Method::from_bytes(name.as_bytes()).unwrap()
 }
 
-/// Takes the lock; why not, if it is another's still.
-async fn lock(client: &Client, seconds: u64) -> Result<Held, String> {
+/// Acquires the lock, or returns the error if another client still holds it.
+async fn lock(client: &Client, seconds: u64) -> Result<AcquiredLock, String> {
     let request = client
         .request(method("LOCK"), PATH)
         .header("Timeout", format!("Second-{seconds}"))
@@ -51,7 +53,7 @@ async fn lock(client: &Client, seconds: u64) -> Result<Held, String> {
             .unwrap_or_default()
             .to_owned()
     };
-    let held = Held { token: header("lock-token"), fence: header("x-skep-fence") };
+    let held = AcquiredLock { token: header("lock-token"), fence: header("x-skep-fence") };
     if status.is_success() {
         Ok(held)
     } else {
@@ -59,31 +61,38 @@ async fn lock(client: &Client, seconds: u64) -> Result<Held, String> {
     }
 }
 
-/// Writes with what a holder sends; the status, or why there was no answer.
+/// Writes the file with the given headers and returns the status.
 async fn put(
     client: &Client,
-    said: &[(&str, &str)],
+    headers: &[(&str, &str)],
     body: impl Into<Body>,
 ) -> Result<StatusCode, String> {
-    let request = said.iter().fold(client.request(Method::PUT, PATH), |request, (name, value)| {
-        request.header(*name, *value)
-    });
+    let request =
+        headers.iter().fold(client.request(Method::PUT, PATH), |request, (name, value)| {
+            request.header(*name, *value)
+        });
     let answer = request.body(body).send().await.map_err(|error| error.to_string())?;
     Ok(answer.status())
 }
 
-/// Writes until there is an answer that says how it went: without a leader there is none.
-async fn put_in_the_end(client: &Client, said: &[(&str, &str)], body: &'static str) -> StatusCode {
-    wait_for("an answer to a write", CHANGE_LIMIT, async || match put(client, said, body).await? {
-        status @ (StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT) => {
-            Err(status.to_string())
+/// Retries a write until the response is conclusive, which requires a leader.
+async fn put_with_retries(
+    client: &Client,
+    headers: &[(&str, &str)],
+    body: &'static str,
+) -> StatusCode {
+    wait_for("an answer to a write", CHANGE_LIMIT, async || {
+        match put(client, headers, body).await? {
+            status @ (StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT) => {
+                Err(status.to_string())
+            }
+            status => Ok(status),
         }
-        status => Ok(status),
     })
     .await
 }
 
-/// Clients of all nodes as a second user, who may write to the common files.
+/// Creates a second user with write access to `common-files` and returns a client per node.
 async fn second_user(cluster: &Cluster) -> Vec<Client> {
     let admin = cluster.client(0);
     let token = admin.token().await.unwrap();
@@ -118,28 +127,32 @@ async fn a_lock_is_honoured_by_all_nodes_and_outlives_its_leader() {
             holder.base()
         );
     }
-    let dead = (0..3).find_map(|place| leader(&cluster, place)).unwrap();
+    let dead = (0..3).find_map(|index| leader(&cluster, index)).unwrap();
     cluster.kill(dead);
-    for alive in (0..3).filter(|place| *place != dead) {
+    for alive in (0..3).filter(|index| *index != dead) {
         assert_eq!(
-            put_in_the_end(&bobs[alive], &[], "bob's").await,
+            put_with_retries(&bobs[alive], &[], "bob's").await,
             StatusCode::LOCKED,
             "node {dead} led and is dead"
         );
         let fenced = [("If", condition.as_str()), ("X-Skep-Fence", held.fence.as_str())];
         assert_eq!(
-            put_in_the_end(&cluster.client(alive), &fenced, "the holder's").await,
+            put_with_retries(&cluster.client(alive), &fenced, "the holder's").await,
             StatusCode::NO_CONTENT
         );
     }
     cluster.start_again(dead).await;
     assert_eq!(
-        put_in_the_end(&bobs[dead], &[], "bob's").await,
+        put_with_retries(&bobs[dead], &[], "bob's").await,
         StatusCode::LOCKED,
-        "the one that was dead"
+        "on the restarted node"
     );
     cluster.restart_all().await;
-    assert_eq!(put_in_the_end(&bobs[1], &[], "bob's").await, StatusCode::LOCKED, "all were dead");
+    assert_eq!(
+        put_with_retries(&bobs[1], &[], "bob's").await,
+        StatusCode::LOCKED,
+        "after a full restart"
+    );
     assert_eq!(
         cluster.client(2).get("/common-files/plan.bin").await.unwrap().as_deref(),
         Some(b"the holder's".as_slice())
@@ -152,18 +165,18 @@ async fn a_lock_is_honoured_by_all_nodes_and_outlives_its_leader() {
         .await
         .unwrap();
     assert_eq!(unlock.status(), StatusCode::NO_CONTENT);
-    assert_eq!(put_in_the_end(&bobs[2], &[], "bob's").await, StatusCode::NO_CONTENT);
+    assert_eq!(put_with_retries(&bobs[2], &[], "bob's").await, StatusCode::NO_CONTENT);
 }
 
-/// A body that stops in the middle until it is told to go on: the write of a holder that is paused.
+/// Returns a body that stalls halfway until signalled, to simulate a paused lock holder.
 fn paused_body() -> (Body, oneshot::Sender<()>) {
-    let (go_on, told) = oneshot::channel();
+    let (resume, resumed) = oneshot::channel();
     let first = stream::iter([Ok::<_, std::io::Error>(Bytes::from(vec![1_u8; 200_000]))]);
     let second = stream::once(async move {
-        told.await.map_err(|_gone| std::io::Error::other("the test ended"))?;
+        resumed.await.map_err(|_gone| std::io::Error::other("the test ended"))?;
         Ok(Bytes::from(vec![2_u8; 200_000]))
     });
-    (Body::wrap_stream(first.chain(second)), go_on)
+    (Body::wrap_stream(first.chain(second)), resume)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -179,13 +192,13 @@ async fn the_late_write_of_a_holder_that_was_paused_is_refused() {
     let condition = old.condition();
     let (by_list, by_token) =
         ([("If", condition.as_str())], [("X-Skep-Lock-Token", old.token.as_str())]);
-    // Both begin while the lock holds and are paused with half of their bytes sent.
-    let ((first, go_on_first), (second, go_on_second)) = (paused_body(), paused_body());
+    // Both writes start while the lock is valid and stall halfway.
+    let ((first, resume_first), (second, resume_second)) = (paused_body(), paused_body());
     let paused =
         async { tokio::join!(put(&holder, &by_list, first), put(&holder, &by_token, second)) };
     let taking_over = async {
         let new =
-            wait_for("the lock to end", CHANGE_LIMIT, async || lock(&bobs[1], 600).await).await;
+            wait_for("the lock to expire", CHANGE_LIMIT, async || lock(&bobs[1], 600).await).await;
         assert!(
             new.fence.parse::<u64>().unwrap() > old.fence.parse::<u64>().unwrap(),
             "{} after {}",
@@ -196,17 +209,13 @@ async fn the_late_write_of_a_holder_that_was_paused_is_refused() {
             put(&bobs[2], &[("If", &new.condition())], "bob's").await,
             Ok(StatusCode::NO_CONTENT)
         );
-        go_on_first.send(()).unwrap();
-        go_on_second.send(()).unwrap();
+        resume_first.send(()).unwrap();
+        resume_second.send(()).unwrap();
         new
     };
     let ((listed, submitted), new) = tokio::join!(paused, taking_over);
-    assert_eq!(
-        listed,
-        Ok(StatusCode::PRECONDITION_FAILED),
-        "the If header names a lock that is over"
-    );
-    assert_eq!(submitted, Ok(StatusCode::LOCKED), "the lock is another's");
+    assert_eq!(listed, Ok(StatusCode::PRECONDITION_FAILED), "the If header names an expired lock");
+    assert_eq!(submitted, Ok(StatusCode::LOCKED), "another client holds the lock");
     let fenced = [("X-Skep-Lock-Token", old.token.as_str()), ("X-Skep-Fence", old.fence.as_str())];
     assert_eq!(put(&holder, &fenced, "late").await, Ok(StatusCode::LOCKED));
     let unlock = bobs[0]
@@ -220,20 +229,20 @@ async fn the_late_write_of_a_holder_that_was_paused_is_refused() {
         assert_eq!(
             put(&client, &fenced, "late").await,
             Ok(StatusCode::PRECONDITION_FAILED),
-            "nobody has the lock, and still"
+            "a stale fence is rejected even when the file is unlocked"
         );
         assert_eq!(
             client.get("/common-files/plan.bin").await.unwrap().as_deref(),
             Some(b"bob's".as_slice())
         );
     }
-    // One that nobody took after it had ended is over as well.
+    // An expired lock is invalid even if no one else has acquired it since.
     let short = lock(&holder, 1).await.unwrap();
     let fenced =
         [("X-Skep-Lock-Token", short.token.as_str()), ("X-Skep-Fence", short.fence.as_str())];
-    let refused = wait_for("the lock to end", CHANGE_LIMIT, async || {
+    let refused = wait_for("the lock to expire", CHANGE_LIMIT, async || {
         match put(&cluster.client(1), &fenced, "in time").await? {
-            StatusCode::NO_CONTENT => Err("it holds still".to_owned()),
+            StatusCode::NO_CONTENT => Err("the lock is still valid".to_owned()),
             status => Ok(status),
         }
     })

@@ -1,17 +1,18 @@
-//! A node is gone for good: `skep status` counts what it had, and once it is given up that is made anew on the others.
+//! When a node is permanently gone, `skep status` counts its missing shards. Once it is declared
+//! lost, they are rebuilt on the other nodes.
 
 use std::time::Duration;
 
-use skep_chaos_tests::by_hand::ByHand;
 use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
+use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::wait::wait_for;
 
 /// How long the cluster may take to notice that a node is silent.
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
-/// How long the cluster may take to follow a change of its nodes.
+/// How long the cluster may take to adapt to a membership change.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(90);
 const FILES: usize = 24;
 
@@ -28,7 +29,7 @@ async fn store(oracle: &mut Oracle, client: &Client) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_lost_node_had_is_counted_and_made_anew() {
+async fn shards_of_a_lost_node_are_counted_and_rebuilt() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(4)).await;
     let mut oracle = Oracle::default();
     store(&mut oracle, &cluster.client(0)).await;
@@ -36,7 +37,7 @@ async fn what_a_lost_node_had_is_counted_and_made_anew() {
     let refused = cluster.skep(0, &["node", "lost", "n4", "--yes"]);
     assert!(
         !refused.is_success && refused.err.contains("answers"),
-        "who lives is not lost: {refused:?}"
+        "a live node cannot be declared lost: {refused:?}"
     );
 
     cluster.kill(3);
@@ -47,32 +48,32 @@ async fn what_a_lost_node_had_is_counted_and_made_anew() {
         }
     })
     .await;
-    cluster.skep(0, &["node", "lost", "n4"]).good().unwrap();
+    cluster.skep(0, &["node", "lost", "n4"]).into_stdout().unwrap();
     assert_eq!(
         cluster.status(0).unwrap()["nodes"].as_array().unwrap().len(),
         4,
         "without --yes nothing is changed"
     );
-    cluster.skep(0, &["node", "lost", "n4", "--yes"]).good().unwrap();
+    cluster.skep(0, &["node", "lost", "n4", "--yes"]).into_stdout().unwrap();
     cluster.wait_repaired(0, FOLLOWED_WITHIN).await;
 
     cluster.kill(2);
-    for place in 0..2 {
-        oracle.check(&cluster.client(place)).await;
+    for index in 0..2 {
+        oracle.check(&cluster.client(index)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_left_of_two_nodes_stores_files_again() {
-    let mut hand = ByHand::new(2).await;
-    let (left, lost) = (hand.configure(false), hand.configure(false));
-    hand.init(left).good().unwrap();
-    hand.start(left).await;
-    let token = hand.skep(left, &["join-token"]).good().unwrap();
-    hand.join(lost, token.trim()).good().unwrap();
-    hand.start(lost).await;
+async fn the_survivor_of_two_nodes_accepts_writes_after_recovery() {
+    let mut cluster = ManualCluster::new(2).await;
+    let (left, lost) = (cluster.configure(false), cluster.configure(false));
+    cluster.init(left).into_stdout().unwrap();
+    cluster.start(left).await;
+    let token = cluster.skep(left, &["join-token"]).into_stdout().unwrap();
+    cluster.join(lost, token.trim()).into_stdout().unwrap();
+    cluster.start(lost).await;
     wait_for("two nodes to vote", FOLLOWED_WITHIN, async || {
-        let status = hand.status(left)?;
+        let status = cluster.status(left)?;
         let voters = |group: &serde_json::Value| group["voters"].as_array().map_or(0, Vec::len);
         let grown = status["groups"]
             .as_array()
@@ -84,19 +85,19 @@ async fn who_is_left_of_two_nodes_stores_files_again() {
     })
     .await;
 
-    hand.kill(lost);
+    cluster.kill(lost);
     for group in ["system", "pydiods1", "personal"] {
-        wait_for("the group to go on", FOLLOWED_WITHIN, async || {
-            hand.skep(left, &["recover", "--group", group, "--yes"]).good()
+        wait_for("the group to resume", FOLLOWED_WITHIN, async || {
+            cluster.skep(left, &["recover", "--group", group, "--yes"]).into_stdout()
         })
         .await;
     }
-    let said = wait_for("the node to be given up", FOLLOWED_WITHIN, async || {
-        hand.skep(left, &["node", "lost", "2", "--yes"]).good()
+    let output = wait_for("the node to be declared lost", FOLLOWED_WITHIN, async || {
+        cluster.skep(left, &["node", "lost", "2", "--yes"]).into_stdout()
     })
     .await;
-    assert!(said.contains("declared lost"), "{said}");
-    let client = hand.client(left);
+    assert!(output.contains("declared lost"), "{output}");
+    let client = cluster.client(left);
     wait_for("a file to be stored on one node", FOLLOWED_WITHIN, async || {
         match client.put("/common-files/alone", random_bytes(1, 300_000)).await {
             Outcome::Acknowledged => Ok(()),

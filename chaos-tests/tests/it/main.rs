@@ -1,4 +1,4 @@
-//! Real processes under faults; see the modules.
+//! Tests that run real Skep processes under faults, with one module per scenario.
 
 #![expect(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! What a node that has done something tells of itself: every family of metrics with a help text.
+//! Every metric family that a node exports after serving requests has a help text.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
 
-/// The second word of lines that begin with this one.
+/// Returns the word that follows `beginning` on each line that starts with it.
 fn named<'a>(text: &'a str, beginning: &str) -> BTreeSet<&'a str> {
     text.lines().filter_map(|line| line.strip_prefix(beginning)?.split(' ').next()).collect()
 }
@@ -15,8 +15,8 @@ fn named<'a>(text: &'a str, beginning: &str) -> BTreeSet<&'a str> {
 async fn every_family_has_a_help_text() {
     let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let client = cluster.client(0);
-    for (place, length) in [100, 100_000, 5 << 20].into_iter().enumerate() {
-        let (path, bytes) = (format!("/common-files/{place}.bin"), random_bytes(1, length));
+    for (index, length) in [100, 100_000, 5 << 20].into_iter().enumerate() {
+        let (path, bytes) = (format!("/common-files/{index}.bin"), random_bytes(1, length));
         assert_eq!(client.put(&path, bytes.clone()).await, Outcome::Acknowledged, "{path}");
         assert_eq!(client.get(&path).await.unwrap(), Some(bytes), "{path}");
         assert_eq!(client.delete(&path).await, Outcome::Acknowledged, "{path}");

@@ -1,5 +1,5 @@
-//! Power cuts: each node on a disk of its own that loses what was not synced. One node, all at once, in the middle of writes; and a node that
-//! leaves out one sync, which the same test must notice.
+//! Cuts the power of one node or all nodes during writes. Each node has its own disk, which loses
+//! unsynced data. A control test verifies that the harness detects a skipped sync.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,27 +17,27 @@ use tokio::task::JoinHandle;
 
 use crate::failpoints::SMALL;
 
-/// Of a node's disk.
+/// The size of each node's disk.
 const DISK_MIB: u64 = 1024;
 const NODES: usize = 3;
-/// After this what can't be read is looked at on the devices.
+/// How long reads are retried before the test inspects the shards on the devices.
 const LOSS_LIMIT: Duration = Duration::from_secs(30);
 /// How long a start may take on a busy machine.
 const START_LIMIT: Duration = Duration::from_secs(120);
-/// How long a node whose log can't be written may live on.
+/// How long a node may keep running after its log becomes unwritable.
 const END_LIMIT: Duration = Duration::from_secs(20);
-/// How long the log may take to be rolled, snapshot and cut.
-const WORN_LIMIT: Duration = Duration::from_secs(60);
+/// How long the log may take to roll over, be snapshotted and be purged.
+const ROLLOVER_LIMIT: Duration = Duration::from_secs(60);
 const WRITERS: usize = 6;
 
-/// A cluster whose nodes lie on disks of their own. Fields end in this order: processes, mounts, images.
-struct OnDisks {
+/// A cluster with one disk per node. The fields must drop in order: processes, mounts, images.
+struct ClusterOnDisks {
     cluster: Cluster,
     disks: Vec<Disk>,
     _images: TempDir,
 }
 
-/// Writers that go on until they are told to end, each with what it knows.
+/// Background writers that run until stopped, each with its own oracle.
 struct Writers {
     ending: Arc<AtomicBool>,
     written: Arc<AtomicU64>,
@@ -45,13 +45,13 @@ struct Writers {
 }
 
 impl Writers {
-    /// Small files into the log, larger ones onto the devices, through all nodes.
+    /// Starts writing through all nodes. Small files go to the log, larger ones to the devices.
     fn begin(cluster: &Cluster, round: u64) -> Self {
         let (ending, written) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
         let tasks = (0..WRITERS).map(|worker| {
             let (client, ending, written) =
                 (cluster.client(worker % NODES), Arc::clone(&ending), Arc::clone(&written));
-            tokio::spawn(write_on(
+            tokio::spawn(write_until_stopped(
                 client,
                 round * 100 + u64::try_from(worker).unwrap(),
                 ending,
@@ -65,7 +65,8 @@ impl Writers {
         self.written.load(Ordering::Relaxed)
     }
 
-    /// What they know in the end; what was under way when the power went is unknown.
+    /// Stops the writers and merges their oracles. Writes in flight during the power cut are
+    /// unknown.
     async fn end(self, oracle: &mut Oracle) {
         self.ending.store(true, Ordering::Relaxed);
         for task in self.tasks {
@@ -74,7 +75,7 @@ impl Writers {
     }
 }
 
-async fn write_on(
+async fn write_until_stopped(
     client: Client,
     worker: u64,
     ending: Arc<AtomicBool>,
@@ -88,16 +89,16 @@ async fn write_on(
         match oracle.put(&client, &format!("/common-files/w{worker}-{number:05}.bin"), length).await
         {
             Outcome::Acknowledged => drop(written.fetch_add(1, Ordering::Relaxed)),
-            // The power is off; whoever is asked next may be on again.
+            // The power is off. Wait and retry, since the node may come back.
             Outcome::Unknown(_) | Outcome::Refused(..) => {
-                tokio::time::sleep(skep_chaos_tests::wait::INTERVAL).await
+                tokio::time::sleep(skep_chaos_tests::wait::INTERVAL).await;
             }
         }
     }
     oracle
 }
 
-impl OnDisks {
+impl ClusterOnDisks {
     async fn start() -> Self {
         let images = TempDir::new().unwrap();
         let folder = images.path().join("cluster");
@@ -105,7 +106,7 @@ impl OnDisks {
         let disks = (1..=NODES)
             .map(|node| Disk::create(&folder, &format!("n{node}"), DISK_MIB).unwrap())
             .collect();
-        // The images lie beside the mounts; `skep dev` minds only its own files.
+        // The images are next to the mount points. `skep dev` ignores files that are not its own.
         let environment = SMALL.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
         let cluster = Cluster::start(ClusterOptions {
             folder: Some(folder),
@@ -116,29 +117,33 @@ impl OnDisks {
         Self { cluster, disks, _images: images }
     }
 
-    /// Writes files of all classes through all nodes until so many are acknowledged.
+    /// Writes `count` files of all size classes through all nodes.
     async fn write(&self, oracle: &mut Oracle, count: usize) {
-        for place in 0..count {
+        for index in 0..count {
             assert_eq!(
-                oracle.put_next(&self.cluster.client(place % NODES), "/common-files").await,
+                oracle.put_next(&self.cluster.client(index % NODES), "/common-files").await,
                 Outcome::Acknowledged
             );
         }
     }
 
-    /// Waits until every node has built two snapshots more and has unlinked the segments of its log that it had before.
-    async fn wear(&self, writers: &Writers) {
+    /// Waits until every node has built two more snapshots and unlinked its earlier log segments.
+    async fn wait_for_log_rollover(&self, writers: &Writers) {
         let mut before = Vec::new();
-        for place in 0..NODES {
+        for index in 0..NODES {
             before
-                .push((self.snapshots(place).await.unwrap(), newest_segment(&self.cluster, place)));
+                .push((self.snapshots(index).await.unwrap(), newest_segment(&self.cluster, index)));
         }
-        wait_for("snapshots and a log that is cut, on every node", WORN_LIMIT, async || {
-            for (place, (snapshots, newest)) in before.iter().enumerate() {
-                let (now, oldest) = (self.snapshots(place).await?, oldest_segment(&self.cluster, place));
+        wait_for("every node to snapshot and purge its log", ROLLOVER_LIMIT, async || {
+            for (index, (snapshots, newest)) in before.iter().enumerate() {
+                let (now, oldest) =
+                    (self.snapshots(index).await?, oldest_segment(&self.cluster, index));
                 if now < snapshots + 2 || oldest <= *newest {
                     let written = writers.written();
-                    return Err(format!("node {place}: {snapshots} then {now} snapshots, {newest} then {oldest}, {written} files"));
+                    return Err(format!(
+                        "node {index}: {now} snapshots (was {snapshots}), oldest segment {oldest} \
+                         (must exceed {newest}), {written} files written"
+                    ));
                 }
             }
             Ok(())
@@ -146,11 +151,11 @@ impl OnDisks {
         .await;
     }
 
-    async fn snapshots(&self, place: usize) -> Result<u64, String> {
-        self.cluster.client(place).counter("skep_raft_snapshots_built_total").await
+    async fn snapshots(&self, index: usize) -> Result<u64, String> {
+        self.cluster.client(index).counter("skep_raft_snapshots_built_total").await
     }
 
-    /// Cuts the power of all nodes at the same moment and gives it back; the processes are not started.
+    /// Cuts and restores the power of all nodes at once, without restarting the processes.
     async fn cut_all(&mut self) {
         Disk::cut_all(&self.disks).unwrap();
         self.cluster.kill_all();
@@ -159,47 +164,49 @@ impl OnDisks {
         }
     }
 
-    /// What a power cut of all nodes takes away, in a sentence; `None` if nothing.
+    /// Cuts the power of all nodes and describes the data that was lost, or returns `None`.
     ///
     /// # Panics
-    /// If neither everything is there nor a loss is said: a machine that is slow proves nothing.
-    async fn what_a_cut_takes(&mut self, oracle: &Oracle) -> Option<String> {
+    /// If data is unavailable without evidence of loss, since the machine may just be slow.
+    async fn loss_after_power_cut(&mut self, oracle: &Oracle) -> Option<String> {
         self.cut_all().await;
         if let Err(why) = self.cluster.try_start_all(START_LIMIT).await {
             let damaged =
-                self.cluster.logs().lines().find(|line| says_damage(line)).map(str::to_owned);
+                self.cluster.logs().lines().find(|line| reports_damage(line)).map(str::to_owned);
             return Some(
                 damaged.unwrap_or_else(|| {
-                    panic!("the nodes do not start and no damage is said: {why}")
+                    panic!("the nodes do not start but report no damage: {why}")
                 }),
             );
         }
-        let wrong = oracle.first_wrong(&self.cluster.client(0), LOSS_LIMIT).await?;
+        let wrong = oracle.first_mismatch(&self.cluster.client(0), LOSS_LIMIT).await?;
         if !wrong.is_refused {
             return Some(wrong.why);
         }
-        // Nobody answers for it: then its shards must be gone from the devices, which are asked one by one.
+        // The file is unreadable. Confirm the loss by asking each device for its shard.
         let path = wrong.path.strip_prefix('/').unwrap();
-        let said = self.cluster.skep(0, &["debug", "chunk", "--path", path]).good().unwrap();
-        let gone = said
+        let output =
+            self.cluster.skep(0, &["debug", "chunk", "--path", path]).into_stdout().unwrap();
+        let gone = output
             .lines()
             .filter(|line| line.contains(" missing ") || line.contains("damaged:"))
             .count();
         assert!(
             gone >= 2,
-            "{}; and two of three shards are there, so this machine is slow: {said}",
+            "{}; and two of three shards are there, so this machine is slow: {output}",
             wrong.why
         );
         Some(format!("{gone} shards of {path} are gone"))
     }
 }
 
-/// Whether a node's log line says that what it has stored is not what it wrote.
-fn says_damage(line: &str) -> bool {
+/// Returns whether a log line reports corrupt or missing stored data.
+fn reports_damage(line: &str) -> bool {
     [
         "is damaged",
         "was removed from this node's log",
         "does not follow",
+        "but got entry",
         "can't be opened or rebuilt",
     ]
     .iter()
@@ -207,8 +214,8 @@ fn says_damage(line: &str) -> bool {
 }
 
 /// Numbers of the segments of a node's log.
-fn segments(cluster: &Cluster, place: usize) -> Vec<u64> {
-    let folder = cluster.folder().join(format!("n{}", place + 1)).join("node/metadata/log");
+fn segments(cluster: &Cluster, index: usize) -> Vec<u64> {
+    let folder = cluster.folder().join(format!("n{}", index + 1)).join("node/metadata/log");
     let names = std::fs::read_dir(&folder)
         .unwrap()
         .map(|file| file.unwrap().file_name().to_string_lossy().into_owned());
@@ -217,12 +224,12 @@ fn segments(cluster: &Cluster, place: usize) -> Vec<u64> {
     names.filter_map(digits).collect()
 }
 
-fn newest_segment(cluster: &Cluster, place: usize) -> u64 {
-    segments(cluster, place).into_iter().max().expect("a node has a log")
+fn newest_segment(cluster: &Cluster, index: usize) -> u64 {
+    segments(cluster, index).into_iter().max().expect("a node has a log")
 }
 
-fn oldest_segment(cluster: &Cluster, place: usize) -> u64 {
-    segments(cluster, place).into_iter().min().expect("a node has a log")
+fn oldest_segment(cluster: &Cluster, index: usize) -> u64 {
+    segments(cluster, index).into_iter().min().expect("a node has a log")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -230,70 +237,67 @@ async fn power_cuts_lose_nothing_that_was_acknowledged() {
     if is_skipped("power_cuts_lose_nothing_that_was_acknowledged") {
         return;
     }
-    let mut on = OnDisks::start().await;
+    let mut on = ClusterOnDisks::start().await;
     let mut oracle = Oracle::default();
     on.write(&mut oracle, 16).await;
     for round in 0..2 {
-        // All at once, in the middle of writes and with snapshots, new segments and unlinked ones behind and ahead.
+        // Cut all nodes during writes, while they take snapshots and create and unlink segments.
         let writers = Writers::begin(&on.cluster, 2 * round);
-        on.wear(&writers).await;
+        on.wait_for_log_rollover(&writers).await;
         on.cut_all().await;
         writers.end(&mut oracle).await;
         on.cluster.start_all().await;
         for client in on.cluster.clients() {
             oracle.check(&client).await;
         }
-        // One alone: it ends by itself, for it can't write its log any more; the others go on.
-        let place = usize::try_from(round).unwrap() % NODES;
+        // Cut a single node. It exits because it cannot write its log, and the others continue.
+        let index = usize::try_from(round).unwrap() % NODES;
         let writers = Writers::begin(&on.cluster, 2 * round + 1);
         let count = async |more: u64| {
-            let begun = writers.written();
-            wait_for("files written", WORN_LIMIT, async || match writers.written() - begun {
+            let started = writers.written();
+            wait_for("files written", ROLLOVER_LIMIT, async || match writers.written() - started {
                 done if done >= more => Ok(()),
                 done => Err(format!("{done} of {more}")),
             })
             .await;
         };
         count(20).await;
-        on.disks[place].cut().unwrap();
-        on.cluster.wait_ended(place, END_LIMIT).await;
+        on.disks[index].cut().unwrap();
+        on.cluster.wait_ended(index, END_LIMIT).await;
         count(20).await;
         writers.end(&mut oracle).await;
-        on.disks[place].remount().await.unwrap();
-        on.cluster.start_again(place).await;
+        on.disks[index].remount().await.unwrap();
+        on.cluster.start_again(index).await;
         on.cluster.wait_repaired(0, Duration::from_secs(90)).await;
-        oracle.check(&on.cluster.client(place)).await;
+        oracle.check(&on.cluster.client(index)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_sync_that_is_left_out_is_noticed() {
-    if is_skipped("a_sync_that_is_left_out_is_noticed") {
+async fn a_skipped_sync_is_detected() {
+    if is_skipped("a_skipped_sync_is_detected") {
         return;
     }
     if failpoints().is_empty() {
-        skip(
-            "a_sync_that_is_left_out_is_noticed",
-            "the binary was built without the feature failpoints",
-        );
+        skip("a_skipped_sync_is_detected", "the binary was built without the feature failpoints");
         return;
     }
     let honest = SMALL.to_vec();
-    for lie in ["device-skip-sync", "log-skip-sync"] {
-        let mut on = OnDisks::start().await;
+    for failpoint in ["device-skip-sync", "log-skip-sync"] {
+        let mut on = ClusterOnDisks::start().await;
         let mut oracle = Oracle::default();
-        // The control: the same, and nobody lies.
+        // As a control, run the same steps without skipping any sync.
         on.write(&mut oracle, 16).await;
-        assert_eq!(on.what_a_cut_takes(&oracle).await, None, "nobody left out a sync");
-        let armed = format!("{lie}:on");
+        assert_eq!(on.loss_after_power_cut(&oracle).await, None, "no sync was skipped");
+        let armed = format!("{failpoint}:on");
         on.cluster.set_environment(&[honest.as_slice(), &[("SKEP_FAILPOINTS", &armed)]].concat());
         on.cluster.restart_all().await;
         on.write(&mut oracle, 16).await;
         on.cluster.set_environment(&honest);
-        let taken = on.what_a_cut_takes(&oracle).await;
+        let taken = on.loss_after_power_cut(&oracle).await;
         assert!(
             taken.is_some(),
-            "{lie}: the power was cut and everything is there, so this test would not notice a missing sync"
+            "{failpoint}: the power cut lost nothing, so this test cannot detect a missing sync"
         );
     }
 }

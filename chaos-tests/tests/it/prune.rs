@@ -1,4 +1,5 @@
-//! Pruning goes on wherever its leader dies: what the policy keeps is readable, what it does not is gone, and every node counts the same.
+//! Pruning resumes after its leader dies. Retained versions stay readable, the others are removed,
+//! and all nodes report the same counts.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ const FILES: usize = 300;
 const VERSIONS: usize = 60;
 /// Old versions that the policy keeps of a file.
 const KEPT: usize = 2;
-/// Tries to kill the leader while it prunes.
+/// The maximum number of attempts to kill the leader while it prunes.
 const ROUNDS: usize = 4;
 const PRUNE_LIMIT: Duration = Duration::from_secs(90);
 
@@ -38,7 +39,8 @@ async fn done(client: &Client, method: Method, path: &str, body: Value) {
     assert_eq!(status, StatusCode::OK, "{path}: {answer}");
 }
 
-/// What a node says of the datasource of the common files, which must answer, and who leads its group.
+/// Returns the status of the `common-files` datasource and the index of its leader. Fails if the
+/// datasource is unavailable.
 async fn counted(client: &Client) -> Result<(Value, usize), String> {
     let answer = client
         .request(Method::GET, "/a/skep/status")
@@ -69,10 +71,13 @@ fn text(file: usize, round: usize, version: usize) -> String {
     format!("file {file} round {round} version {version}")
 }
 
-/// Adds versions to every small file, one entry for one version of all of them.
+/// Adds versions to every small file. Each batch adds one version to all files.
 async fn add_versions(client: &Client, round: usize) {
     for version in 0..VERSIONS {
-        let put = |file| json!({"Type": "PUT_FILE", "Path": format!("common-files/small/f{file:03}"), "Contents": text(file, round, version)});
+        let put = |file| {
+            let path = format!("common-files/small/f{file:03}");
+            json!({"Type": "PUT_FILE", "Path": path, "Contents": text(file, round, version)})
+        };
         let operations: Vec<Value> = (0..FILES).map(put).collect();
         done(client, Method::POST, "/a/tree/batch", json!({"Operations": operations})).await;
     }
@@ -80,7 +85,9 @@ async fn add_versions(client: &Client, round: usize) {
 
 fn policy(kept: i64) -> Value {
     json!({
-        "Name": "Strict", "KeepPeriods": [{"IntervalStart": "0", "MaxNumber": kept}], "NodeDeletedStrategy": "KeepNone",
+        "Name": "Strict",
+        "KeepPeriods": [{"IntervalStart": "0", "MaxNumber": kept}],
+        "NodeDeletedStrategy": "KeepNone",
         "KeepAllSeconds": "1",
     })
 }
@@ -101,19 +108,20 @@ async fn contents(client: &Client, path: &str) -> Result<Vec<Bytes>, String> {
     Ok(contents)
 }
 
-/// Has the policy keep little and kills the leader's node once versions begin to go. The node, and whether it died in the middle.
+/// Applies a strict policy and kills the leader once pruning starts. Returns the killed node's
+/// index and whether pruning was still in progress.
 async fn prune_and_kill(cluster: &mut Cluster, before: u64, after: u64) -> (usize, bool) {
     let (_, leader) =
         wait_for("a leader", PRUNE_LIMIT, async || counted(&cluster.client(0)).await).await;
     let client = cluster.client((leader + 1) % 3);
-    // What was current within the last second is safe; only then is all that goes ready to go.
+    // Versions that were current within the last second are protected, so wait for that to pass.
     wait_for("all old versions to be droppable", PRUNE_LIMIT, async || {
         let asked =
             json!({"Datasource": "pydiods1", "Policy": policy(i64::try_from(KEPT).unwrap())});
-        let (_, said) =
+        let (_, output) =
             rest(&client, Method::POST, "/a/config/versioning/strict/preview", asked).await?;
         let expected = (before - after).to_string();
-        if said["Versions"] == expected.as_str() { Ok(()) } else { Err(said.to_string()) }
+        if output["Versions"] == expected.as_str() { Ok(()) } else { Err(output.to_string()) }
     })
     .await;
     done(
@@ -123,7 +131,7 @@ async fn prune_and_kill(cluster: &mut Cluster, before: u64, after: u64) -> (usiz
         policy(i64::try_from(KEPT).unwrap()),
     )
     .await;
-    let begun =
+    let started =
         wait_for("pruning to begin", PRUNE_LIMIT, async || match versions(&client).await? {
             now if now < before => Ok(now),
             now => Err(format!("{now} versions")),
@@ -132,11 +140,11 @@ async fn prune_and_kill(cluster: &mut Cluster, before: u64, after: u64) -> (usiz
     cluster.kill(leader);
     let survivor = cluster.client((leader + 1) % 3);
     let left = wait_for("a new leader", PRUNE_LIMIT, async || versions(&survivor).await).await;
-    (leader, begun > after && left > after)
+    (leader, started > after && left > after)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pruning_goes_on_when_its_leader_dies() {
+async fn pruning_resumes_when_its_leader_dies() {
     let mut options = ClusterOptions::nodes(3);
     options.environment.push(("SKEP_RAFT_PRUNE_SECONDS".to_owned(), "1".to_owned()));
     let mut cluster = Cluster::start(options).await;
@@ -183,7 +191,7 @@ async fn pruning_goes_on_when_its_leader_dies() {
     panic!("the leader was never killed while it pruned: {ROUNDS} rounds were too fast to be seen");
 }
 
-/// Every node reads what is kept, and counts the same.
+/// Checks that every node can read the retained versions and reports the same counts.
 async fn check(cluster: &Cluster, round: usize, large: &impl Fn(u8) -> Bytes) {
     let mut all = Vec::new();
     for client in cluster.clients() {

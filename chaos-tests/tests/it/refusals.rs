@@ -1,4 +1,4 @@
-//! What is wrong is said: no quorum, short bodies, damage on a device.
+//! Failures are reported: lost quorums, truncated bodies and corruption on a device.
 
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::time::Duration;
@@ -11,13 +11,14 @@ use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions, PASSWORD};
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::skipped::is_short_run;
-use skep_chaos_tests::timed::{Timed, timed};
+use skep_chaos_tests::timed::{TimedResponse, timed};
 use skep_chaos_tests::wait::wait_for;
 
-/// So many that the second node holds a data shard of some for certain: parity is not read, so its damage is not noticed by readers.
+/// Enough files to put a data shard on the second node. Readers skip parity shards, so they would
+/// not notice damage to those.
 const DAMAGED_FILES: u64 = 16;
 
-/// Every kind of request that needs a group, each with a name for people.
+/// Returns one labelled request of every kind that needs a quorum.
 fn requests(client: &Client, token: &str) -> Vec<(&'static str, RequestBuilder)> {
     let dav = |method: &str, path: &str| {
         client.request(
@@ -27,7 +28,12 @@ fn requests(client: &Client, token: &str) -> Vec<(&'static str, RequestBuilder)>
     };
     let rest = |method: Method, path: &str| client.anonymous(method, path).bearer_auth(token);
     let tree = |method: Method, path: &str, body: Value| rest(method, path).json(&body);
-    let copy = json!({"nodes": ["common-files/one.txt"], "target": "personal-files", "targetParent": true}).to_string();
+    let copy = json!({
+        "nodes": ["common-files/one.txt"],
+        "target": "personal-files",
+        "targetParent": true,
+    })
+    .to_string();
     vec![
         ("read", dav("GET", "one.txt")),
         ("read of chunks", dav("GET", "chunks.bin")),
@@ -73,13 +79,13 @@ fn requests(client: &Client, token: &str) -> Vec<(&'static str, RequestBuilder)>
     ]
 }
 
-/// A sign-in of somebody whose password this node has not verified before.
+/// Builds a sign-in request, which makes the node verify the password.
 fn sign_in(client: &Client) -> RequestBuilder {
     let info = json!({"AuthInfo": {"type": "credentials", "login": "admin", "password": PASSWORD}});
     client.anonymous(Method::POST, "/a/frontend/session").json(&info)
 }
 
-async fn all_at_once(requests: Vec<(&'static str, RequestBuilder)>) -> Vec<Timed> {
+async fn all_at_once(requests: Vec<(&'static str, RequestBuilder)>) -> Vec<TimedResponse> {
     futures_util::future::join_all(requests.into_iter().map(|(what, request)| timed(what, request)))
         .await
 }
@@ -99,7 +105,7 @@ async fn without_a_quorum_everything_is_refused_in_time() {
     );
     cluster.kill(1);
     cluster.kill(2);
-    // Also one after the other: the first is the one that finds out.
+    // Send one request on its own first, since it is the one that discovers the lost quorum.
     timed("the first read", client.request(Method::GET, "/dav/common-files/one.txt"))
         .await
         .assert_unavailable();
@@ -108,18 +114,18 @@ async fn without_a_quorum_everything_is_refused_in_time() {
     for answer in all_at_once(asked).await {
         answer.assert_unavailable();
     }
-    // Who looks for what is wrong is told.
+    // The status must explain the outage.
     wait_for("a status that says what is wrong", Duration::from_secs(20), async || {
         let warnings = cluster.status(0)?["warnings"].to_string();
-        let said = [
+        let output = [
             "datasource pydiods1 has no quorum",
             "node 2 (n2) does not answer",
             "node 3 (n3) does not answer",
         ];
-        if said.iter().all(|word| warnings.contains(word)) { Ok(()) } else { Err(warnings) }
+        if output.iter().all(|word| warnings.contains(word)) { Ok(()) } else { Err(warnings) }
     })
     .await;
-    assert!(cluster.skep(0, &["debug", "log"]).good().unwrap().contains("segment-"));
+    assert!(cluster.skep(0, &["debug", "log"]).into_stdout().unwrap().contains("segment-"));
     cluster.start_again(1).await;
     wait_for("reads with a quorum", Duration::from_secs(20), async || {
         client.get("/common-files/one.txt").await
@@ -127,10 +133,11 @@ async fn without_a_quorum_everything_is_refused_in_time() {
     .await;
 }
 
-/// Two voters of a datasource die and the system group lives on: what is in the datasource is refused in time, everything else goes on.
+/// When a datasource loses its quorum but the system group does not, requests to that datasource
+/// fail promptly and all others succeed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_datasource_without_a_quorum_is_refused_and_the_rest_goes_on() {
-    if is_short_run("a_datasource_without_a_quorum_is_refused_and_the_rest_goes_on") {
+async fn a_lost_datasource_quorum_affects_only_that_datasource() {
+    if is_short_run("a_lost_datasource_quorum_affects_only_that_datasource") {
         return;
     }
     let mut cluster = Cluster::start(ClusterOptions::nodes(5)).await;
@@ -156,22 +163,22 @@ async fn a_datasource_without_a_quorum_is_refused_and_the_rest_goes_on() {
             .as_array()
             .unwrap()
             .iter()
-            .map(|id| cluster.place_of(id.as_u64().unwrap()).unwrap())
+            .map(|id| cluster.index_of(id.as_u64().unwrap()).unwrap())
             .collect()
     };
     assert_eq!(voters(&cluster, "system").len(), 5, "five voters keep a quorum without two");
     let of_data = voters(&cluster, "pydiods1");
     assert_eq!(of_data.len(), 3);
-    for place in &of_data[..2] {
-        cluster.kill(*place);
+    for index in &of_data[..2] {
+        cluster.kill(*index);
     }
-    let alive: Vec<usize> = (0..5).filter(|place| !of_data[..2].contains(place)).collect();
-    let token = wait_for("the system group to go on", Duration::from_secs(20), async || {
+    let alive: Vec<usize> = (0..5).filter(|index| !of_data[..2].contains(index)).collect();
+    let token = wait_for("the system group to resume", Duration::from_secs(20), async || {
         cluster.client(alive[0]).token().await
     })
     .await;
-    for place in &alive {
-        let client = cluster.client(*place);
+    for index in &alive {
+        let client = cluster.client(*index);
         for answer in all_at_once(
             requests(&client, &token).into_iter().filter(|(what, _)| *what != "job").collect(),
         )
@@ -205,10 +212,11 @@ async fn a_body_that_ends_early_leaves_nothing() {
     let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
     let client = cluster.client(0);
     let address = client.base().strip_prefix("http://").unwrap().to_owned();
-    // `admin:PASSWORD`, as the header wants it.
+    // Encode the credentials for Basic authentication.
     let credentials = STANDARD.encode(format!("admin:{PASSWORD}"));
     let head = format!(
-        "PUT /dav/common-files/short.bin HTTP/1.1\r\nHost: {address}\r\nAuthorization: Basic {credentials}\r\nContent-Length: 300000\r\n\r\n"
+        "PUT /dav/common-files/short.bin HTTP/1.1\r\nHost: {address}\r\n\
+         Authorization: Basic {credentials}\r\nContent-Length: 300000\r\n\r\n"
     );
     let mut connection = std::net::TcpStream::connect(&address).unwrap();
     connection.write_all(head.as_bytes()).unwrap();
@@ -230,7 +238,7 @@ async fn damaged_shards_are_noticed_served_around_and_repaired() {
     for (path, bytes) in &files {
         assert_eq!(client.put(path, bytes.clone()).await, Outcome::Acknowledged, "{path}");
     }
-    // Every shard of the second node gets a flipped bit, behind the node's back.
+    // Flip a bit in every shard of the second node, directly on disk.
     let damaged = flip_bits(&cluster.file.nodes[1].data);
     assert!(damaged > 0, "no segment file was found to damage");
     for reader in cluster.clients() {

@@ -1,5 +1,5 @@
-//! A loaded tree under the death of each node in turn: its checksum through every survivor, files written meanwhile, and redundancy back within
-//! a minute, so that another node may die next.
+//! Kills each node of a populated cluster in turn. Every survivor must serve the whole tree and
+//! accept writes. Redundancy must return within a minute, so that the next node can die.
 
 use std::time::{Duration, Instant};
 
@@ -12,15 +12,15 @@ use skep_chaos_tests::wait::wait_for;
 
 const FOLDERS: u64 = 12;
 const FILES_A_FOLDER: u64 = 40;
-/// Written through each survivor while a node is dead.
+/// The number of small files written through each survivor while a node is down.
 const SMALL_FILES: u64 = 1_000;
 const LARGE_BYTES: usize = 200 << 20;
-/// After the last byte was written and the node is back.
+/// The time limit for repair, counted from when writes have finished and the node is back.
 const REDUNDANT_WITHIN: Duration = Duration::from_secs(60);
 const TAKE_OVER_LIMIT: Duration = Duration::from_secs(15);
 const AT_ONCE: usize = 8;
 
-/// A file by its path, seed and length.
+/// A file's path, seed and length.
 type File = (String, u64, usize);
 
 fn tree() -> Vec<File> {
@@ -55,7 +55,7 @@ async fn check_all(client: &Client, files: &[File]) {
             .unwrap_or_else(|why| panic!("{path} through {}: {why}", client.base()));
         assert!(
             read.as_ref() == Some(&random_bytes(*seed, *length)),
-            "{path} through {} is another: {:?}",
+            "{path} through {} differs, length {:?}",
             client.base(),
             read.map(|b| b.len())
         );
@@ -63,9 +63,9 @@ async fn check_all(client: &Client, files: &[File]) {
     futures_util::stream::iter(reads).buffer_unordered(AT_ONCE / 2).collect::<Vec<()>>().await;
 }
 
-/// The dead node is noticed and a leader is there.
+/// Waits until the survivors have noticed the dead node and have a leader.
 async fn taken_over(client: &Client, dead: usize) {
-    wait_for("the survivors to go on", TAKE_OVER_LIMIT, async || {
+    wait_for("the survivors to resume", TAKE_OVER_LIMIT, async || {
         match client
             .put(&format!("/common-files/without-{dead}.txt"), random_bytes(1, 10_000))
             .await
@@ -94,20 +94,20 @@ async fn a_loaded_tree_outlives_each_node_in_turn() {
     cluster.wait_repaired(0, REDUNDANT_WITHIN).await;
     for dead in 0..3 {
         cluster.kill(dead);
-        let survivors: Vec<usize> = (0..3).filter(|place| *place != dead).collect();
+        let survivors: Vec<usize> = (0..3).filter(|index| *index != dead).collect();
         taken_over(&cluster.client(survivors[0]), dead).await;
         let mut written = Vec::new();
-        for place in survivors {
-            let client = cluster.client(place);
+        for index in survivors {
+            let client = cluster.client(index);
             check_all(&client, &files).await;
-            let base = u64::try_from(dead * 10 + place + 1).unwrap() * 100_000;
+            let base = u64::try_from(dead * 10 + index + 1).unwrap() * 100_000;
             let mut new: Vec<File> = (0..SMALL_FILES)
                 .map(|file| {
-                    (format!("/common-files/small-{dead}-{place}-{file}.bin"), base + file, 2_000)
+                    (format!("/common-files/small-{dead}-{index}-{file}.bin"), base + file, 2_000)
                 })
                 .collect();
             new.push((
-                format!("/common-files/large-{dead}-{place}.bin"),
+                format!("/common-files/large-{dead}-{index}.bin"),
                 base + SMALL_FILES,
                 LARGE_BYTES,
             ));
@@ -115,19 +115,19 @@ async fn a_loaded_tree_outlives_each_node_in_turn() {
             written.extend(new);
         }
         cluster.start_again(dead).await;
-        let begun = Instant::now();
+        let started = Instant::now();
         cluster.wait_repaired(dead, REDUNDANT_WITHIN).await;
         files.extend(written);
         assert!(
-            begun.elapsed() <= REDUNDANT_WITHIN + Duration::from_secs(5),
+            started.elapsed() <= REDUNDANT_WITHIN + Duration::from_secs(5),
             "redundancy came back after {:?}",
-            begun.elapsed()
+            started.elapsed()
         );
     }
-    // Another one than the last: what was written without a node is read without one of those that took it.
+    // Kill a node that accepted writes during the last outage, to prove that they were repaired.
     cluster.kill(0);
     taken_over(&cluster.client(1), 0).await;
-    for place in [1, 2] {
-        check_all(&cluster.client(place), &files).await;
+    for index in [1, 2] {
+        check_all(&cluster.client(index), &files).await;
     }
 }

@@ -1,4 +1,4 @@
-//! WebDAV as Debian's `litmus` checks it: five suites of requests with what RFC 4918 says of each.
+//! Runs the five suites of `litmus`, which checks WebDAV compliance with RFC 4918.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ async fn litmus_finds_no_fault() {
     }
     let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let url = format!("{}/dav/common-files/", cluster.client(0).base());
-    // It writes what it sent and got into files where it runs.
+    // litmus writes its request logs to the working directory.
     let folder = tempfile::tempdir().unwrap();
     let mut litmus = Command::new("litmus");
     litmus
@@ -27,17 +27,17 @@ async fn litmus_finds_no_fault() {
         .current_dir(folder.path())
         .kill_on_drop(true);
     let output = timeout(LIMIT, litmus.output()).await.expect("litmus ends in time").unwrap();
-    let said = String::from_utf8_lossy(&output.stdout).into_owned()
+    let report = String::from_utf8_lossy(&output.stdout).into_owned()
         + &String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
+    assert!(output.status.success(), "{report}");
     for suite in SUITES {
-        let summary = said
+        let summary = report
             .lines()
             .find(|line| line.contains(&format!("summary for `{suite}'")))
             .unwrap_or_default();
-        assert!(summary.contains(" 0 failed"), "{suite}: {summary}\n{said}");
+        assert!(summary.contains(" 0 failed"), "{suite}: {summary}\n{report}");
     }
     for word in ["FAIL", "SKIPPED", "WARNING"] {
-        assert!(!said.contains(word), "{word} in:\n{said}");
+        assert!(!report.contains(word), "{word} in:\n{report}");
     }
 }

@@ -1,8 +1,8 @@
-//! `cargo xtask bench`: builds Skep and the benchmark, and runs it.
+//! `cargo xtask bench`: builds Skep and the benchmark, then runs the benchmark.
 //!
-//! `--compare COMMIT` builds that commit too and has both measured round by round in turn, on the same machine in the same minutes: figures that an
-//! older run stored would compare two days of a machine as well. It builds into the same target folder, where RocksDB is compiled already.
-//! `--micro` times the microbenchmarks of the crates instead.
+//! `--compare COMMIT` also builds that commit and measures both in alternating rounds. Comparing
+//! with stored results would instead mix in the machine's day-to-day variation. `--micro` runs the
+//! crates' microbenchmarks instead.
 
 mod options;
 
@@ -23,21 +23,21 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
     let root = target::workspace_root();
     let folder = match &options.dir {
         Some(chosen) => std::path::absolute(chosen)
-            .map_err(|cause| Fault::new(format!("--dir is no path: {cause}")))?,
+            .map_err(|cause| Fault::new(format!("--dir is not a valid path: {cause}")))?,
         None => target::cache_dir()?.join("bench"),
     };
-    fs::create_dir_all(&folder).map_err(|cause| Fault::at("make", &folder, cause))?;
+    fs::create_dir_all(&folder).map_err(|cause| Fault::at("create", &folder, cause))?;
     let bench = build_bench()?;
     let mut command = Command::new(bench);
     command
-        .args(options.passed_on())
+        .args(options.forwarded_arguments())
         .arg("--dir")
         .arg(&folder)
         .args(["--parent", &std::process::id().to_string()]);
     if !options.list {
         output::heading("Building");
         packages::ensure(&packages::TO_BUILD)?;
-        // A copy: the next build replaces the file, and a benchmark lasts.
+        // Use a copy, because another build may replace the binary while the benchmark runs.
         let ours = copy(&build::skep()?, &folder.join("skep-measured"))?;
         command.arg("--skep").arg(ours).args(["--commit", &described(&root)?]);
         if let Some(commit) = &options.compare {
@@ -46,10 +46,10 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
         }
         output::heading("Measuring");
     }
-    if options.is_whole() {
+    if options.is_full_run() {
         command.arg("--results").arg(root.join("bench"));
     }
-    // Ctrl-C reaches the benchmark too, which ends what it started; this process waits for that.
+    // The benchmark also receives Ctrl-C. Stay alive until it has stopped its processes.
     let _interrupt = Interrupt::install()?;
     let status = command
         .stdin(Stdio::null())
@@ -58,13 +58,13 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
     Ok(if status.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Runs the bench targets of the crates; criterion itself compares with what it measured in the same target folder before.
+/// Runs the crates' bench targets. Criterion compares with the previous run in the same target
+/// folder.
 fn run_micro(filter: &str) -> Result<ExitCode, Fault> {
     packages::ensure(&packages::TO_BUILD)?;
     rocksdb::ensure()?;
     let mut command = target::cargo()?;
-    // The profile by name, so that all dependencies are those that are compiled already.
-    command.args(["bench", "--profile", "release", "--workspace", "--bench", "micro"]);
+    command.args(["bench", "--workspace", "--bench", "micro"]);
     if !filter.is_empty() {
         command.args(["--", filter]);
     }
@@ -72,7 +72,7 @@ fn run_micro(filter: &str) -> Result<ExitCode, Fault> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Builds the generator and the limit program: seconds, for RocksDB is none of theirs.
+/// Builds the load generator and the limit program.
 fn build_bench() -> Result<PathBuf, Fault> {
     let mut command = target::cargo()?;
     command.args(["build", "--release", "--quiet", "--package", "skep-bench"]);
@@ -80,10 +80,10 @@ fn build_bench() -> Result<PathBuf, Fault> {
     Ok(target::target_dir()?.join("release/skep-bench"))
 }
 
-/// Builds `skep` of a commit in a worktree that is taken away again.
+/// Builds `skep` at the given commit in a temporary worktree.
 fn build_commit(root: &Path, commit: &str, folder: &Path) -> Result<PathBuf, Fault> {
     let id = git(root, &["rev-parse", "--verify", "--quiet", &format!("{commit}^{{commit}}")])
-        .map_err(|_unknown| Fault::new(format!("--compare {commit}: git knows no such commit")))?;
+        .map_err(|_unknown| Fault::new(format!("--compare {commit}: no such commit")))?;
     let tree = folder.join(format!("worktree-{}", std::process::id()));
     let tree_text = tree.display().to_string();
     git(root, &["worktree", "add", "--detach", "--force", &tree_text, &id])?;
@@ -99,7 +99,7 @@ fn build_commit(root: &Path, commit: &str, folder: &Path) -> Result<PathBuf, Fau
 }
 
 fn copy(from: &Path, to: &Path) -> Result<PathBuf, Fault> {
-    // Unlinked first: a binary that still runs cannot be written to.
+    // Unlink first, because a running binary cannot be overwritten.
     fs::remove_file(to)
         .or_else(
             |cause| if cause.kind() == std::io::ErrorKind::NotFound { Ok(()) } else { Err(cause) },
@@ -109,7 +109,7 @@ fn copy(from: &Path, to: &Path) -> Result<PathBuf, Fault> {
     Ok(to.to_path_buf())
 }
 
-/// The commit, and whether the files are others than its own. The results themselves do not count.
+/// Describes the current commit and notes any uncommitted changes, ignoring benchmark results.
 fn described(root: &Path) -> Result<String, Fault> {
     let commit = git(root, &["rev-parse", "--short=12", "HEAD"])?;
     let changed = git(
@@ -149,7 +149,7 @@ fn succeed(command: &mut Command, otherwise: &str) -> Result<(), Fault> {
     if status.success() {
         Ok(())
     } else {
-        Err(Fault::new(format!("{otherwise}: cargo said why above")))
+        Err(Fault::new(format!("{otherwise}: see cargo's output above")))
     }
 }
 
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn a_copy_replaces_what_is_there() {
-        let folder = tempfile::tempdir().expect("a temporary folder can be made");
+        let folder = tempfile::tempdir().expect("a temporary folder can be created");
         let (from, to) = (folder.path().join("a"), folder.path().join("b"));
         fs::write(&from, "new").expect("the folder is writable");
         fs::write(&to, "old").expect("the folder is writable");
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn an_unknown_commit_is_named() {
-        let folder = tempfile::tempdir().expect("a temporary folder can be made");
+        let folder = tempfile::tempdir().expect("a temporary folder can be created");
         let fault = build_commit(folder.path(), "no-such-commit", folder.path())
             .expect_err("there is none")
             .to_string();

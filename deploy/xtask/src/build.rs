@@ -1,7 +1,7 @@
-//! Building the `skep` binary, with a bar that moves.
+//! Builds the `skep` binary and shows a progress bar.
 //!
-//! Cargo says which crates it starts (on stderr) and which units it has finished (as JSON on stdout); how many units there will be is
-//! estimated from the dependency graph: one a crate, and two more for each that has a build script.
+//! Cargo reports started crates on stderr, and finished units as JSON on stdout. The total is
+//! estimated from the dependency graph: one unit per crate, plus two per build script.
 
 use crate::duration_text;
 use crate::fault::Fault;
@@ -16,7 +16,7 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Builds `skep` and returns where it is.
+/// Builds `skep` and returns the binary's path.
 pub(crate) fn skep() -> Result<PathBuf, Fault> {
     let target = target::target_dir()?;
     rocksdb::ensure()?;
@@ -39,7 +39,7 @@ pub(crate) fn skep() -> Result<PathBuf, Fault> {
     Ok(binary)
 }
 
-/// A style from a template of ours.
+/// Creates a progress bar style from a constant template.
 pub(crate) fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template)
         .expect("the templates are constants that tests parse")
@@ -61,24 +61,24 @@ fn compile(bar: &ProgressBar) -> Result<(), Fault> {
         .stderr(Stdio::piped())
         .spawn()
         .map_err(|cause| Fault::new(format!("cannot run cargo: {cause}")))?;
-    let stdout = child.stdout.take().expect("stdout was asked for as a pipe");
-    let stderr = child.stderr.take().expect("stderr was asked for as a pipe");
+    let stdout = child.stdout.take().expect("stdout is piped");
+    let stderr = child.stderr.take().expect("stderr is piped");
     let compiling = Mutex::new(Compiling::default());
-    let said = thread::scope(|scope| {
-        let words = scope.spawn(|| follow_words(stderr, bar, &compiling));
+    let diagnostics = thread::scope(|scope| {
+        let words = scope.spawn(|| follow_stderr(stderr, bar, &compiling));
         follow_units(stdout, bar, &compiling);
-        words.join().expect("following cargo's words does not panic")
+        words.join().expect("reading cargo's stderr does not panic")
     });
     let status =
-        child.wait().map_err(|cause| Fault::new(format!("lost sight of cargo: {cause}")))?;
+        child.wait().map_err(|cause| Fault::new(format!("failed to wait for cargo: {cause}")))?;
     if status.success() {
         Ok(())
     } else {
-        Err(Fault::new(format!("the build failed:\n{}", said.join("\n"))))
+        Err(Fault::new(format!("the build failed:\n{}", diagnostics.join("\n"))))
     }
 }
 
-/// Crates that have begun and not finished, in the order of their beginning.
+/// The crates being compiled, in the order they started.
 #[derive(Debug, Default)]
 struct Compiling(Vec<String>);
 
@@ -88,7 +88,11 @@ impl Compiling {
     }
 }
 
-fn follow_words(stderr: impl Read, bar: &ProgressBar, compiling: &Mutex<Compiling>) -> Vec<String> {
+fn follow_stderr(
+    stderr: impl Read,
+    bar: &ProgressBar,
+    compiling: &Mutex<Compiling>,
+) -> Vec<String> {
     let mut rest = Vec::new();
     for line in BufReader::new(stderr).lines().map_while(Result::ok) {
         match line
@@ -97,7 +101,7 @@ fn follow_words(stderr: impl Read, bar: &ProgressBar, compiling: &Mutex<Compilin
             .and_then(|crate_name| crate_name.split(' ').next())
         {
             Some(name) => {
-                let mut compiling = compiling.lock().expect("nobody panics while holding it");
+                let mut compiling = compiling.lock().expect("the lock is not poisoned");
                 compiling.0.push(name.to_owned());
                 bar.set_message(compiling.message());
             }
@@ -108,7 +112,7 @@ fn follow_words(stderr: impl Read, bar: &ProgressBar, compiling: &Mutex<Compilin
 }
 
 #[derive(Deserialize)]
-struct Message {
+struct CargoMessage {
     reason: String,
     #[serde(default)]
     package_id: String,
@@ -124,7 +128,7 @@ struct MessageTarget {
 
 fn follow_units(stdout: impl Read, bar: &ProgressBar, compiling: &Mutex<Compiling>) {
     for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-        let Ok(message) = serde_json::from_str::<Message>(&line) else {
+        let Ok(message) = serde_json::from_str::<CargoMessage>(&line) else {
             continue;
         };
         if !matches!(message.reason.as_str(), "compiler-artifact" | "build-script-executed") {
@@ -138,7 +142,7 @@ fn follow_units(stdout: impl Read, bar: &ProgressBar, compiling: &Mutex<Compilin
             .target
             .is_some_and(|target| !target.kind.iter().any(|kind| kind == "custom-build"));
         if is_crate_itself {
-            let mut compiling = compiling.lock().expect("nobody panics while holding it");
+            let mut compiling = compiling.lock().expect("the lock is not poisoned");
             let name = package_name(&message.package_id);
             compiling.0.retain(|running| running != name);
             bar.set_message(compiling.message());
@@ -146,7 +150,8 @@ fn follow_units(stdout: impl Read, bar: &ProgressBar, compiling: &Mutex<Compilin
     }
 }
 
-/// The name in a package id: `registry+…#name@1.2.3`, or `path+…/folder#1.2.3` where the folder is called as the crate.
+/// Extracts the name from a package id. The id is `registry+…#name@1.2.3`, or `path+…/folder#1.2.3`
+/// if the folder is named after the crate.
 fn package_name(id: &str) -> &str {
     let (place, fragment) = id.rsplit_once('#').unwrap_or(("", id));
     match fragment.split_once('@') {
@@ -156,7 +161,7 @@ fn package_name(id: &str) -> &str {
 }
 
 #[derive(Deserialize)]
-struct Metadata {
+struct CargoMetadata {
     packages: Vec<MetadataPackage>,
     resolve: Resolve,
 }
@@ -170,11 +175,11 @@ struct MetadataPackage {
 
 #[derive(Deserialize)]
 struct Resolve {
-    nodes: Vec<Node>,
+    nodes: Vec<ResolveNode>,
 }
 
 #[derive(Deserialize)]
-struct Node {
+struct ResolveNode {
     id: String,
     deps: Vec<Dependency>,
 }
@@ -201,15 +206,15 @@ fn estimated_units() -> Option<u64> {
     units_of(&serde_json::from_slice(&output.stdout).ok()?)
 }
 
-/// The platform that cargo builds for here.
+/// Returns the host's target triple.
 pub(crate) fn host_triple() -> Option<String> {
     let output = target::cargo().ok()?.arg("-vV").output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
     text.lines().find_map(|line| line.strip_prefix("host: ")).map(str::to_owned)
 }
 
-fn units_of(metadata: &Metadata) -> Option<u64> {
-    let nodes: BTreeMap<&str, &Node> =
+fn units_of(metadata: &CargoMetadata) -> Option<u64> {
+    let nodes: BTreeMap<&str, &ResolveNode> =
         metadata.resolve.nodes.iter().map(|node| (node.id.as_str(), node)).collect();
     let root = metadata.packages.iter().find(|package| package.name == "skep")?;
     let mut reached = BTreeSet::new();
@@ -263,16 +268,22 @@ mod tests {
         let metadata = serde_json::json!({
             "packages": [
                 {"id": "s", "name": "skep", "targets": [{"kind": ["bin"]}]},
-                {"id": "a", "name": "a", "targets": [{"kind": ["lib"]}, {"kind": ["custom-build"]}]},
+                {"id": "a", "name": "a", "targets": [
+                    {"kind": ["lib"]},
+                    {"kind": ["custom-build"]},
+                ]},
                 {"id": "t", "name": "t", "targets": [{"kind": ["lib"]}]},
             ],
             "resolve": {"nodes": [
-                {"id": "s", "deps": [{"pkg": "a", "dep_kinds": [{"kind": null}]}, {"pkg": "t", "dep_kinds": [{"kind": "dev"}]}]},
+                {"id": "s", "deps": [
+                    {"pkg": "a", "dep_kinds": [{"kind": null}]},
+                    {"pkg": "t", "dep_kinds": [{"kind": "dev"}]},
+                ]},
                 {"id": "a", "deps": []},
                 {"id": "t", "deps": []},
             ]},
         });
-        let metadata: Metadata = serde_json::from_value(metadata).expect("the shape is right");
+        let metadata: CargoMetadata = serde_json::from_value(metadata).expect("the shape is right");
         assert_eq!(units_of(&metadata), Some(4));
     }
 
@@ -281,8 +292,10 @@ mod tests {
         let bar = ProgressBar::hidden();
         bar.set_length(1);
         let compiling = Mutex::new(Compiling(vec!["a".into()]));
-        let lines = "{\"reason\":\"compiler-artifact\",\"package_id\":\"x#a@1.0.0\",\"target\":{\"kind\":[\"lib\"]}}\nnot json\n\
-                     {\"reason\":\"build-script-executed\",\"package_id\":\"x#b@1.0.0\"}\n{\"reason\":\"build-finished\",\"success\":true}\n";
+        let lines = "{\"reason\":\"compiler-artifact\",\"package_id\":\"x#a@1.0.0\",\
+            \"target\":{\"kind\":[\"lib\"]}}\nnot json\n\
+            {\"reason\":\"build-script-executed\",\"package_id\":\"x#b@1.0.0\"}\n\
+            {\"reason\":\"build-finished\",\"success\":true}\n";
         follow_units(lines.as_bytes(), &bar, &compiling);
         assert_eq!((bar.position(), bar.length()), (2, Some(2)));
         assert!(compiling.into_inner().expect("nobody panicked").0.is_empty());

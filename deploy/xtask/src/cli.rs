@@ -1,29 +1,30 @@
-//! What can be asked for on the command line.
+//! The command-line interface.
 
 use crate::bench::BenchOptions;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 
-/// The project's own commands.
+/// Development tasks for Skep.
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask", disable_help_subcommand = true)]
-pub(crate) struct Cli {
+pub(crate) struct XtaskCli {
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-/// One command.
+/// The available subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Build Skep, start three nodes on this machine, load real files and say what to try
+    /// Build Skep, start three local nodes, load real files and suggest things to try
     Demo(DemoOptions),
-    /// Check formatting, lints, tidiness and run every test; what .ci/run calls
+    /// Check formatting, lints and tidy rules, and run all tests (used by .ci/run)
     Test(TestOptions),
-    /// Check crate edges, licences, where crates may be named, file names and proofs of rights
+    /// Check crate dependencies, licences, file names, comments, line widths and proofs of rights
     Tidy,
-    /// Measure clusters beside what this machine can do at most, and write bench/RESULTS.md
+    /// Benchmark clusters against this machine's limits and write bench/RESULTS.md
     Bench(Box<BenchOptions>),
-    /// Count the instructions of the microbenchmarks with valgrind and compare them with bench/instructions.toml
+    /// Count the instructions of the microbenchmarks with valgrind and compare them with
+    /// bench/instructions.toml
     Instructions(InstructionsOptions),
 }
 
@@ -36,20 +37,21 @@ pub(crate) struct DemoOptions {
     /// Leave the cluster running and return
     #[arg(long)]
     pub(crate) detach: bool,
-    /// Throw the demo's folder away first
+    /// Delete the demo's folder first
     #[arg(long)]
     pub(crate) fresh: bool,
-    /// Where the cluster keeps its data [default: ~/.cache/skep/demo]
+    /// Folder for the cluster's data [default: ~/.cache/skep/demo]
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
     /// API port of the first node; the others take the next ones
     #[arg(long, value_name = "P", default_value_t = 7000)]
     pub(crate) port: u16,
-    /// Load little: a few hundred files, no large one
+    /// Load only a few hundred small files
     #[arg(long)]
     pub(crate) small: bool,
-    /// Read everything that was loaded through this node, compare checksums, and return
-    #[arg(long, value_name = "NODE_URL", conflicts_with_all = ["load", "fresh", "detach", "stop", "small"])]
+    /// Read all loaded files through this node, verify their checksums, and exit
+    #[arg(long, value_name = "NODE_URL")]
+    #[arg(conflicts_with_all = ["load", "fresh", "detach", "stop", "small"])]
     pub(crate) verify: Option<String>,
     /// Stop a cluster that was left running, and return
     #[arg(long, conflicts_with_all = ["load", "fresh", "detach", "small"])]
@@ -59,7 +61,7 @@ pub(crate) struct DemoOptions {
 /// Options of `cargo xtask test`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct TestOptions {
-    /// Also run what takes many minutes: all models, the long cluster tests, the documentation build
+    /// Also run the slow steps: all models, long cluster tests, documentation, instruction counts
     #[arg(long)]
     pub(crate) long: bool,
     /// Run only tests whose name contains this, and no other step
@@ -70,7 +72,7 @@ pub(crate) struct TestOptions {
 /// Options of `cargo xtask instructions`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct InstructionsOptions {
-    /// Store the counts of what is here, with the name of this compiler, instead of comparing
+    /// Store the current counts and compiler version as the new baseline instead of comparing
     #[arg(long)]
     pub(crate) update: bool,
 }
@@ -82,13 +84,13 @@ mod tests {
 
     #[test]
     fn the_command_line_is_consistent() {
-        Cli::command().debug_assert();
+        XtaskCli::command().debug_assert();
     }
 
     #[test]
     fn verify_and_load_exclude_each_other() {
         assert!(
-            Cli::try_parse_from([
+            XtaskCli::try_parse_from([
                 "xtask",
                 "demo",
                 "--verify",
@@ -99,7 +101,7 @@ mod tests {
             .is_err()
         );
         assert!(
-            Cli::try_parse_from([
+            XtaskCli::try_parse_from([
                 "xtask",
                 "demo",
                 "--verify",

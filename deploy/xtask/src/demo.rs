@@ -1,6 +1,6 @@
-//! `cargo xtask demo`: from a checkout to three running nodes with real files in them.
+//! `cargo xtask demo`: builds Skep, starts three nodes and loads real files into them.
 //!
-//! Invariant: when the command returns without `--detach`, by whatever way, nothing that it started still runs.
+//! Invariant: unless `--detach` is given, every exit path stops all processes that were started.
 
 mod client;
 mod cluster;
@@ -21,13 +21,13 @@ mod test_server;
 use crate::cli::DemoOptions;
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
-use crate::machine::{self, RoomWanted};
+use crate::machine::{self, SpaceRequirement};
 use crate::{build, output, packages, target};
-use cluster::Cluster;
+use cluster::DemoCluster;
 use folder::DemoFolder;
 use std::process::ExitCode;
 
-/// Nodes of the demo.
+/// The number of nodes in the demo.
 pub(crate) const NODES: u16 = 3;
 
 /// Runs the command.
@@ -51,10 +51,10 @@ fn stop(folder: &DemoFolder) -> Result<ExitCode, Fault> {
     folder.require_marker()?;
     let stopped = cluster::stop_all(folder)?;
     if stopped == 0 {
-        output::line(&format!("nothing of {} is running", folder.path().display()));
+        output::line(&format!("no demo is running in {}", folder.path().display()));
     } else {
         output::good(&format!(
-            "stopped {stopped} processes; the data stay in {}",
+            "stopped {stopped} processes; the data remains in {}",
             folder.path().display()
         ));
     }
@@ -91,7 +91,7 @@ fn start(
         }
         Ok(()) => {
             output::line("");
-            output::line("Ctrl-C stops all of it.");
+            output::line("Press Ctrl-C to stop the cluster.");
             cluster.run_until(interrupt)?;
             Ok(ExitCode::SUCCESS)
         }
@@ -111,8 +111,8 @@ fn check_machine(
     let is_built = target.join("release/skep").is_file();
     let build_bytes = if is_built { 1 << 30 } else { 4 << 30 };
     machine::check_disk(&[
-        RoomWanted { purpose: "the build", path: target, bytes: build_bytes },
-        RoomWanted {
+        SpaceRequirement { purpose: "the build", path: target, bytes: build_bytes },
+        SpaceRequirement {
             purpose: "the nodes",
             path: folder.path().to_path_buf(),
             bytes: loads.room_bytes(),
@@ -129,7 +129,7 @@ fn check_machine(
 fn fill_and_show(
     options: &DemoOptions,
     folder: &DemoFolder,
-    cluster: &Cluster,
+    cluster: &DemoCluster,
     loads: &plan::Loads,
     interrupt: &Interrupt,
 ) -> Result<(), Fault> {

@@ -1,8 +1,8 @@
-//! Durations and sizes as people read them.
+//! Human-readable durations and sizes.
 
 use std::time::Duration;
 
-/// `0.8 s`, `42 s`, `3 min 05 s`, `1 h 02 min`.
+/// Formats a duration, such as `0.8 s`, `42 s`, `3 min 05 s` or `1 h 02 min`.
 pub(crate) fn duration(duration: Duration) -> String {
     let seconds = duration.as_secs();
     match seconds {
@@ -13,7 +13,7 @@ pub(crate) fn duration(duration: Duration) -> String {
     }
 }
 
-/// `512 B`, `4.0 KiB`, `1.5 GiB`.
+/// Formats a size, such as `512 B`, `4.0 KiB` or `1.5 GiB`.
 pub(crate) fn bytes(bytes: u64) -> String {
     const UNITS: [(&str, u32); 4] = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
     for (unit, shift) in UNITS {

@@ -1,19 +1,19 @@
-//! Why a command of xtask cannot go on: a sentence for the person at the terminal, with the cause.
+//! The error type of xtask: a message for the user that includes the cause.
 
 use std::fmt;
 use std::path::Path;
 
-/// A failure that ends the command; its text says what to do where there is something to do.
+/// An error that aborts the command. The message suggests a fix where possible.
 #[derive(Debug)]
 pub(crate) struct Fault(String);
 
 impl Fault {
-    /// Takes a whole sentence.
+    /// Creates an error from a complete message.
     pub(crate) fn new(sentence: impl Into<String>) -> Self {
         Fault(sentence.into())
     }
 
-    /// Says what was to be done with a path and why it failed.
+    /// Creates an error for a failed action on a path.
     pub(crate) fn at(action: &str, path: &Path, cause: impl fmt::Display) -> Self {
         Fault(format!("cannot {action} {}: {cause}", path.display()))
     }

@@ -1,7 +1,9 @@
-//! `cargo xtask instructions`: how many instructions the cases of the microbenchmarks execute, against the counts in the repository.
+//! `cargo xtask instructions`: compares the microbenchmarks' instruction counts with the baseline
+//! in the repository.
 //!
-//! A count does not depend on what else the machine does, so it tells a loop too many where a clock cannot. It does depend on the compiler: the counts
-//! name theirs, and with another one they are not compared. The code is that of a release, without the assertions of the tests.
+//! Counts do not depend on machine load, so they reveal regressions that timing cannot. They do
+//! depend on the compiler, so the comparison is skipped if the baseline came from a different one.
+//! The code is built in release mode, without debug assertions.
 
 mod baseline;
 mod binaries;
@@ -16,12 +18,12 @@ use callgrind::Callgrind;
 use compare::Comparison;
 use std::process::ExitCode;
 
-/// What a check came to.
+/// The result of comparing instruction counts.
 #[derive(Debug)]
-pub(crate) enum Checked {
-    /// So many cases were compared, and so many of them broke their bound.
+pub(crate) enum InstructionCheck {
+    /// The numbers of cases that passed and failed.
     Compared { held: usize, broken: usize },
-    /// Nothing was compared; why.
+    /// The comparison was skipped for the given reason.
     Skipped(String),
 }
 
@@ -32,18 +34,19 @@ pub(crate) fn run(options: &InstructionsOptions) -> Result<ExitCode, Fault> {
         return update();
     }
     match check()? {
-        Checked::Compared { broken: 0, .. } => Ok(ExitCode::SUCCESS),
-        Checked::Compared { .. } => Ok(ExitCode::FAILURE),
-        Checked::Skipped(why) => Err(Fault::new(format!("nothing was compared: {why}"))),
+        InstructionCheck::Compared { broken: 0, .. } => Ok(ExitCode::SUCCESS),
+        InstructionCheck::Compared { .. } => Ok(ExitCode::FAILURE),
+        InstructionCheck::Skipped(why) => Err(Fault::new(format!("nothing was compared: {why}"))),
     }
 }
 
-/// Counts all cases and compares them with what is stored, where that says something: with valgrind, on the platform and compiler of the stored counts.
-pub(crate) fn check() -> Result<Checked, Fault> {
+/// Counts all cases and compares them with the baseline. Skips the comparison if valgrind is
+/// missing or the baseline is from another compiler or platform.
+pub(crate) fn check() -> Result<InstructionCheck, Fault> {
     let callgrind = match Callgrind::find() {
         Some(callgrind) => callgrind,
         None => {
-            return Ok(Checked::Skipped(
+            return Ok(InstructionCheck::Skipped(
                 "valgrind is not installed (sudo apt-get install valgrind)".to_owned(),
             ));
         }
@@ -52,9 +55,9 @@ pub(crate) fn check() -> Result<Checked, Fault> {
     let compiler = binaries::compiler()?;
     if baseline.compiler != compiler {
         let stored = &baseline.compiler;
-        return Ok(Checked::Skipped(format!(
-            "the stored counts are of {stored}, this is {compiler}: check out a commit that is known to be good and store its counts with `cargo xtask \
-             instructions --update`"
+        return Ok(InstructionCheck::Skipped(format!(
+            "the baseline is from {stored}, but this is {compiler}: check out a known good commit \
+             and run `cargo xtask instructions --update`"
         )));
     }
     let counted = binaries::count_all(&callgrind)?;
@@ -62,14 +65,12 @@ pub(crate) fn check() -> Result<Checked, Fault> {
     show(&comparisons);
     advise(&comparisons);
     let broken = comparisons.iter().filter(|comparison| comparison.verdict.is_broken()).count();
-    Ok(Checked::Compared { held: comparisons.len() - broken, broken })
+    Ok(InstructionCheck::Compared { held: comparisons.len() - broken, broken })
 }
 
 fn update() -> Result<ExitCode, Fault> {
     let callgrind = Callgrind::find().ok_or_else(|| {
-        Fault::new(
-            "valgrind counts instructions, and is not installed: sudo apt-get install valgrind",
-        )
+        Fault::new("counting instructions requires valgrind: sudo apt-get install valgrind")
     })?;
     let path = Baseline::path();
     let before =
@@ -108,7 +109,7 @@ fn advise(comparisons: &[Comparison]) {
     for comparison in comparisons {
         match comparison.verdict.advice() {
             Some(advice) if comparison.verdict.is_broken() => {
-                output::bad(&format!("{}: {advice}", comparison.case))
+                output::bad(&format!("{}: {advice}", comparison.case));
             }
             Some(advice) => output::warning(&format!("{}: {advice}", comparison.case)),
             None => {}

@@ -1,16 +1,16 @@
-//! Ctrl-C and SIGTERM: noticed, never acted on here. Whoever waits asks [`Interrupt::requested`] and cleans up.
+//! Records Ctrl-C and SIGTERM. Waiting code polls [`Interrupt::requested`] and does the cleanup.
 
 use crate::fault::Fault;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether the person at the terminal wants to stop.
+/// A flag that is set when the user asks to stop.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
-    /// Takes over SIGINT, SIGTERM and SIGHUP for the rest of the process.
+    /// Installs handlers for SIGINT, SIGTERM and SIGHUP for the life of the process.
     pub(crate) fn install() -> Result<Self, Fault> {
         let flag = Arc::new(AtomicBool::new(false));
         for signal in [SIGINT, SIGTERM, SIGHUP] {
@@ -20,12 +20,12 @@ impl Interrupt {
         Ok(Interrupt(flag))
     }
 
-    /// True from the first signal on.
+    /// Returns whether a signal has been received.
     pub(crate) fn requested(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// The error that ends a step which was interrupted.
+    /// Returns an error if a signal has been received.
     pub(crate) fn check(&self) -> Result<(), Fault> {
         if self.requested() { Err(Fault::new("interrupted")) } else { Ok(()) }
     }

@@ -1,6 +1,6 @@
-//! Licence expressions (SPDX, and the older `MIT/Apache-2.0`): whether one allows use under a list of accepted licences.
+//! Evaluates licence expressions (SPDX, or the older `MIT/Apache-2.0` form) against an allow list.
 
-/// Whether the expression can be met with licences of the list; `Err` names what is not understood.
+/// Returns whether the allowed licences satisfy the expression, or an error if it is malformed.
 pub(crate) fn is_allowed(expression: &str, allowed: &[String]) -> Result<bool, String> {
     let spaced = expression.replace('(', " ( ").replace(')', " ) ").replace('/', " OR ");
     let mut parser = Parser { words: spaced.split_whitespace().collect(), place: 0, allowed };
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_no_permission() {
+    fn malformed_expressions_are_errors() {
         for nonsense in ["", "MIT OR", "(MIT", "MIT MIT", "AND MIT", "MIT WITH"] {
             assert!(check(nonsense).is_err(), "{nonsense}");
         }

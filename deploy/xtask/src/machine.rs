@@ -1,4 +1,4 @@
-//! What this machine has: room on disks, memory, free ports.
+//! Checks this machine's free disk space, memory and ports.
 
 use crate::duration_text::bytes;
 use crate::fault::Fault;
@@ -7,29 +7,29 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
-/// Memory below which nothing is started: three nodes and a load.
+/// The minimum available memory to run three nodes under load.
 const MEMORY_BYTES_MIN: u64 = 1500 << 20;
-/// Memory below which compiling RocksDB may be ended by the kernel.
+/// With less available memory than this, the kernel may kill the RocksDB build.
 const MEMORY_BYTES_BUILD: u64 = 3 << 30;
 
-/// Room wanted under a path, and what for.
+/// A disk space requirement.
 #[derive(Clone, Debug)]
-pub(crate) struct RoomWanted {
-    /// What will be written.
+pub(crate) struct SpaceRequirement {
+    /// A description of the data, for messages.
     pub(crate) purpose: &'static str,
-    /// Below which folder; it need not be there yet.
+    /// The destination folder, which need not exist yet.
     pub(crate) path: PathBuf,
-    /// How much.
+    /// The required space, in bytes.
     pub(crate) bytes: u64,
 }
 
-/// Checks that every file system has the sum of what is wanted of it.
-pub(crate) fn check_disk(wanted: &[RoomWanted]) -> Result<(), Fault> {
-    let mut by_device: Vec<(u64, u64, Vec<&RoomWanted>)> = Vec::new();
+/// Checks that each file system has room for the sum of its requirements.
+pub(crate) fn check_disk(wanted: &[SpaceRequirement]) -> Result<(), Fault> {
+    let mut by_device: Vec<(u64, u64, Vec<&SpaceRequirement>)> = Vec::new();
     for want in wanted {
         let existing = nearest_existing(&want.path);
         let device = rustix::fs::stat(&existing)
-            .map_err(|cause| Fault::at("look at", &existing, cause))?
+            .map_err(|cause| Fault::at("inspect", &existing, cause))?
             .st_dev;
         let free = free_bytes(&existing)?;
         match by_device.iter_mut().find(|(known, _, _)| *known == device) {
@@ -47,14 +47,15 @@ pub(crate) fn check_disk(wanted: &[RoomWanted]) -> Result<(), Fault> {
             .collect();
         if sum > free {
             return Err(Fault::new(format!(
-                "not enough room: {} free, {} wanted ({}). Free some, or choose other folders with CARGO_TARGET_DIR and --dir",
+                "not enough disk space: {} free, {} needed ({}). Free up space, or choose other \
+                 folders with CARGO_TARGET_DIR and --dir",
                 bytes(free),
                 bytes(sum),
                 reasons.join(", ")
             )));
         }
         output::good(&format!(
-            "disk: {} free, up to {} wanted ({})",
+            "disk: {} free, up to {} needed ({})",
             bytes(free),
             bytes(sum),
             reasons.join(", ")
@@ -63,7 +64,7 @@ pub(crate) fn check_disk(wanted: &[RoomWanted]) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Checks that nodes can run, and says so if compiling might not.
+/// Checks that there is enough memory for the nodes, and warns if the build may run out.
 pub(crate) fn check_memory(will_build: bool) -> Result<(), Fault> {
     let meminfo = fs::read_to_string("/proc/meminfo")
         .map_err(|cause| Fault::at("read", Path::new("/proc/meminfo"), cause))?;
@@ -73,7 +74,7 @@ pub(crate) fn check_memory(will_build: bool) -> Result<(), Fault> {
     };
     if available < MEMORY_BYTES_MIN {
         return Err(Fault::new(format!(
-            "not enough memory: {} available, {} wanted",
+            "not enough memory: {} available, {} needed",
             bytes(available),
             bytes(MEMORY_BYTES_MIN)
         )));
@@ -81,21 +82,25 @@ pub(crate) fn check_memory(will_build: bool) -> Result<(), Fault> {
     output::good(&format!("memory: {} available", bytes(available)));
     if will_build && available < MEMORY_BYTES_BUILD {
         output::warning(
-            "compiling RocksDB takes about 1 GiB for each core; if it is killed, set CARGO_BUILD_JOBS=1 and start again",
+            "compiling RocksDB takes up to 2 GiB per core; if it is killed, set \
+             CARGO_BUILD_JOBS=1 and start again",
         );
     }
     Ok(())
 }
 
-/// Checks that nobody listens on the API ports of the nodes.
+/// Checks that the nodes' API ports are free.
 pub(crate) fn check_ports(first: u16, count: u16) -> Result<(), Fault> {
     let last = first.checked_add(count - 1).filter(|_| first > 0);
     let last = last.ok_or_else(|| {
-        Fault::new(format!("--port {first}: the ports of {count} nodes must lie in 1..65535"))
+        Fault::new(format!("--port {first}: the ports of {count} nodes must be in 1..65535"))
     })?;
     for port in first..=last {
         TcpListener::bind(("127.0.0.1", port)).map_err(|cause| {
-            Fault::new(format!("port {port} of 127.0.0.1 is not free ({cause}): choose others with --port, {count} in a row are needed"))
+            Fault::new(format!(
+                "port {port} on 127.0.0.1 is not free ({cause}): choose {count} consecutive free \
+                 ports with --port"
+            ))
         })?;
     }
     output::good(&format!("ports {first} to {last} are free"));
@@ -104,7 +109,7 @@ pub(crate) fn check_ports(first: u16, count: u16) -> Result<(), Fault> {
 
 fn free_bytes(path: &Path) -> Result<u64, Fault> {
     let stat = rustix::fs::statvfs(path)
-        .map_err(|cause| Fault::at("ask for the free room of", path, cause))?;
+        .map_err(|cause| Fault::at("query the free space of", path, cause))?;
     Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
 }
 
@@ -149,8 +154,8 @@ mod tests {
     }
 
     #[test]
-    fn too_little_room_is_said_with_all_purposes() {
-        let want = |purpose, bytes| RoomWanted {
+    fn the_disk_space_error_lists_all_purposes() {
+        let want = |purpose, bytes| SpaceRequirement {
             purpose,
             path: PathBuf::from("/tmp/not/there/yet"),
             bytes,

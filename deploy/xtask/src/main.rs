@@ -1,8 +1,7 @@
-//! The project's own commands: `cargo xtask demo`, `cargo xtask test`, `cargo xtask tidy`, `cargo xtask bench`,
-//! `cargo xtask instructions`.
+//! Development tasks, run as `cargo xtask demo`, `test`, `tidy`, `bench` or `instructions`.
 //!
-//! Not part of the product and not depended on by anything. It starts on a machine with nothing but a Rust toolchain, so no crate
-//! it uses needs a C compiler.
+//! This crate is not part of the product, and nothing depends on it. It must build with only a Rust
+//! toolchain, so none of its dependencies may need a C compiler.
 
 mod bench;
 mod build;
@@ -23,11 +22,11 @@ mod test_run;
 mod tidy;
 
 use clap::Parser;
-use cli::{Cli, Command};
+use cli::{Command, XtaskCli};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = XtaskCli::parse();
     let result = match cli.command {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test_run::run(&options),

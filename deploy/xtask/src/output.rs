@@ -1,6 +1,6 @@
-//! The only place that writes to the terminal: headings, lines, tables; in colour only where a terminal shows it.
+//! All terminal output: headings, lines and tables.
 //!
-//! `NO_COLOR` and `TERM=dumb` switch colours off.
+//! Colour is used only on a terminal. `NO_COLOR` and `TERM=dumb` disable it.
 
 use owo_colors::OwoColorize;
 use std::env;
@@ -26,29 +26,29 @@ fn painted(text: &str, stream: Stream, paint: impl Fn(&str) -> String) -> String
     if colours(stream) { paint(text) } else { text.to_owned() }
 }
 
-/// A plain line.
-#[expect(clippy::print_stdout, reason = "what this module is for")]
+/// Prints a plain line.
+#[expect(clippy::print_stdout, reason = "this module owns terminal output")]
 pub(crate) fn line(text: &str) {
     println!("{text}");
 }
 
-/// The heading of a step.
+/// Prints the heading of a step.
 pub(crate) fn heading(text: &str) {
     line("");
     line(&painted(&format!("== {text} =="), Stream::Stdout, |text| text.bold().cyan().to_string()));
 }
 
-/// Something that is done or in order.
+/// Prints a success message.
 pub(crate) fn good(text: &str) {
     line(&format!("{} {text}", painted("ok", Stream::Stdout, |text| text.green().to_string())));
 }
 
-/// Something that needs attention but does not stop the command.
+/// Prints a warning.
 pub(crate) fn warning(text: &str) {
     line(&format!("{} {text}", painted("note:", Stream::Stdout, |text| text.yellow().to_string())));
 }
 
-/// Something that failed, but not the command itself.
+/// Prints a failure that does not abort the command.
 pub(crate) fn bad(text: &str) {
     line(&format!(
         "{} {text}",
@@ -56,7 +56,7 @@ pub(crate) fn bad(text: &str) {
     ));
 }
 
-/// A command for people to copy, with what it does.
+/// Prints a command for the user to copy, and its purpose.
 pub(crate) fn suggestion(purpose: &str, command: &str) {
     line(&format!(
         "  {}",
@@ -65,8 +65,8 @@ pub(crate) fn suggestion(purpose: &str, command: &str) {
     line(&format!("  {command}"));
 }
 
-/// Why the command ends.
-#[expect(clippy::print_stderr, reason = "what this module is for")]
+/// Prints a fatal error.
+#[expect(clippy::print_stderr, reason = "this module owns terminal output")]
 pub(crate) fn error(text: &str) {
     eprintln!("{} {text}", painted("error:", Stream::Stderr, |text| text.red().bold().to_string()));
 }

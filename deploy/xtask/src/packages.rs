@@ -1,7 +1,7 @@
-//! The Debian packages that building and testing need: why each, whether it is there, and how it gets there.
+//! Detects and installs the Debian packages needed to build and test.
 //!
-//! What counts is the thing itself (a compiler on the path, a library where the loader looks), not the package manager's word, so
-//! that other distributions work as long as they have it.
+//! Detection looks for the program or library itself instead of asking the package manager, so that
+//! it also works on other distributions.
 
 use crate::fault::Fault;
 use crate::output;
@@ -11,52 +11,52 @@ use std::{env, fs};
 
 /// A Debian package and what it is for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Package {
+pub(crate) struct DebianPackage {
     name: &'static str,
     why: &'static str,
     present: fn() -> bool,
 }
 
-/// Needed to build anything.
-pub(crate) const TO_BUILD: [Package; 2] = [
-    Package {
+/// The packages required to build.
+pub(crate) const TO_BUILD: [DebianPackage; 2] = [
+    DebianPackage {
         name: "g++",
         why: "compiles RocksDB (C++), and ring, zstd, lz4 and BLAKE3's assembly (C)",
         present: has_compilers,
     },
-    Package {
+    DebianPackage {
         name: "libclang-dev",
-        why: "bindgen reads RocksDB's C header with it while building",
+        why: "lets bindgen parse RocksDB's C header",
         present: has_libclang,
     },
 ];
 
-/// Without them some tests are counted as skipped.
-pub(crate) const TO_TEST: [Package; 4] = [
-    Package {
+/// Optional packages, without which some tests are skipped.
+pub(crate) const TO_TEST: [DebianPackage; 4] = [
+    DebianPackage {
         name: "e2fsprogs",
-        why: "the power-cut tests make ext4 file systems with it",
+        why: "creates ext4 file systems for the power-cut tests",
         present: has_mkfs,
     },
-    Package {
+    DebianPackage {
         name: "python3",
-        why: "the power-cut tests ask it for the ioctl that shuts a file system down",
+        why: "issues the file system shutdown ioctl for the power-cut tests",
         present: has_python,
     },
-    Package {
+    DebianPackage {
         name: "mount",
-        why: "the power-cut tests mount them on loop devices",
+        why: "mounts loop devices for the power-cut tests",
         present: has_losetup,
     },
-    Package {
+    DebianPackage {
         name: "litmus",
-        why: "a test has it check the WebDAV of a cluster",
+        why: "checks a cluster's WebDAV compliance",
         present: has_litmus,
     },
 ];
 
-/// Makes sure that `needed` are there: installs what is missing, or says which line does and stops.
-pub(crate) fn ensure(needed: &[Package]) -> Result<(), Fault> {
+/// Installs missing packages, or fails with the command that would install them.
+pub(crate) fn ensure(needed: &[DebianPackage]) -> Result<(), Fault> {
     let missing = missing_of(needed);
     if missing.is_empty() {
         output::good(&format!("packages: {} found", names(needed)));
@@ -83,8 +83,8 @@ pub(crate) fn ensure(needed: &[Package]) -> Result<(), Fault> {
     }
 }
 
-/// Installs what is missing where that needs no question; otherwise goes on without and says what will be skipped.
-pub(crate) fn ensure_if_possible(wanted: &[Package]) {
+/// Installs missing packages if that needs no password. Otherwise warns that tests will be skipped.
+pub(crate) fn ensure_if_possible(wanted: &[DebianPackage]) {
     let missing = missing_of(wanted);
     if missing.is_empty() {
         return;
@@ -100,15 +100,16 @@ pub(crate) fn ensure_if_possible(wanted: &[Package]) {
     }
 }
 
-fn missing_of(packages: &[Package]) -> Vec<Package> {
+fn missing_of(packages: &[DebianPackage]) -> Vec<DebianPackage> {
     packages.iter().filter(|package| !(package.present)()).copied().collect()
 }
 
-fn names(packages: &[Package]) -> String {
+fn names(packages: &[DebianPackage]) -> String {
     packages.iter().map(|package| package.name).collect::<Vec<_>>().join(" ")
 }
 
-/// The words before `apt-get` that make it run as root; none if there is no way without a question.
+/// Returns the command prefix that runs `apt-get` as root, or `None` if that cannot be done without
+/// a prompt.
 fn installer() -> Option<&'static [&'static str]> {
     on_path("apt-get")?;
     if rustix::process::geteuid().is_root() {
@@ -123,7 +124,7 @@ fn installer() -> Option<&'static [&'static str]> {
     sudo.is_ok_and(|status| status.success()).then_some(&["sudo", "-n"])
 }
 
-fn install(prefix: &[&str], packages: &[Package]) -> Result<(), Fault> {
+fn install(prefix: &[&str], packages: &[DebianPackage]) -> Result<(), Fault> {
     output::line(&format!("installing {}", names(packages)));
     apt_get(prefix, &["update"])?;
     let mut arguments = vec!["install", "-y", "--no-install-recommends"];
@@ -150,10 +151,10 @@ fn apt_get(prefix: &[&str], arguments: &[&str]) -> Result<(), Fault> {
     }
 }
 
-/// Where a program lies, if it is installed.
+/// Returns the path of a program, if it is installed.
 pub(crate) fn on_path(program: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH")?;
-    // Where administration tools lie, which are not on everybody's path.
+    // Administration tools are not on every user's path.
     let also = ["/usr/sbin", "/sbin"].map(PathBuf::from);
     env::split_paths(&path)
         .chain(also)
@@ -207,7 +208,8 @@ fn holds_libclang(folder: &Path) -> bool {
         || entries.map(|entry| entry.file_name()).any(|name| is_libclang(&name.to_string_lossy()))
 }
 
-/// `libclang.so`, `libclang.so.1`, `libclang-14.so.1`; never `libclang-cpp.so.14`, which is another library that comes without it.
+/// Matches names like `libclang.so` and `libclang-14.so.1`, but not `libclang-cpp.so.14`, which is
+/// a different library that can be installed on its own.
 fn is_libclang(name: &str) -> bool {
     let Some(rest) = name.strip_prefix("libclang") else { return false };
     let version = rest.strip_prefix('-').map_or("", |rest| rest.split(".so").next().unwrap_or(""));
@@ -221,21 +223,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_package_says_why() {
+    fn every_package_has_a_reason() {
         for package in TO_BUILD.iter().chain(&TO_TEST) {
             assert!(package.why.len() > 20, "{}: {}", package.name, package.why);
         }
     }
 
     #[test]
-    fn missing_packages_are_found_out() {
-        let there = Package { name: "there", why: "is here for the test", present: || true };
-        let gone = Package { name: "gone", why: "is missing for the test", present: || false };
+    fn missing_packages_are_detected() {
+        let there = DebianPackage { name: "there", why: "is here for the test", present: || true };
+        let gone =
+            DebianPackage { name: "gone", why: "is missing for the test", present: || false };
         assert_eq!(names(&missing_of(&[there, gone])), "gone");
         assert!(ensure(&[there]).is_ok());
     }
 
-    /// What the tests run beside themselves is in the list.
+    /// Every external program that the power-cut tests run must be listed.
     #[test]
     fn the_programs_of_the_power_cut_tests_are_named() {
         let power = include_str!("../../../chaos-tests/src/power.rs");
@@ -256,7 +259,7 @@ mod tests {
 
     #[test]
     fn libclang_is_known_by_its_file_names() {
-        let folder = tempfile::tempdir().expect("a temporary folder can be made");
+        let folder = tempfile::tempdir().expect("a temporary folder can be created");
         assert!(!holds_libclang(folder.path()));
         for other in [
             "libclang-cpp.txt",

@@ -1,10 +1,11 @@
-//! Compiles RocksDB once, as a static library that every profile and target folder uses.
+//! Compiles RocksDB once, as a static library shared by all profiles and target folders.
 //!
-//! Left to itself, the crate `librocksdb-sys` compiles 342 C++ files one by one, for each profile anew; that takes half an
-//! hour on two cores. Here ten files include all of them (a *unity build*), so that RocksDB's headers are parsed ten times
-//! only. Cargo finds the result by `ROCKSDB_LIB_DIR`. Sources and settings are those of the locked crate.
+//! By default, `librocksdb-sys` compiles 342 C++ files separately for each profile, which takes
+//! half an hour on two cores. This module includes them all in ten files (a *unity build*), so the
+//! headers are parsed only ten times. Cargo finds the library through `ROCKSDB_LIB_DIR`. The
+//! sources and flags match the locked version of the crate.
 //!
-//! Only for Linux on x86-64. Elsewhere cargo compiles RocksDB itself.
+//! This applies only to Linux on x86-64. On other platforms cargo compiles RocksDB itself.
 
 use crate::build::style;
 use crate::duration_text::duration;
@@ -19,9 +20,10 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-/// Files that include all others. More of them use more cores, but each parses the headers again.
+/// The number of unity files. More files can use more cores, but each parses the headers again.
 const PARTS: usize = 10;
-/// What the crate's build script passes to the compiler on this platform, with the instruction set of `.cargo/config.toml`.
+/// The compiler flags of the crate's build script, plus the instruction set from
+/// `.cargo/config.toml`.
 const FLAGS: &[&str] = &[
     "-O3",
     "-ffunction-sections",
@@ -49,7 +51,7 @@ const FLAGS: &[&str] = &[
 ];
 const LIBRARY: &str = "librocksdb.a";
 
-/// Compiles the library unless it is there.
+/// Compiles the library unless it already exists.
 pub(crate) fn ensure() -> Result<(), Fault> {
     if !cfg!(all(target_os = "linux", target_arch = "x86_64"))
         || env::var_os("ROCKSDB_LIB_DIR").is_some()
@@ -62,7 +64,7 @@ pub(crate) fn ensure() -> Result<(), Fault> {
     }
     let start = Instant::now();
     output::line("compiling RocksDB: about eight minutes on two cores, once on this machine");
-    compile(&Sources::locked()?, &folder)?;
+    compile(&CrateSources::locked()?, &folder)?;
     output::good(&format!(
         "compiled RocksDB in {}; it stays in {}",
         duration(start.elapsed()),
@@ -71,8 +73,8 @@ pub(crate) fn ensure() -> Result<(), Fault> {
     Ok(())
 }
 
-/// Tells cargo where the library is, if it was compiled here.
-pub(crate) fn tell(cargo: &mut Command) {
+/// Points a cargo command at the compiled library, if there is one.
+pub(crate) fn configure_cargo(cargo: &mut Command) {
     if env::var_os("ROCKSDB_LIB_DIR").is_none()
         && let Ok(folder) = folder()
         && folder.join(LIBRARY).is_file()
@@ -81,7 +83,8 @@ pub(crate) fn tell(cargo: &mut Command) {
     }
 }
 
-/// The folder of the library: one for each version of the crate, so that an update is noticed.
+/// Returns the library's folder. It is named after the crate version, so an update triggers a
+/// rebuild.
 fn folder() -> Result<PathBuf, Fault> {
     let lock = target::workspace_root().join("Cargo.lock");
     let lock = fs::read_to_string(&lock).map_err(|cause| Fault::at("read", &lock, cause))?;
@@ -95,14 +98,14 @@ fn locked_version<'a>(lock: &'a str, name: &str) -> Option<&'a str> {
     package.split('"').next()
 }
 
-/// Where the sources of the locked crates lie.
-struct Sources {
+/// The source folders of the locked crates.
+struct CrateSources {
     rocksdb: PathBuf,
     lz4: PathBuf,
     zstd: PathBuf,
 }
 
-impl Sources {
+impl CrateSources {
     fn locked() -> Result<Self, Fault> {
         #[derive(Deserialize)]
         struct Metadata {
@@ -120,9 +123,7 @@ impl Sources {
         let output =
             output.map_err(|cause| Fault::new(format!("cannot run cargo metadata: {cause}")))?;
         let metadata: Metadata = serde_json::from_slice(&output.stdout).map_err(|cause| {
-            Fault::new(format!(
-                "cargo metadata does not say where the sources of RocksDB are: {cause}"
-            ))
+            Fault::new(format!("cannot locate the RocksDB sources with cargo metadata: {cause}"))
         })?;
         let mut folders: BTreeMap<String, PathBuf> = metadata
             .packages
@@ -158,13 +159,13 @@ impl Sources {
     }
 }
 
-/// Compiles into a folder beside the final one, which takes its name only when it is whole.
-fn compile(sources: &Sources, folder: &Path) -> Result<(), Fault> {
+/// Compiles in a temporary folder, and moves the library into place only once it is complete.
+fn compile(sources: &CrateSources, folder: &Path) -> Result<(), Fault> {
     let work = folder.with_extension(format!("building-{}", std::process::id()));
-    fs::create_dir_all(&work).map_err(|cause| Fault::at("make", &work, cause))?;
+    fs::create_dir_all(&work).map_err(|cause| Fault::at("create", &work, cause))?;
     let built = compile_in(sources, &work);
     if built.is_ok() && !folder.join(LIBRARY).is_file() {
-        fs::create_dir_all(folder).map_err(|cause| Fault::at("make", folder, cause))?;
+        fs::create_dir_all(folder).map_err(|cause| Fault::at("create", folder, cause))?;
         fs::rename(work.join(LIBRARY), folder.join(LIBRARY))
             .map_err(|cause| Fault::at("put the library into", folder, cause))?;
     }
@@ -172,7 +173,7 @@ fn compile(sources: &Sources, folder: &Path) -> Result<(), Fault> {
     built
 }
 
-fn compile_in(sources: &Sources, work: &Path) -> Result<(), Fault> {
+fn compile_in(sources: &CrateSources, work: &Path) -> Result<(), Fault> {
     let files = write_parts(sources, work)?;
     let bar = ProgressBar::new(u64::try_from(files.len()).unwrap_or(u64::MAX));
     bar.set_style(style("{spinner} compiling RocksDB [{bar:30}] {pos}/{len} {elapsed}"));
@@ -180,12 +181,12 @@ fn compile_in(sources: &Sources, work: &Path) -> Result<(), Fault> {
     let waiting = Mutex::new(files.clone());
     let failed = Mutex::new(None);
     let work_off = || {
-        while let Some(file) = { waiting.lock().expect("nobody panics while holding it").pop() } {
+        while let Some(file) = { waiting.lock().expect("the lock is not poisoned").pop() } {
             if let Err(fault) =
                 run(compiler().current_dir(&sources.rocksdb).args(sources.arguments(&file)))
             {
-                waiting.lock().expect("nobody panics while holding it").clear();
-                *failed.lock().expect("nobody panics while holding it") = Some(fault);
+                waiting.lock().expect("the lock is not poisoned").clear();
+                *failed.lock().expect("the lock is not poisoned") = Some(fault);
             }
             bar.inc(1);
         }
@@ -196,15 +197,15 @@ fn compile_in(sources: &Sources, work: &Path) -> Result<(), Fault> {
         }
     });
     bar.finish_and_clear();
-    if let Some(fault) = failed.into_inner().expect("nobody panics while holding it") {
+    if let Some(fault) = failed.into_inner().expect("the lock is not poisoned") {
         return Err(fault);
     }
     let objects = files.iter().map(|file| file.with_extension("o"));
     run(Command::new("ar").arg("crs").arg(work.join(LIBRARY)).args(objects))
 }
 
-/// Writes the files that include all sources, and the one that says what version this is.
-fn write_parts(sources: &Sources, work: &Path) -> Result<Vec<PathBuf>, Fault> {
+/// Writes the unity files and the version file.
+fn write_parts(sources: &CrateSources, work: &Path) -> Result<Vec<PathBuf>, Fault> {
     let list = sources.rocksdb.join("rocksdb_lib_sources.txt");
     let list = fs::read_to_string(&list).map_err(|cause| Fault::at("read", &list, cause))?;
     let version = sources.rocksdb.join("build_version.cc");
@@ -218,7 +219,7 @@ fn write_parts(sources: &Sources, work: &Path) -> Result<Vec<PathBuf>, Fault> {
     Ok(files)
 }
 
-/// Returns the text of each part: neighbours of the list stay together, for they include the same headers.
+/// Returns the text of each unity file. Adjacent sources stay together because they share headers.
 fn parts(list: &str) -> Vec<String> {
     let sources: Vec<&str> = list
         .lines()
@@ -245,10 +246,11 @@ fn run(command: &mut Command) -> Result<(), Fault> {
     if output.status.success() {
         return Ok(());
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    let last: Vec<&str> = said.lines().take(20).collect();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let last: Vec<&str> = stderr.lines().take(20).collect();
     Err(Fault::new(format!(
-        "RocksDB cannot be compiled ({name}: {}). If the compiler was killed, there is too little memory: 2 GiB for each core.\n{}",
+        "failed to compile RocksDB ({name}: {}). If the compiler was killed, it ran out of \
+         memory: it needs 2 GiB per core.\n{}",
         output.status,
         last.join("\n")
     )))
@@ -280,7 +282,7 @@ mod tests {
         );
     }
 
-    /// The library must not use another instruction set than the rest.
+    /// The library must use the same instruction set as the Rust code.
     #[test]
     fn the_instruction_set_is_the_one_of_cargo() {
         let config = fs::read_to_string(target::workspace_root().join(".cargo/config.toml"))

@@ -1,8 +1,8 @@
-//! Rust source with comments and literals blanked out, so that rules look at code only.
+//! Blanks out comments and literals in Rust source, so that rules see only code.
 //!
-//! Every character keeps its line and column: a place found in the blanked text is the same place in the file.
+//! Byte offsets and line numbers in the result match those of the original text.
 
-/// Replaces what is no code by blanks; line ends stay.
+/// Replaces comments and the contents of literals with spaces, keeping newlines.
 pub(crate) fn code_of(text: &str) -> String {
     let mut lexer =
         Lexer { rest: text.chars().collect(), place: 0, code: String::with_capacity(text.len()) };
@@ -12,7 +12,7 @@ pub(crate) fn code_of(text: &str) -> String {
     lexer.code
 }
 
-/// The number of the line that holds this byte, from 1.
+/// Returns the one-based line number of a byte offset.
 pub(crate) fn line_of(text: &str, byte: usize) -> usize {
     text[..byte].matches('\n').count() + 1
 }
@@ -35,12 +35,13 @@ impl Lexer {
         }
     }
 
-    /// Nothing at the end of the text, where a literal may lack its own.
+    /// Blanks one character. Does nothing at the end of the text, since a literal may be
+    /// unterminated.
     fn blank(&mut self) {
         let Some(letter) = self.rest.get(self.place).copied() else {
             return;
         };
-        // As many bytes as the letter has, so that byte positions agree too.
+        // Emit one space per byte to preserve byte offsets.
         let width = if letter == '\n' { 0 } else { letter.len_utf8() };
         self.code.extend(std::iter::repeat_n(' ', width));
         if letter == '\n' {
@@ -101,7 +102,8 @@ impl Lexer {
         self.keep();
     }
 
-    /// `r"…"`, `r#"…"#`, `br#"…"#`; false, with nothing taken, if it is a word.
+    /// Consumes a raw string such as `r"…"` or `br#"…"#`. Returns false and consumes nothing if
+    /// there is none.
     fn raw_string(&mut self) -> bool {
         let prefix =
             (0..2).take_while(|ahead| matches!(self.peek(*ahead), 'r' | 'b' | 'c')).count();

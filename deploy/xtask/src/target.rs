@@ -1,7 +1,7 @@
-//! Where things are: the workspace, the build's output, the cache folder; and how cargo is called.
+//! Locates the workspace, target and cache folders, and creates cargo commands.
 //!
-//! Everything builds into one folder: `$CARGO_TARGET_DIR` or, where that is not set, a folder in the user's cache that
-//! outlives a checkout.
+//! Builds use `$CARGO_TARGET_DIR` if it is set, and otherwise a folder in the user's cache that
+//! outlives the checkout.
 
 use crate::fault::Fault;
 use crate::rocksdb;
@@ -16,34 +16,36 @@ pub(crate) fn workspace_root() -> PathBuf {
     manifest.ancestors().nth(2).map_or_else(|| manifest.clone(), Path::to_path_buf)
 }
 
-/// `~/.cache/skep`.
+/// Returns `~/.cache/skep`.
 pub(crate) fn cache_dir() -> Result<PathBuf, Fault> {
     let home = env::var_os("HOME").filter(|value| !value.is_empty());
-    let home = home.ok_or_else(|| Fault::new("HOME is not set: say where to build with CARGO_TARGET_DIR and where to store with --dir"))?;
+    let home = home.ok_or_else(|| {
+        Fault::new("HOME is not set: choose folders with CARGO_TARGET_DIR and --dir")
+    })?;
     Ok(PathBuf::from(home).join(".cache/skep"))
 }
 
-/// The one folder everything is built into.
+/// Returns the folder for build output.
 pub(crate) fn target_dir() -> Result<PathBuf, Fault> {
     match env::var_os("CARGO_TARGET_DIR").filter(|value| !value.is_empty()) {
         Some(chosen) => std::path::absolute(PathBuf::from(chosen))
-            .map_err(|cause| Fault::new(format!("CARGO_TARGET_DIR is no path: {cause}"))),
+            .map_err(|cause| Fault::new(format!("CARGO_TARGET_DIR is not a valid path: {cause}"))),
         None => Ok(cache_dir()?.join("target")),
     }
 }
 
-/// Cargo, run in the workspace with the one target folder and the compiled RocksDB.
+/// Creates a cargo command for the workspace that uses the target folder and the prebuilt RocksDB.
 pub(crate) fn cargo() -> Result<Command, Fault> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(workspace_root()).env("CARGO_TARGET_DIR", target_dir()?);
-    // Set by the cargo that runs xtask, and meant for xtask only.
+    // The outer cargo sets these variables, and they describe only xtask.
     command.env_remove("CARGO_MANIFEST_DIR").env_remove("CARGO_MANIFEST_PATH");
     for (name, _value) in env::vars_os() {
         if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_")) {
             command.env_remove(name);
         }
     }
-    rocksdb::tell(&mut command);
+    rocksdb::configure_cargo(&mut command);
     Ok(command)
 }
 

@@ -1,6 +1,7 @@
-//! `cargo xtask test`: every check there is, one after the other, and one line at the end that says how it went.
+//! `cargo xtask test`: runs all checks in sequence and prints a summary.
 //!
-//! A step that fails does not keep the next ones from running. Formatting, lints and tidiness come before the build, for they are quick.
+//! A failed step does not stop later steps. Formatting, lints and tidy run first because they are
+//! quick.
 
 mod counts;
 mod steps;
@@ -8,36 +9,36 @@ mod steps;
 use crate::cli::TestOptions;
 use crate::duration_text::duration;
 use crate::fault::Fault;
-use crate::instructions::{self, Checked};
+use crate::instructions::{self, InstructionCheck};
 use crate::{output, packages, rocksdb, target, tidy};
-use counts::Counts;
+use counts::TestCounts;
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use steps::{Step, Work};
+use steps::{StepAction, TestStep};
 
-/// How one step ended.
+/// The status of a finished step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Verdict {
+enum StepStatus {
     Passed,
     Failed,
-    /// It cannot run here; why.
+    /// The step cannot run on this machine, for the given reason.
     Skipped(String),
 }
 
-impl Verdict {
+impl StepStatus {
     fn of(passed: bool) -> Self {
-        if passed { Verdict::Passed } else { Verdict::Failed }
+        if passed { StepStatus::Passed } else { StepStatus::Failed }
     }
 }
 
-/// How one step went.
+/// A finished step with its status, test counts and duration.
 #[derive(Debug)]
-struct Outcome {
+struct StepOutcome {
     title: &'static str,
-    verdict: Verdict,
-    counts: Counts,
+    verdict: StepStatus,
+    counts: TestCounts,
     took: Duration,
 }
 
@@ -47,63 +48,67 @@ pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
     packages::ensure(&packages::TO_BUILD)?;
     packages::ensure_if_possible(&packages::TO_TEST);
     let target = target::target_dir()?;
-    fs::create_dir_all(&target).map_err(|cause| Fault::at("make", &target, cause))?;
+    fs::create_dir_all(&target).map_err(|cause| Fault::at("create", &target, cause))?;
     output::good(&format!("building into {}", target.display()));
     rocksdb::ensure()?;
     let skipped_log = target.join(format!("skipped-{}.log", std::process::id()));
-    let outcomes: Result<Vec<Outcome>, Fault> =
+    let outcomes: Result<Vec<StepOutcome>, Fault> =
         steps::of(options).iter().map(|step| run_step(step, options, &skipped_log)).collect();
     let skipped = skipped_lines(&skipped_log);
-    // Absent if nothing was skipped.
+    // The file does not exist if no test was skipped.
     fs::remove_file(&skipped_log).ok();
     Ok(summarize(&outcomes?, &skipped))
 }
 
-fn run_step(step: &Step, options: &TestOptions, skipped_log: &Path) -> Result<Outcome, Fault> {
+fn run_step(
+    step: &TestStep,
+    options: &TestOptions,
+    skipped_log: &Path,
+) -> Result<StepOutcome, Fault> {
     output::heading(step.title);
     let start = Instant::now();
-    let mut counts = Counts::default();
+    let mut counts = TestCounts::default();
     let verdict = match &step.work {
-        Work::Tidy => Verdict::of(
-            tidy::run().map_or_else(|fault| said(&fault), |code| code == ExitCode::SUCCESS),
+        StepAction::Tidy => StepStatus::of(
+            tidy::run().map_or_else(|fault| report_error(&fault), |code| code == ExitCode::SUCCESS),
         ),
-        Work::Instructions => match instructions::check() {
-            Ok(Checked::Compared { held, broken }) => {
-                counts = Counts { passed: held, failed: broken, skipped: 0 };
-                Verdict::of(broken == 0)
+        StepAction::Instructions => match instructions::check() {
+            Ok(InstructionCheck::Compared { held, broken }) => {
+                counts = TestCounts { passed: held, failed: broken, skipped: 0 };
+                StepStatus::of(broken == 0)
             }
-            Ok(Checked::Skipped(why)) => {
+            Ok(InstructionCheck::Skipped(why)) => {
                 counts.skipped = 1;
-                Verdict::Skipped(why)
+                StepStatus::Skipped(why)
             }
-            Err(fault) => Verdict::of(said(&fault)),
+            Err(fault) => StepStatus::of(report_error(&fault)),
         },
-        Work::Cargo(arguments) => {
-            Verdict::of(steps::cargo(arguments, options, skipped_log, &mut counts)?)
+        StepAction::Cargo(arguments) => {
+            StepStatus::of(steps::cargo(arguments, options, skipped_log, &mut counts)?)
         }
     };
     let took = start.elapsed();
     let line = format!("{} ({})", step.title, duration(took));
     match &verdict {
-        Verdict::Passed => output::good(&line),
-        Verdict::Failed => output::bad(&line),
-        Verdict::Skipped(why) => output::warning(&skipped_line(step.title, why)),
+        StepStatus::Passed => output::good(&line),
+        StepStatus::Failed => output::bad(&line),
+        StepStatus::Skipped(why) => output::warning(&skipped_line(step.title, why)),
     }
-    Ok(Outcome { title: step.title, verdict, counts, took })
+    Ok(StepOutcome { title: step.title, verdict, counts, took })
 }
 
-/// Says why a step could not be carried out; it has not passed.
-fn said(fault: &Fault) -> bool {
+/// Prints an error that prevented a step from running. Returns false, since the step failed.
+fn report_error(fault: &Fault) -> bool {
     output::bad(&fault.to_string());
     false
 }
 
-/// As the tests say it.
+/// Formats a skipped step like a skipped test.
 fn skipped_line(title: &str, why: &str) -> String {
     format!("SKIPPED: {title}: {why}")
 }
 
-/// What tests wrote that cannot run on this machine.
+/// Reads the lines that skipped tests wrote to the log.
 fn skipped_lines(log: &Path) -> Vec<String> {
     fs::read_to_string(log)
         .unwrap_or_default()
@@ -113,18 +118,18 @@ fn skipped_lines(log: &Path) -> Vec<String> {
         .collect()
 }
 
-fn summarize(outcomes: &[Outcome], skipped: &[String]) -> ExitCode {
+fn summarize(outcomes: &[StepOutcome], skipped: &[String]) -> ExitCode {
     output::heading("Summary");
-    let row = |outcome: &Outcome| {
-        let tests = if outcome.counts == Counts::default() {
+    let row = |outcome: &StepOutcome| {
+        let tests = if outcome.counts == TestCounts::default() {
             String::new()
         } else {
             outcome.counts.to_string()
         };
         let result = match outcome.verdict {
-            Verdict::Passed => "ok",
-            Verdict::Failed => "FAILED",
-            Verdict::Skipped(_) => "SKIPPED",
+            StepStatus::Passed => "ok",
+            StepStatus::Failed => "FAILED",
+            StepStatus::Skipped(_) => "SKIPPED",
         };
         vec![outcome.title.to_owned(), result.to_owned(), duration(outcome.took), tests]
     };
@@ -137,25 +142,26 @@ fn summarize(outcomes: &[Outcome], skipped: &[String]) -> ExitCode {
         output::line(line);
     }
     for outcome in outcomes {
-        if let Verdict::Skipped(why) = &outcome.verdict {
+        if let StepStatus::Skipped(why) = &outcome.verdict {
             output::line(&skipped_line(outcome.title, why));
         }
     }
     output::line(&total(outcomes, skipped.len()).to_string());
-    if outcomes.iter().all(|outcome| outcome.verdict != Verdict::Failed) {
+    if outcomes.iter().all(|outcome| outcome.verdict != StepStatus::Failed) {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
     }
 }
 
-/// The sum of all steps. A step that failed without a failed test (lints, a build, a crash) counts as one failure, and a test that
-/// said it cannot run here counts as skipped, though its runner calls it passed.
-fn total(outcomes: &[Outcome], skipped: usize) -> Counts {
-    let mut sum = Counts::default();
+/// Sums the counts of all steps. A step that failed without a failed test (lints, build errors,
+/// crashes) counts as one failure. A test that skipped itself counts as skipped, although the test
+/// runner reports it as passed.
+fn total(outcomes: &[StepOutcome], skipped: usize) -> TestCounts {
+    let mut sum = TestCounts::default();
     for outcome in outcomes {
         sum += outcome.counts;
-        if outcome.verdict == Verdict::Failed && outcome.counts.failed == 0 {
+        if outcome.verdict == StepStatus::Failed && outcome.counts.failed == 0 {
             sum.failed += 1;
         }
     }
@@ -168,32 +174,32 @@ fn total(outcomes: &[Outcome], skipped: usize) -> Counts {
 mod tests {
     use super::*;
 
-    fn outcome(passed: bool, counts: Counts) -> Outcome {
-        Outcome { title: "x", verdict: Verdict::of(passed), counts, took: Duration::ZERO }
+    fn outcome(passed: bool, counts: TestCounts) -> StepOutcome {
+        StepOutcome { title: "x", verdict: StepStatus::of(passed), counts, took: Duration::ZERO }
     }
 
     #[test]
-    fn red_is_never_nothing_failed() {
-        let good = outcome(true, Counts { passed: 10, failed: 0, skipped: 1 });
-        let lints = outcome(false, Counts::default());
-        let tests = outcome(false, Counts { passed: 3, failed: 2, skipped: 0 });
+    fn a_failed_step_counts_at_least_one_failure() {
+        let good = outcome(true, TestCounts { passed: 10, failed: 0, skipped: 1 });
+        let lints = outcome(false, TestCounts::default());
+        let tests = outcome(false, TestCounts { passed: 3, failed: 2, skipped: 0 });
         assert_eq!(total(&[good, lints, tests], 4).to_string(), "9 passed, 3 failed, 5 skipped");
     }
 
     #[test]
     fn a_step_that_cannot_run_is_counted_and_fails_nothing() {
-        let skipped = Counts { passed: 0, failed: 0, skipped: 1 };
-        let step = Outcome {
+        let skipped = TestCounts { passed: 0, failed: 0, skipped: 1 };
+        let step = StepOutcome {
             title: "x",
-            verdict: Verdict::Skipped("no valgrind".into()),
+            verdict: StepStatus::Skipped("no valgrind".into()),
             counts: skipped,
             took: Duration::ZERO,
         };
-        let good = outcome(true, Counts { passed: 10, failed: 0, skipped: 0 });
+        let good = outcome(true, TestCounts { passed: 10, failed: 0, skipped: 0 });
         assert_eq!(total(&[good, step], 2).to_string(), "8 passed, 0 failed, 3 skipped");
-        let step = Outcome {
+        let step = StepOutcome {
             title: "x",
-            verdict: Verdict::Skipped("no valgrind".into()),
+            verdict: StepStatus::Skipped("no valgrind".into()),
             counts: skipped,
             took: Duration::ZERO,
         };
@@ -202,9 +208,12 @@ mod tests {
 
     #[test]
     fn a_failed_step_fails_the_command() {
-        assert_eq!(summarize(&[outcome(true, Counts::default())], &[]), ExitCode::SUCCESS);
+        assert_eq!(summarize(&[outcome(true, TestCounts::default())], &[]), ExitCode::SUCCESS);
         assert_eq!(
-            summarize(&[outcome(true, Counts::default()), outcome(false, Counts::default())], &[]),
+            summarize(
+                &[outcome(true, TestCounts::default()), outcome(false, TestCounts::default())],
+                &[]
+            ),
             ExitCode::FAILURE
         );
     }

@@ -1,12 +1,14 @@
-//! `cargo xtask tidy`: the rules of the house that no compiler checks.
+//! `cargo xtask tidy`: checks the project conventions that the compiler cannot.
 //!
-//! Each rule is a pure function from texts to findings and has tests with planted faults; only this file reads the disk and asks cargo.
+//! Each rule is a pure function from file contents to findings, and is tested with deliberate
+//! violations. Only this file reads the disk and runs cargo.
 
 mod crate_edges;
 mod crate_names;
 mod file_shape;
 mod licences;
 mod proofs;
+mod prose;
 mod words;
 
 use crate::fault::Fault;
@@ -16,15 +18,15 @@ use std::fs;
 use std::path::Path;
 use std::process::{ExitCode, Stdio};
 
-/// Folders that hold nothing of ours.
+/// Folders that contain no project sources.
 const SKIPPED: [&str; 3] = ["target", ".git", "node_modules"];
-/// Longer files are data, not text to be read.
+/// Larger files are treated as data and are not checked.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 
 /// A text file of the project.
 #[derive(Clone, Debug)]
 pub(crate) struct SourceFile {
-    /// From the root, with `/`.
+    /// The path relative to the workspace root, separated by `/`.
     pub(crate) path: String,
     pub(crate) text: String,
 }
@@ -35,11 +37,11 @@ impl SourceFile {
     }
 }
 
-/// A rule that is broken, or nearly.
+/// A rule violation or warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     path: String,
-    /// 0 if it is about the file as a whole.
+    /// The one-based line number, or 0 for the whole file.
     line: usize,
     what: String,
     only_a_warning: bool,
@@ -65,7 +67,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Checks every rule and prints what is broken.
+/// Checks all rules and prints the findings.
 pub(crate) fn run() -> Result<ExitCode, Fault> {
     let root = target::workspace_root();
     let mut files = Vec::new();
@@ -81,10 +83,10 @@ pub(crate) fn run() -> Result<ExitCode, Fault> {
         }
     }
     if broken == 0 {
-        output::good(&format!("tidy: {} files keep the rules", files.len()));
+        output::good(&format!("tidy: {} files passed", files.len()));
         return Ok(ExitCode::SUCCESS);
     }
-    output::bad(&format!("tidy: {broken} faults"));
+    output::bad(&format!("tidy: {broken} violations"));
     Ok(ExitCode::FAILURE)
 }
 
@@ -94,6 +96,7 @@ fn check_texts(files: &[SourceFile]) -> Vec<Finding> {
         findings.extend(crate_names::check(file));
         findings.extend(file_shape::check(file));
         findings.extend(words::check(file));
+        findings.extend(prose::check(file));
         findings.extend(proofs::check(file));
     }
     findings
@@ -115,7 +118,7 @@ fn check_licences(root: &Path, files: &[SourceFile]) -> Result<Vec<Finding>, Fau
         if packages.len() < names.len() {
             let left = names.len() - packages.len();
             output::line(&format!(
-                "{}: {left} crates are for other platforms and not on this machine; their licences are not looked at",
+                "{}: skipped the licences of {left} crates for other platforms",
                 lock.path
             ));
         }
@@ -124,10 +127,11 @@ fn check_licences(root: &Path, files: &[SourceFile]) -> Result<Vec<Finding>, Fau
     Ok(findings)
 }
 
-/// Asks cargo about the crates of a lock file: offline if what is downloaded is enough, if need be for this platform only.
+/// Runs `cargo metadata`. Tries offline for all platforms, then offline for this platform, then
+/// online.
 fn metadata(manifest: &Path) -> Result<Vec<u8>, Fault> {
     let host = build::host_triple()
-        .ok_or_else(|| Fault::new("cargo does not say what platform this is"))?;
+        .ok_or_else(|| Fault::new("cannot determine the host platform with `cargo -vV`"))?;
     let filter = ["--filter-platform", host.as_str()];
     let ways: [&[&str]; 3] = [&["--offline"], &["--offline", filter[0], filter[1]], &filter];
     let mut words = String::new();
@@ -155,12 +159,12 @@ fn collect(folder: &Path, prefix: &str, files: &mut Vec<SourceFile>) -> Result<(
     for entry in entries {
         let path = entry.path();
         let metadata =
-            fs::symlink_metadata(&path).map_err(|cause| Fault::at("look at", &path, cause))?;
+            fs::symlink_metadata(&path).map_err(|cause| Fault::at("inspect", &path, cause))?;
         let Ok(name) = entry.file_name().into_string() else {
             continue;
         };
         let relative = if prefix.is_empty() { name.clone() } else { format!("{prefix}/{name}") };
-        // In a worktree of git, `.git` is a file.
+        // Match by name only, because `.git` is a file in a git worktree.
         if SKIPPED.contains(&name.as_str()) {
             continue;
         }
@@ -168,7 +172,7 @@ fn collect(folder: &Path, prefix: &str, files: &mut Vec<SourceFile>) -> Result<(
             collect(&path, &relative, files)?;
         } else if metadata.is_file() && metadata.len() <= TEXT_BYTES_MAX {
             let bytes = fs::read(&path).map_err(|cause| Fault::at("read", &path, cause))?;
-            // What is not UTF-8 is a picture or an archive.
+            // Skip binary files such as images and archives.
             if let Ok(text) = String::from_utf8(bytes) {
                 files.push(SourceFile { path: relative, text });
             }
@@ -194,7 +198,7 @@ mod tests {
 
     #[test]
     fn build_output_is_not_looked_at() {
-        let root = tempfile::tempdir().expect("a temporary folder can be made");
+        let root = tempfile::tempdir().expect("a temporary folder can be created");
         for path in ["target/x.rs", "src/a.rs", ".git/config", "src/deep/b.rs"] {
             let path = root.path().join(path);
             fs::create_dir_all(path.parent().expect("it has one")).expect("the folder is writable");

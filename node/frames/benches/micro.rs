@@ -1,6 +1,6 @@
-//! Microbenchmarks of the frames between nodes: a shard of a whole chunk and its request, to bytes and back, and the header alone.
+//! Microbenchmarks for encoding and decoding shard frames and shard headers.
 //!
-//! The bytes go to memory; what TLS and the network add is not in here.
+//! Frames are written to memory, so the results exclude the cost of TLS and the network.
 
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -17,9 +17,9 @@ use skep_placement::profile::Code;
 use std::hint::black_box;
 use std::process::ExitCode;
 
-/// A shard of a whole chunk under 4+2.
+/// The shard size of a full chunk with a 4+2 code.
 const SHARD_BYTES: usize = CHUNK_LENGTH_BYTES_MAX / 4;
-/// One alone is too few instructions to tell anything.
+/// Headers per iteration. A single one takes too few instructions to measure.
 const HEADERS: u64 = 1_000;
 
 fn main() -> ExitCode {
@@ -34,7 +34,7 @@ fn encode_case() -> Case {
             stream.clear();
             let written =
                 write_frame(&mut stream, black_box(&reply), black_box(&payload)).now_or_never();
-            written.expect("memory takes all at once").expect("memory does not fail");
+            written.expect("writing to memory never blocks").expect("memory does not fail");
             black_box(&stream);
         }
     })
@@ -44,12 +44,12 @@ fn decode_case() -> Case {
     Case::repeated("frames/decode", Amount::Bytes(SHARD_BYTES as u64), || {
         let mut stream = Vec::new();
         let written = write_frame(&mut stream, &reply(), &payload()).now_or_never();
-        written.expect("memory takes all at once").expect("memory does not fail");
+        written.expect("writing to memory never blocks").expect("memory does not fail");
         move || {
             let mut unread = black_box(stream.as_slice());
             let read = read_frame::<_, Reply>(&mut unread)
                 .now_or_never()
-                .expect("memory gives all at once");
+                .expect("reading from memory never blocks");
             black_box(read.expect("memory does not fail").expect("there is a frame"));
         }
     })
@@ -71,13 +71,13 @@ fn header_from_wire_case() -> Case {
         let shard: Shard = header_to_wire(&header());
         move || {
             for _ in 0..HEADERS {
-                black_box(header_from_wire(Some(*black_box(&shard))).expect("it is a header"));
+                black_box(header_from_wire(Some(*black_box(&shard))).expect("the header is valid"));
             }
         }
     })
 }
 
-/// What a device answers to who reads a whole shard.
+/// Returns a device's reply to a read of a whole shard.
 fn reply() -> Reply {
     let checksums = (0..16).map(|block: u32| block.wrapping_mul(0x9E37_79B9)).collect();
     Reply {
@@ -99,7 +99,7 @@ fn header() -> ShardHeader {
         chunk: ChunkId(instance),
         instance,
         shard: 2,
-        code: Code::new(4, 2).expect("it is a code"),
+        code: Code::new(4, 2).expect("4+2 is a valid code"),
         began: Stamp(1_700_000_000_000_000),
         pg: PgId { pool: PoolId(7), index: 8 },
         epoch: Epoch(9),

@@ -1,4 +1,5 @@
-//! Length-prefixed frames: header length, payload length (both big-endian u32), header (protobuf), payload (raw).
+//! Length-prefixed frames: header length, payload length (both big-endian u32), header (protobuf),
+//! payload (raw).
 //!
 //! Invariant: lengths are checked against their limits before anything is allocated.
 
@@ -11,10 +12,10 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::limits::HEADER_LENGTH_BYTES_MAX;
 
-/// Writes one frame and flushes.
+/// Writes one frame and flushes the writer.
 ///
 /// # Errors
-/// What the connection says, or `InvalidInput` for a frame over its limits.
+/// Any I/O error from the connection, or `InvalidInput` if the frame exceeds its size limits.
 pub async fn write_frame<W, M>(writer: &mut W, header: &M, payload: &Bytes) -> io::Result<()>
 where
     W: AsyncWrite + Unpin + Send,
@@ -39,10 +40,11 @@ where
     writer.flush().await
 }
 
-/// Reads one frame; `None` when the peer closed the connection between two frames.
+/// Reads one frame. Returns `None` if the peer closed the connection between frames.
 ///
 /// # Errors
-/// What the connection says; `InvalidData` for a frame over its limits or with a malformed header.
+/// Any I/O error from the connection, or `InvalidData` if the frame exceeds its size limits or has
+/// a malformed header.
 pub async fn read_frame<R, M>(reader: &mut R) -> io::Result<Option<(M, Bytes)>>
 where
     R: AsyncRead + Unpin + Send,
@@ -105,7 +107,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_closed_connection_is_an_end_and_half_a_frame_is_not() {
+    async fn eof_is_an_error_only_inside_a_frame() {
         let (near, mut far) = tokio::io::duplex(64);
         drop(near);
         assert!(read_frame::<_, wire::Reply>(&mut far).await.unwrap().is_none());

@@ -1,8 +1,15 @@
-//! The frames that nodes exchange about shards: how they stand in a stream, the messages in them, and what these say of a shard.
+//! The wire format that Skep nodes use to transfer shards.
 //!
-//! It opens no connection and no file, and needs no RocksDB, so that its instructions can be counted.
+//! - [`frame`] reads and writes length-prefixed frames: a protobuf header and a raw payload.
+//! - [`wire`] contains the generated protobuf messages.
+//! - [`shard`] defines the key and the header of a shard.
+//! - [`messages`] converts between those types and the messages.
 //!
-//! Invariant: lengths that a peer sent are checked before anything is allocated, its headers before they become a [`shard::ShardHeader`].
+//! This crate opens no connections or files and does not depend on RocksDB, so microbenchmarks can
+//! count its instructions in isolation.
+//!
+//! Invariant: lengths from a peer are checked before anything is allocated, and headers are
+//! validated before they become a [`shard::ShardHeader`].
 
 pub mod frame;
 pub mod limits;

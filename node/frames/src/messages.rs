@@ -1,4 +1,4 @@
-//! Between wire messages and what they say of shards; what a peer sent is checked here.
+//! Converts between wire messages and shard types, and validates input from peers.
 
 use skep_placement::ids::{
     BootNumber, ChunkId, DatasourceId, Epoch, InstanceId, NodeId, PgId, PoolId, Stamp,
@@ -8,7 +8,7 @@ use skep_placement::profile::Code;
 use crate::shard::{ShardHeader, ShardKey};
 use crate::wire;
 
-/// A message that names no shard.
+/// The error for a message with a missing or invalid field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the message is malformed: {0}")]
 pub struct Malformed(pub &'static str);
@@ -23,36 +23,36 @@ impl From<Malformed> for wire::Reply {
     }
 }
 
-/// The name of a shard as a message.
+/// Converts a shard key to its wire form.
 pub fn name_to_wire(key: ShardKey) -> wire::ShardName {
     wire::ShardName { instance: Some(instance_to_wire(key.instance)), index: u32::from(key.shard) }
 }
 
-/// The name of a shard from a message.
+/// Parses a shard key from its wire form.
 ///
 /// # Errors
-/// [`Malformed`] for an index over 255, or no name.
+/// [`Malformed`] if the name is missing or its index exceeds 255.
 pub fn name_from_wire(name: Option<wire::ShardName>) -> Result<ShardKey, Malformed> {
-    let name = name.ok_or(Malformed("it names no shard"))?;
+    let name = name.ok_or(Malformed("the shard name is missing"))?;
     Ok(ShardKey { instance: instance_from_wire(name.instance)?, shard: index(name.index)? })
 }
 
-/// An instance id as a message.
+/// Converts an instance id to its wire form.
 pub fn instance_to_wire(instance: InstanceId) -> wire::InstanceId {
     wire::InstanceId { node: instance.node.0, boot: instance.boot.0, counter: instance.counter }
 }
 
-/// An instance id from a message.
+/// Parses an instance id from its wire form.
 ///
 /// # Errors
-/// [`Malformed`] if there is none.
+/// [`Malformed`] if the id is missing.
 pub fn instance_from_wire(instance: Option<wire::InstanceId>) -> Result<InstanceId, Malformed> {
     let wire::InstanceId { node, boot, counter } =
-        instance.ok_or(Malformed("it names no instance"))?;
+        instance.ok_or(Malformed("the instance id is missing"))?;
     Ok(InstanceId { node: NodeId(node), boot: BootNumber(boot), counter })
 }
 
-/// What is stored of a shard, as a message.
+/// Converts a shard header to its wire form.
 pub fn header_to_wire(header: &ShardHeader) -> wire::Shard {
     wire::Shard {
         datasource: header.datasource.0,
@@ -71,16 +71,17 @@ pub fn header_to_wire(header: &ShardHeader) -> wire::Shard {
     }
 }
 
-/// What is stored of a shard, from a message.
+/// Parses a shard header from its wire form.
 ///
 /// # Errors
-/// [`Malformed`] for anything that is no shard's header.
+/// [`Malformed`] if the header is missing or invalid.
 pub fn header_from_wire(shard: Option<wire::Shard>) -> Result<ShardHeader, Malformed> {
     let shard = shard.ok_or(Malformed("it has no shard header"))?;
-    let part =
-        |number: u32| u8::try_from(number).map_err(|_large| Malformed("its code is not one"));
+    let part = |number: u32| {
+        u8::try_from(number).map_err(|_large| Malformed("its erasure code is invalid"))
+    };
     let code = Code::new(part(shard.code_data)?, part(shard.code_parity)?)
-        .map_err(|_invalid| Malformed("its code is not one"))?;
+        .map_err(|_invalid| Malformed("its erasure code is invalid"))?;
     let header = ShardHeader {
         datasource: DatasourceId(shard.datasource),
         chunk: ChunkId(instance_from_wire(shard.chunk)?),
@@ -96,7 +97,7 @@ pub fn header_from_wire(shard: Option<wire::Shard>) -> Result<ShardHeader, Malfo
     };
     match header.fault() {
         None => Ok(header),
-        Some(_fault) => Err(Malformed("its shard header contradicts itself")),
+        Some(_fault) => Err(Malformed("its shard header is inconsistent")),
     }
 }
 

@@ -1,7 +1,7 @@
-//! What is known of a shard beside its bytes.
+//! The key and the metadata of a shard.
 //!
-//! Invariant: a [`ShardHeader`] that passed [`ShardHeader::fault`] has a shard index below k+m and between 1 and
-//! `PAYLOAD_BYTES_MAX` payload bytes, so that its checksum table has a known, bounded length.
+//! Invariant: a [`ShardHeader`] that passes [`ShardHeader::fault`] has a shard index below k+m and
+//! a payload of 1 to `PAYLOAD_BYTES_MAX` bytes, so its checksum table has a known, bounded length.
 
 use std::fmt;
 
@@ -11,17 +11,17 @@ use skep_placement::profile::Code;
 
 use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 
-/// Names one shard of one instance.
+/// Identifies one shard of one instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardKey {
     /// The instance it belongs to.
     pub instance: InstanceId,
-    /// Its place in the code, from 0; data shards come first.
+    /// The zero-based index in the erasure code. Data shards come first.
     pub shard: u8,
 }
 
 impl ShardKey {
-    /// What its checksums are seeded with.
+    /// Returns the address that seeds the shard's checksums.
     pub fn address(self) -> ShardAddress {
         ShardAddress { instance: self.instance, index: self.shard }
     }
@@ -33,24 +33,24 @@ impl fmt::Display for ShardKey {
     }
 }
 
-/// What is stored of a shard beside its bytes.
+/// The metadata stored with a shard's payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardHeader {
-    /// Whose chunk it is.
+    /// The datasource that owns the chunk.
     pub datasource: DatasourceId,
-    /// The chunk that the instance is a stored form of.
+    /// The chunk that the instance encodes.
     pub chunk: ChunkId,
     /// The instance it belongs to.
     pub instance: InstanceId,
-    /// Its place in the code, from 0.
+    /// The zero-based index in the erasure code.
     pub shard: u8,
-    /// The code of the instance.
+    /// The erasure code of the instance.
     pub code: Code,
-    /// When the gateway began the instance, by its clock.
+    /// The time when the gateway started writing the instance, by the gateway's clock.
     pub began: Stamp,
     /// The placement group it was written for.
     pub pg: PgId,
-    /// The epoch of the group the writer went by.
+    /// The epoch of the placement group as known to the writer.
     pub epoch: Epoch,
     /// Length of the chunk in bytes, before encryption.
     pub plaintext_length: u32,
@@ -60,32 +60,32 @@ pub struct ShardHeader {
     pub key_version: Option<u32>,
 }
 
-/// Why a header describes no shard.
+/// The reason why a shard header is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderFault {
     /// The index is not below k+m.
     #[error("its index is not below the number of shards of its code")]
     ShardIndex,
-    /// Nothing to store.
+    /// The payload length is zero.
     #[error("its payload is empty")]
     PayloadEmpty,
-    /// More than a chunk can be.
+    /// The payload is longer than any chunk can be.
     #[error("its payload is longer than {PAYLOAD_BYTES_MAX} bytes")]
     PayloadTooLong,
 }
 
 impl ShardHeader {
-    /// The name of the shard.
+    /// Returns the shard's key.
     pub fn key(&self) -> ShardKey {
         ShardKey { instance: self.instance, shard: self.shard }
     }
 
-    /// Number of 64 KiB blocks of the payload; the last may be shorter.
+    /// Returns the number of 64 KiB blocks in the payload. The last block may be shorter.
     pub fn blocks(&self) -> u32 {
         self.payload_length.div_ceil(BLOCK_BYTES)
     }
 
-    /// Says why this describes no shard, if it doesn't.
+    /// Validates the header. Returns `None` if it is valid.
     pub fn fault(&self) -> Option<HeaderFault> {
         if self.shard >= self.code.total() {
             Some(HeaderFault::ShardIndex)

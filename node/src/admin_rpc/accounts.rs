@@ -1,9 +1,10 @@
-//! Users and their personal access tokens. The use cases decide; a lost administrator's password comes back this way.
+//! Admin calls for users and their personal access tokens, including the reset of a lost
+//! administrator password. The rules are in the use cases.
 
 use std::time::Duration;
 
 use skep_api::auth::secret::Secret;
-use skep_api::service::identity::{UserChange, UserRequest};
+use skep_api::service::identity::{PasswordReset, UserChange, UserRequest};
 use skep_api::service::sessions::TokenRequest;
 use skep_placement::ids::RecordId;
 use tonic::Status;
@@ -14,12 +15,12 @@ use super::wire::{
     DeleteUserRequest, ListTokensReply, ListTokensRequest, ListUsersReply, ListUsersRequest,
     SetPasswordReply, SetPasswordRequest, User,
 };
-use super::{AdminParts, Call, status};
+use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
     pub(super) async fn list_users(
         &self,
-        call: Call,
+        call: AdminCall,
         request: ListUsersRequest,
     ) -> Result<ListUsersReply, Status> {
         let users =
@@ -41,7 +42,7 @@ impl AdminParts {
 
     pub(super) async fn create_user(
         &self,
-        call: Call,
+        call: AdminCall,
         request: CreateUserRequest,
     ) -> Result<CreateUserReply, Status> {
         let wanted = UserRequest {
@@ -63,7 +64,7 @@ impl AdminParts {
 
     pub(super) async fn change_user(
         &self,
-        call: Call,
+        call: AdminCall,
         request: ChangeUserRequest,
     ) -> Result<ChangeUserReply, Status> {
         let change = UserChange {
@@ -76,13 +77,13 @@ impl AdminParts {
         };
         let service = self.app.service();
         let changed =
-            service.change_user(call.proof()?, (&request.login, change), &call.context).await;
+            service.change_user(call.proof()?, &request.login, change, &call.context).await;
         changed.map(|()| ChangeUserReply {}).map_err(status)
     }
 
     pub(super) async fn delete_user(
         &self,
-        call: Call,
+        call: AdminCall,
         request: DeleteUserRequest,
     ) -> Result<DeleteUserReply, Status> {
         let deleted = self
@@ -95,21 +96,22 @@ impl AdminParts {
 
     pub(super) async fn set_password(
         &self,
-        call: Call,
+        call: AdminCall,
         request: SetPasswordRequest,
     ) -> Result<SetPasswordReply, Status> {
         let app = &self.app;
-        let wanted = (&call.view, request.login.as_str(), Secret::new(request.password));
+        let wanted =
+            PasswordReset { login: &request.login, password: Secret::new(request.password) };
         let set = app
             .service()
-            .reset_password(call.proof()?, app.authenticator(), wanted, &call.context)
+            .reset_password(call.proof()?, app.authenticator(), &call.view, wanted, &call.context)
             .await;
         set.map(|()| SetPasswordReply {}).map_err(status)
     }
 
     pub(super) async fn list_tokens(
         &self,
-        call: Call,
+        call: AdminCall,
         request: ListTokensRequest,
     ) -> Result<ListTokensReply, Status> {
         let user = user_id(&call, &request.login)?;
@@ -127,7 +129,7 @@ impl AdminParts {
 
     pub(super) async fn create_token(
         &self,
-        call: Call,
+        call: AdminCall,
         request: CreateTokenRequest,
     ) -> Result<CreateTokenReply, Status> {
         let user = user_id(&call, &request.login)?;
@@ -141,7 +143,7 @@ impl AdminParts {
         let made = self
             .app
             .service()
-            .create_token_for(call.proof()?, &call.view, (user, wanted), &call.context)
+            .create_token_for(call.proof()?, &call.view, user, wanted, &call.context)
             .await;
         let made = made.map_err(status)?;
         let expires_at = made.expires_at.map_or(0, |stamp| stamp.0);
@@ -154,11 +156,11 @@ impl AdminParts {
 
     pub(super) async fn delete_token(
         &self,
-        call: Call,
+        call: AdminCall,
         request: DeleteTokenRequest,
     ) -> Result<DeleteTokenReply, Status> {
         let token: RecordId = request.id.parse().map_err(|_no_id| {
-            Status::invalid_argument(format!("`{}` is no id of a token", request.id))
+            Status::invalid_argument(format!("`{}` is not a valid token id", request.id))
         })?;
         let deleted =
             self.app.service().delete_any_token(call.proof()?, token, &call.context).await;
@@ -166,14 +168,14 @@ impl AdminParts {
     }
 }
 
-fn user_id(call: &Call, login: &str) -> Result<RecordId, Status> {
+fn user_id(call: &AdminCall, login: &str) -> Result<RecordId, Status> {
     let user = call.view.user_by_login(login).map_err(|error| status(error.into()))?;
     let user = user.ok_or_else(|| Status::not_found(format!("there is no user {login}")))?;
     RecordId::try_from(user.id.as_ref())
         .map_err(|_no_id| Status::internal("a user's record has no id"))
 }
 
-/// An id as a UUID.
+/// Formats an id as a UUID, or returns an empty string if it is malformed.
 pub(super) fn shown(id: &[u8]) -> String {
     RecordId::try_from(id).map_or_else(|_no_id| String::new(), |id| id.to_string())
 }

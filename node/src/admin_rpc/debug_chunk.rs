@@ -1,28 +1,28 @@
-//! Where the shards of a chunk lie: what the record says, and what each device says when it is asked now.
+//! Reports where a chunk's shards are recorded to be, and what each device actually holds.
 
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId, PoolId};
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::timeout;
 use tonic::Status;
 
 use super::storage::code;
 use super::wire::{Chunk, DebugChunkReply, DebugChunkRequest, Shard};
-use super::{AdminParts, Call, status};
+use super::{AdminCall, AdminParts, status};
 use crate::chunk_io::{instance_id, instance_record};
 use crate::cluster_map::ClusterMap;
 use crate::device_store::ShardKey;
 
-/// How long a device is waited for.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// The timeout for a device's response.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const CHUNKS_DEFAULT: u32 = 16;
 const CHUNKS_MAX: u32 = 1_024;
 
 impl AdminParts {
     pub(super) async fn debug_chunk(
         &self,
-        call: Call,
+        call: AdminCall,
         request: DebugChunkRequest,
     ) -> Result<DebugChunkReply, Status> {
         let datasource = call
@@ -41,37 +41,40 @@ impl AdminParts {
         let map = self.maps.current();
         let mut chunks = Vec::with_capacity(found.chunks.len());
         for (chunk, record) in &found.chunks {
-            chunks.push(self.look_at(&map, *chunk, record).await);
+            chunks.push(self.inspect_chunk(&map, *chunk, record).await);
         }
         Ok(DebugChunkReply { subject: found.subject, chunks, more: found.more })
     }
 
-    async fn one_chunk(&self, call: &Call, group: GroupId, text: &str) -> Result<Found, Status> {
+    async fn one_chunk(
+        &self,
+        call: &AdminCall,
+        group: GroupId,
+        text: &str,
+    ) -> Result<ChunkListing, Status> {
         let no_id = |_no_id| {
             Status::invalid_argument(format!(
-                "`{text}` is no chunk id: three numbers with dots, such as 1.4.72"
+                "`{text}` is not a chunk id: expected NODE.BOOT.COUNTER, such as 1.4.72"
             ))
         };
         let chunk: ChunkId = text.parse().map_err(no_id)?;
         let query = meta::ChunkQuery { chunk: Some(instance_record(chunk.0)) };
         match self.ask(call, group, meta::query::What::Chunk(query)).await? {
-            Some(meta::answer::What::Chunk(record)) => Ok(Found {
+            Some(meta::answer::What::Chunk(record)) => Ok(ChunkListing {
                 subject: format!("chunk {chunk}"),
                 chunks: vec![(chunk, record)],
                 more: false,
             }),
-            _absent => {
-                Err(Status::not_found(format!("no content of the datasource has a chunk {chunk}")))
-            }
+            _absent => Err(Status::not_found(format!("the datasource has no chunk {chunk}"))),
         }
     }
 
     async fn chunks_of_file(
         &self,
-        call: &Call,
+        call: &AdminCall,
         group: GroupId,
         request: &DebugChunkRequest,
-    ) -> Result<Found, Status> {
+    ) -> Result<ChunkListing, Status> {
         let names: Vec<String> =
             request.path.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
         let path = meta::EntryPath { base: bytes::Bytes::from_static(&[0; 16]), names };
@@ -92,7 +95,7 @@ impl AdminParts {
                 let chunks = answer.chunks.into_iter().filter_map(|placed| {
                     Some((ChunkId(instance_id(placed.chunk.as_ref()?)), placed.record?))
                 });
-                Ok(Found { subject, chunks: chunks.collect(), more: answer.more })
+                Ok(ChunkListing { subject, chunks: chunks.collect(), more: answer.more })
             }
             _absent => Err(Status::not_found(format!(
                 "there is no file {} in datasource {}",
@@ -103,7 +106,7 @@ impl AdminParts {
 
     async fn ask(
         &self,
-        call: &Call,
+        call: &AdminCall,
         group: GroupId,
         what: meta::query::What,
     ) -> Result<Option<meta::answer::What>, Status> {
@@ -114,12 +117,17 @@ impl AdminParts {
         Ok(answer.map_err(|error| status(error.into()))?.what)
     }
 
-    async fn look_at(&self, map: &ClusterMap, chunk: ChunkId, record: &meta::ChunkRecord) -> Chunk {
+    async fn inspect_chunk(
+        &self,
+        map: &ClusterMap,
+        chunk: ChunkId,
+        record: &meta::ChunkRecord,
+    ) -> Chunk {
         let instance = record.instance.as_ref().map(instance_id).unwrap_or_default();
         let devices = map.devices_of(&chunk, record);
         let looks = devices.iter().zip(0_u8..).map(|(device, index)| {
             let key = ShardKey { instance, shard: index };
-            self.look_at_shard(map, *device, key, record.missing)
+            self.inspect_shard(map, *device, key, record.missing)
         });
         let shards = futures_util::future::join_all(looks).await;
         Chunk {
@@ -144,14 +152,14 @@ impl AdminParts {
         }
     }
 
-    async fn look_at_shard(
+    async fn inspect_shard(
         &self,
         map: &ClusterMap,
         device: DeviceId,
         key: ShardKey,
         missing: u32,
     ) -> Shard {
-        let asked = timeout(PATIENCE, self.transport.stat(device, key)).await;
+        let asked = timeout(PROBE_TIMEOUT, self.transport.stat(device, key)).await;
         let (found, length) = match asked {
             Ok(Ok(header)) => ("stored".to_owned(), u64::from(header.payload_length)),
             Ok(Err(crate::chunk_rpc::TransportError::NotFound(_))) => ("missing".to_owned(), 0),
@@ -159,7 +167,7 @@ impl AdminParts {
                 (format!("damaged: {why}"), 0)
             }
             Ok(Err(error)) => (error.to_string(), 0),
-            Err(_elapsed) => (format!("no answer within {PATIENCE:?}"), 0),
+            Err(_elapsed) => (format!("no answer within {PROBE_TIMEOUT:?}"), 0),
         };
         let node = map.view.device(device).map(|device| device.node);
         let record = node.and_then(|node| map.nodes.get(&node));
@@ -176,8 +184,8 @@ impl AdminParts {
     }
 }
 
-/// What the group says.
-struct Found {
+/// The chunk records returned by the datasource's group.
+struct ChunkListing {
     subject: String,
     chunks: Vec<(ChunkId, meta::ChunkRecord)>,
     more: bool,

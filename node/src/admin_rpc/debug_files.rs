@@ -1,4 +1,4 @@
-//! What lies in the files of this node: segments of its devices, segments of its log. Only looked at, never changed.
+//! Read-only inspection of this node's device segments and log segments.
 
 use std::fs;
 use std::io;
@@ -18,7 +18,7 @@ const RECORDS_DEFAULT: u32 = 1_000;
 const RECORDS_MAX: u32 = 100_000;
 const SEGMENT_SUFFIX: &str = ".seg";
 
-/// A file as the file system knows it.
+/// A file's length and allocated size.
 struct FileSize {
     path: PathBuf,
     name: String,
@@ -40,15 +40,15 @@ impl AdminParts {
         if devices.is_empty() {
             let ids: Vec<String> =
                 self.devices.iter().map(|(id, _folder)| id.to_string()).collect();
-            let sentence = format!(
+            let message = format!(
                 "node {} has no device {}; it has {}",
                 self.node,
                 request.device,
                 ids.join(", ")
             );
-            return Err(Status::not_found(sentence));
+            return Err(Status::not_found(message));
         }
-        on_files(move || {
+        run_blocking(move || {
             let mut reply = DebugSegmentReply::default();
             for (id, folder) in devices {
                 for file in segments(&folder)? {
@@ -93,7 +93,7 @@ impl AdminParts {
         let replicas = replicas.collect();
         let folder = self.log_folder.clone();
         let files =
-            on_files(move || files_in(&folder).map_err(|error| unreadable(&folder, &error)))
+            run_blocking(move || files_in(&folder).map_err(|error| unreadable(&folder, &error)))
                 .await?;
         let files = files.into_iter().map(|file| LogFile {
             name: file.name,
@@ -104,7 +104,7 @@ impl AdminParts {
     }
 }
 
-async fn on_files<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Status> + Send + 'static,
 ) -> Result<T, Status> {
     tokio::task::spawn_blocking(work).await.map_err(|error| Status::internal(error.to_string()))?
@@ -133,7 +133,7 @@ fn files_in(folder: &Path) -> io::Result<Vec<FileSize>> {
     Ok(files)
 }
 
-/// The segment files of a device, wherever in its folder they lie.
+/// Lists the segment files in a device's folder and its direct subfolders.
 fn segments(folder: &Path) -> Result<Vec<FileSize>, Status> {
     let list = || -> io::Result<Vec<FileSize>> {
         let mut files = files_in(folder)?;
@@ -164,7 +164,7 @@ fn record_row(record: &InspectedRecord) -> SegmentRecord {
             offset: record.offset,
             length: 0,
             kind: "bad".to_owned(),
-            detail: format!("no record stands here{fault}"),
+            detail: format!("no valid record at this offset{fault}"),
         };
     };
     let shard = &header.shard;

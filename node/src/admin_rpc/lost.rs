@@ -1,25 +1,26 @@
-//! `skep node lost` and `skep device lost`: nobody waits any more for what is gone for ever.
+//! `skep node lost` and `skep device lost`: stop waiting for hardware that is permanently gone.
 //!
-//! Invariant: what answers is not lost. Its shards would still be good, and a node that is declared lost can never come back under its id.
+//! Invariant: a node or device that responds cannot be declared lost. Its shards would still be
+//! good, and a lost node can never return under the same id.
 
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::NodeId;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::timeout;
 use tonic::Status;
 
 use super::wire::{DeclareDeviceLostRequest, DeclareLostReply, DeclareNodeLostRequest};
-use super::{AdminParts, Call, status};
+use super::{AdminCall, AdminParts, status};
 use crate::chunk_rpc::wire::DeviceCondition;
 
-/// How long a node has time to show that it lives.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The time that a node has to respond to a ping.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl AdminParts {
     pub(super) async fn declare_node_lost(
         &self,
-        call: Call,
+        call: AdminCall,
         request: DeclareNodeLostRequest,
     ) -> Result<DeclareLostReply, Status> {
         let nodes = call.view.nodes().map_err(|error| status(error.into()))?;
@@ -27,11 +28,14 @@ impl AdminParts {
         let node =
             known.find(|node| node.name == request.node || node.id.to_string() == request.node);
         let node = node.ok_or_else(|| {
-            Status::not_found(format!("there is no node {}; `skep status` shows all", request.node))
+            Status::not_found(format!(
+                "there is no node {}; `skep status` lists all nodes",
+                request.node
+            ))
         })?;
         if self.devices_of(NodeId(node.id)).await.is_some() {
             return Err(Status::failed_precondition(format!(
-                "node {} answers, so it is not lost: stop it first if it is to go",
+                "node {} still answers, so it is not lost; to remove it, stop it first",
                 node.name
             )));
         }
@@ -50,7 +54,7 @@ impl AdminParts {
 
     pub(super) async fn declare_device_lost(
         &self,
-        call: Call,
+        call: AdminCall,
         request: DeclareDeviceLostRequest,
     ) -> Result<DeclareLostReply, Status> {
         let devices = call.view.devices().map_err(|error| status(error.into()))?;
@@ -59,14 +63,14 @@ impl AdminParts {
         });
         let device = device.ok_or_else(|| {
             Status::not_found(format!(
-                "there is no device {}; `skep status` shows all",
+                "there is no device {}; `skep status` lists all devices",
                 request.device
             ))
         })?;
         let answering = self.devices_of(NodeId(device.node)).await.unwrap_or_default();
         if answering.contains(&device.id) {
             return Err(Status::failed_precondition(format!(
-                "device {} answers, so it is not lost",
+                "device {} still answers, so it is not lost",
                 device.id
             )));
         }
@@ -83,9 +87,9 @@ impl AdminParts {
         })
     }
 
-    /// Asks a node for its devices that work; `None` if it does not answer.
+    /// Returns the working devices of a node, or `None` if the node does not respond.
     async fn devices_of(&self, node: NodeId) -> Option<Vec<u64>> {
-        let report = timeout(PATIENCE, self.transport.ping(node)).await.ok()?.ok()?;
+        let report = timeout(PROBE_TIMEOUT, self.transport.ping(node)).await.ok()?.ok()?;
         let works =
             |condition| matches!(condition, DeviceCondition::Working | DeviceCondition::Full);
         Some(

@@ -1,21 +1,21 @@
-//! The state of the cluster, and tokens for new nodes.
+//! Admin calls for the cluster status and for join tokens.
 
 use bytes::Bytes;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::GroupId;
-use skep_raft::wire::meta::v1 as meta;
 use tonic::Status;
 use zeroize::Zeroizing;
 
 use super::wire::{CreateJoinTokenReply, CreateJoinTokenRequest, StatusReply, StatusRequest};
-use super::{AdminParts, Call, status};
+use super::{AdminCall, AdminParts, status};
 use crate::clock::System;
 use crate::join::JoinToken;
 use crate::join::token::LIFETIME_SECONDS;
 use crate::tls::authority::sha256;
 
-/// A token may live a week at most.
+/// The maximum lifetime of a join token.
 const LIFETIME_SECONDS_MAX: u64 = 7 * 24 * 3600;
-/// Addresses that a token names at most.
+/// The maximum number of node addresses in a join token.
 const ADDRESSES_MAX: usize = 8;
 
 impl AdminParts {
@@ -28,17 +28,22 @@ impl AdminParts {
 
     pub(super) async fn create_join_token(
         &self,
-        call: Call,
+        call: AdminCall,
         request: CreateJoinTokenRequest,
     ) -> Result<CreateJoinTokenReply, Status> {
         let lifetime_seconds = match request.lifetime_seconds {
             0 => LIFETIME_SECONDS,
             seconds if seconds <= LIFETIME_SECONDS_MAX => seconds,
-            _too_long => return Err(Status::invalid_argument("a join token lives a week at most")),
+            _too_long => {
+                return Err(Status::invalid_argument(
+                    "a join token can be valid for at most one week",
+                ));
+            }
         };
         let cluster = call.view.cluster().map_err(|error| status(error.into()))?;
-        let cluster =
-            cluster.ok_or_else(|| Status::failed_precondition("this node knows no cluster yet"))?;
+        let cluster = cluster.ok_or_else(|| {
+            Status::failed_precondition("this node has not received the cluster's metadata yet")
+        })?;
         let mut secret = Zeroizing::new([0; 32]);
         System.fill(secret.as_mut_slice());
         let token = JoinToken {
@@ -57,8 +62,8 @@ impl AdminParts {
         })
     }
 
-    /// Where a joiner finds nodes: this one first.
-    fn addresses(&self, call: &Call) -> Result<Vec<String>, Status> {
+    /// Returns the RPC addresses that a joining node should try, starting with this node's.
+    fn addresses(&self, call: &AdminCall) -> Result<Vec<String>, Status> {
         let mut nodes = call.view.nodes().map_err(|error| status(error.into()))?;
         nodes
             .retain(|node| node.state() == meta::NodeState::Active && !node.rpc_address.is_empty());
@@ -69,7 +74,7 @@ impl AdminParts {
     /// Proposes a command on the cluster as the operator.
     pub(super) async fn propose_cluster(
         &self,
-        call: &Call,
+        call: &AdminCall,
         what: meta::cluster_command::What,
     ) -> Result<skep_raft::handle::Proposed, Status> {
         let proof = call.proof()?;

@@ -1,17 +1,19 @@
-//! `skep recover`: what is left of a group that lost its quorum, and going on from it.
+//! `skep recover`: finds the surviving replicas of a group that lost its quorum, and restarts the
+//! group from one of them.
 //!
-//! These calls decide nothing by a fresh view, because there may be none to be had: the caller's certificate is all they need.
+//! These calls never read an up-to-date system view, because that needs a quorum. They rely only on
+//! the caller's certificate.
 
 use serde_json::{Value, json};
 use skep_placement::ids::GroupId;
 use skep_raft::handle::Metadata;
-use skep_raft::recovery::{Choice, Position, RecoverError};
+use skep_raft::recovery::{Choice, RecoverError, SurveyPosition};
 use tonic::{Request, Status};
 
 use super::wire::{RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
 use crate::rpc_server::PeerIdentity;
 
-/// Shows what is left of a group.
+/// Lists the surviving replicas of a group.
 pub(super) async fn survey_group(
     metadata: &Metadata,
     request: Request<SurveyGroupRequest>,
@@ -31,7 +33,7 @@ pub(super) async fn survey_group(
     Ok(SurveyGroupReply { json: found.to_string(), refusal, losses })
 }
 
-/// Has a group go on from one replica.
+/// Restarts a group from one replica.
 pub(super) async fn recover_group(
     metadata: &Metadata,
     request: Request<RecoverGroupRequest>,
@@ -39,8 +41,11 @@ pub(super) async fn recover_group(
     admit(&request, "recover_group")?;
     let wanted = request.get_ref();
     let group = group_of(metadata, &wanted.group)?;
-    let last =
-        Position { term: wanted.last_term, leader: wanted.last_leader, index: wanted.last_index };
+    let last = SurveyPosition {
+        term: wanted.last_term,
+        leader: wanted.last_leader,
+        index: wanted.last_index,
+    };
     let choice = Choice { node: wanted.node, raft_id: wanted.raft_id, last };
     let recovered = metadata.recover(group, choice).await.map_err(|error| match error {
         RecoverError::Refused(_) | RecoverError::Changed => {
@@ -51,23 +56,23 @@ pub(super) async fn recover_group(
     Ok(RecoverGroupReply { node: recovered.node.0, raft_id: recovered.raft_id.0 })
 }
 
-/// Refuses who is no node, which the port has refused already, and notes who asks.
+/// Checks that the caller is a node (as the port already did) and logs the call.
 fn admit<T>(request: &Request<T>, call: &'static str) -> Result<(), Status> {
     let caller = request
         .extensions()
         .get::<PeerIdentity>()
-        .ok_or_else(|| Status::unauthenticated("only nodes may call this"))?;
-    tracing::warn!(caller = %caller.node, call, "an operator asks");
+        .ok_or_else(|| Status::unauthenticated("only cluster nodes can make this call"))?;
+    tracing::warn!(caller = %caller.node, call, "admin call received");
     Ok(())
 }
 
-/// A group by its name, as this node's copy of the cluster map has it.
+/// Resolves a group's name or number in this node's copy of the cluster map.
 fn group_of(metadata: &Metadata, name: &str) -> Result<GroupId, Status> {
     if name == "system" {
         return Ok(GroupId::SYSTEM);
     }
     let view = metadata.system_stale();
-    let internal = |error: skep_raft::store::StateError| Status::internal(error.to_string());
+    let internal = |error: skep_metadata::store::StateError| Status::internal(error.to_string());
     if let Some(datasource) = view.datasource_by_name(name).map_err(internal)? {
         return Ok(GroupId(datasource.id));
     }
@@ -83,7 +88,7 @@ fn group_of(metadata: &Metadata, name: &str) -> Result<GroupId, Status> {
         .collect::<Vec<_>>()
         .join(", ");
     by_number.map(GroupId).ok_or_else(|| {
-        Status::not_found(format!("there is no group {name}; there are system, {names}"))
+        Status::not_found(format!("there is no group {name}; the groups are system, {names}"))
     })
 }
 

@@ -1,22 +1,23 @@
-//! Bringing files and folders back to an instant.
+//! Admin calls that restore files and folders to an earlier point in time.
 
 use bytes::Bytes;
 use skep_api::auth::rights::{Authorized, WriteTree};
 use skep_api::error_code::ErrorCode;
 use skep_api::service::instant;
 use skep_api::service::place::Place;
+use skep_metadata::wire::meta::v1::JobState;
 use skep_placement::ids::RecordId;
-use skep_raft::wire::meta::v1::JobState;
 use tonic::Status;
 
 use super::wire::{JobProgressReply, JobProgressRequest, JobStage, RestoreReply, RestoreRequest};
-use super::{AdminParts, Call, status};
+use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
-    /// Restores by one change; of more than that suffices for, a job is begun as the user who is named.
+    /// Restores a path with a single command. If too many entries differ for that, queues a job
+    /// that runs as the given user.
     pub(super) async fn restore(
         &self,
-        call: Call,
+        call: AdminCall,
         request: RestoreRequest,
     ) -> Result<RestoreReply, Status> {
         let at = instant::parse(&request.at).map_err(status)?;
@@ -24,7 +25,7 @@ impl AdminParts {
         let proof: Authorized<WriteTree, Place> =
             Authorized::operator_at(&call.view, path()?, &request.login).map_err(status)?;
         let service = self.app.service();
-        let done = match service.restore(proof, (at, request.only_say), &call.context).await {
+        let done = match service.restore(proof, at, request.only_say, &call.context).await {
             Err(failure)
                 if failure.code == ErrorCode::TooLarge
                     && !request.only_say
@@ -55,13 +56,13 @@ impl AdminParts {
         })
     }
 
-    /// How far a job is.
+    /// Returns the progress of a job.
     pub(super) async fn job_progress(
         &self,
-        call: Call,
+        call: AdminCall,
         request: JobProgressRequest,
     ) -> Result<JobProgressReply, Status> {
-        let unknown = || Status::not_found("there is no such job (any more)");
+        let unknown = || Status::not_found("the job does not exist or has expired");
         let id = RecordId::try_from(request.job.as_ref()).map_err(|_wrong_length| unknown())?;
         let job = call
             .view

@@ -1,8 +1,8 @@
-//! Datasources: where bytes go.
+//! Admin calls for datasources and versioning policies.
 
 use skep_api::service::datasources::DatasourceChange;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::profile::{Code, Profile};
-use skep_raft::wire::meta::v1 as meta;
 use tonic::Status;
 
 use super::wire::{
@@ -10,13 +10,13 @@ use super::wire::{
     Datasource, ListDatasourcesReply, ListDatasourcesRequest, ListPoliciesReply,
     ListPoliciesRequest, Policy,
 };
-use super::{AdminParts, Call, status};
+use super::{AdminCall, AdminParts, status};
 use crate::workers::placement::profile_record;
 
 impl AdminParts {
     pub(super) async fn list_datasources(
         &self,
-        call: Call,
+        call: AdminCall,
         _request: ListDatasourcesRequest,
     ) -> Result<ListDatasourcesReply, Status> {
         let records =
@@ -52,7 +52,7 @@ impl AdminParts {
 
     pub(super) async fn create_datasource(
         &self,
-        call: Call,
+        call: AdminCall,
         request: CreateDatasourceRequest,
     ) -> Result<CreateDatasourceReply, Status> {
         let (profile, automatic) = parse_profile(&request.profile, &self.maps.current())
@@ -73,7 +73,7 @@ impl AdminParts {
 
     pub(super) async fn change_datasource(
         &self,
-        call: Call,
+        call: AdminCall,
         request: ChangeDatasourceRequest,
     ) -> Result<ChangeDatasourceReply, Status> {
         let change = DatasourceChange {
@@ -87,14 +87,14 @@ impl AdminParts {
         };
         let service = self.app.service();
         let changed = service
-            .change_datasource(call.proof()?, &call.view, (&request.name, change), &call.context)
+            .change_datasource(call.proof()?, &call.view, &request.name, change, &call.context)
             .await;
         changed.map(|()| ChangeDatasourceReply {}).map_err(status)
     }
 
     pub(super) async fn list_policies(
         &self,
-        call: Call,
+        call: AdminCall,
         _request: ListPoliciesRequest,
     ) -> Result<ListPoliciesReply, Status> {
         let service = self.app.service();
@@ -121,12 +121,12 @@ impl AdminParts {
     }
 }
 
-/// A limit of bytes; none where nothing is limited.
+/// Converts a stored byte limit. Returns `None` if there is no limit.
 fn limit(bytes: i64) -> Option<u64> {
     u64::try_from(bytes).ok().filter(|bytes| *bytes > 0)
 }
 
-/// A period as people read it.
+/// Formats a retention period for display.
 fn period_text(period: &meta::KeepPeriod) -> String {
     match period.max_number {
         -1 => format!("from {}: all", period.interval_start),
@@ -143,7 +143,8 @@ fn deleted_text(strategy: meta::DeletedStrategy) -> &'static str {
     }
 }
 
-/// `auto` is what the cluster as it is now would have.
+/// Parses a profile and returns whether it is automatic. `auto` resolves to the profile for the
+/// current cluster size.
 fn parse_profile(
     text: &str,
     map: &crate::cluster_map::ClusterMap,
@@ -153,7 +154,7 @@ fn parse_profile(
         text => text
             .parse()
             .map(|profile| (profile, false))
-            .map_err(|error| format!("`{text}` is no profile: {error}; or say auto")),
+            .map_err(|error| format!("`{text}` is neither auto nor a valid profile: {error}")),
     }
 }
 
@@ -166,7 +167,7 @@ fn shown(profile: &meta::Profile) -> String {
     profile.code.as_ref().and_then(code).map_or_else(String::new, |code| format!("{code}/{domain}"))
 }
 
-/// A code as it is stored.
+/// Converts a stored erasure code. Returns `None` if it is invalid.
 pub(super) fn code(code: &meta::Code) -> Option<Code> {
     Code::new(u8::try_from(code.data).ok()?, u8::try_from(code.parity).ok()?).ok()
 }

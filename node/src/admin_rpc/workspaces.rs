@@ -1,24 +1,25 @@
-//! Workspaces and who may use them.
+//! Admin calls for workspaces and their permissions.
 
 use std::collections::BTreeMap;
 
+use skep_api::service::identity::WorkspaceGrant;
 use skep_api::service::workspaces::{WorkspaceChange, WorkspaceRequest};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::RecordId;
-use skep_raft::wire::meta::v1 as meta;
 use tonic::Status;
 
 use super::accounts::shown;
 use super::wire::{
-    ChangeWorkspaceReply, ChangeWorkspaceRequest, CreateWorkspaceReply, CreateWorkspaceRequest,
-    DeleteWorkspaceReply, DeleteWorkspaceRequest, GrantReply, GrantRequest, ListWorkspacesReply,
-    ListWorkspacesRequest, Workspace, WorkspaceGrant,
+    self, ChangeWorkspaceReply, ChangeWorkspaceRequest, CreateWorkspaceReply,
+    CreateWorkspaceRequest, DeleteWorkspaceReply, DeleteWorkspaceRequest, GrantReply, GrantRequest,
+    ListWorkspacesReply, ListWorkspacesRequest, Workspace,
 };
-use super::{AdminParts, Call, status};
+use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
     pub(super) async fn list_workspaces(
         &self,
-        call: Call,
+        call: AdminCall,
         _request: ListWorkspacesRequest,
     ) -> Result<ListWorkspacesReply, Status> {
         let service = self.app.service();
@@ -50,7 +51,7 @@ impl AdminParts {
 
     pub(super) async fn create_workspace(
         &self,
-        call: Call,
+        call: AdminCall,
         request: CreateWorkspaceRequest,
     ) -> Result<CreateWorkspaceReply, Status> {
         let set = WorkspaceChange {
@@ -77,7 +78,7 @@ impl AdminParts {
 
     pub(super) async fn change_workspace(
         &self,
-        call: Call,
+        call: AdminCall,
         request: ChangeWorkspaceRequest,
     ) -> Result<ChangeWorkspaceReply, Status> {
         let everybody = request.default_permission.as_deref().map(permission).transpose()?;
@@ -92,13 +93,13 @@ impl AdminParts {
         };
         let service = self.app.service();
         let changed =
-            service.change_workspace(call.proof()?, (&request.slug, change), &call.context).await;
+            service.change_workspace(call.proof()?, &request.slug, change, &call.context).await;
         changed.map(|()| ChangeWorkspaceReply {}).map_err(status)
     }
 
     pub(super) async fn delete_workspace(
         &self,
-        call: Call,
+        call: AdminCall,
         request: DeleteWorkspaceRequest,
     ) -> Result<DeleteWorkspaceReply, Status> {
         let workspace =
@@ -113,18 +114,21 @@ impl AdminParts {
 
     pub(super) async fn grant(
         &self,
-        call: Call,
+        call: AdminCall,
         request: GrantRequest,
     ) -> Result<GrantReply, Status> {
         let permission = permission(&request.permission)?;
-        let wanted = (request.login.as_str(), request.workspace.as_str(), permission);
+        let wanted = WorkspaceGrant { login: &request.login, slug: &request.workspace, permission };
         let granted =
             self.app.service().grant(call.proof()?, &call.view, wanted, &call.context).await;
         granted.map(|()| GrantReply {}).map_err(status)
     }
 }
 
-fn grants(call: &Call, workspace: &meta::WorkspaceRecord) -> Result<Vec<WorkspaceGrant>, Status> {
+fn grants(
+    call: &AdminCall,
+    workspace: &meta::WorkspaceRecord,
+) -> Result<Vec<wire::WorkspaceGrant>, Status> {
     let Ok(id) = RecordId::try_from(workspace.id.as_ref()) else {
         return Ok(Vec::new());
     };
@@ -133,7 +137,7 @@ fn grants(call: &Call, workspace: &meta::WorkspaceRecord) -> Result<Vec<Workspac
         let Ok(user) = RecordId::try_from(grant.user.as_ref()) else { continue };
         let user = call.view.user(user).map_err(|error| status(error.into()))?;
         let login = user.map_or_else(|| shown(&grant.user), |user| user.login);
-        grants.push(WorkspaceGrant {
+        grants.push(wire::WorkspaceGrant {
             login,
             permission: permission_text(grant.permission()).to_owned(),
         });
@@ -146,9 +150,9 @@ fn permission(text: &str) -> Result<Option<meta::Permission>, Status> {
         "" | "none" => Ok(None),
         "r" => Ok(Some(meta::Permission::Read)),
         "rw" => Ok(Some(meta::Permission::ReadWrite)),
-        other => {
-            Err(Status::invalid_argument(format!("`{other}` is no permission: say r, rw or none")))
-        }
+        other => Err(Status::invalid_argument(format!(
+            "`{other}` is not a permission: use r, rw or none"
+        ))),
     }
 }
 

@@ -1,7 +1,9 @@
-//! Stores one chunk by the write rule: carries out what [`WritePlan`] decides.
+//! Stores one chunk by executing the decisions of a [`WritePlan`].
 //!
-//! Invariants: `store` returns a chunk only after the plan acknowledged it; every shard has an owner before it is sent, and the chunk is returned inside
-//! that owner. Whoever drops the future or the chunk has it deleted.
+//! Invariants:
+//! - `store` returns a chunk only after the plan has acknowledged it.
+//! - Every shard is registered with an [`OwnedInstances`] before it is sent, and that owner is
+//!   returned with the chunk. Dropping the future or its result therefore deletes the shards.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,39 +13,39 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use skep_placement::choose::{Decision, Event, Failure, Placed, WritePlan, WriteRequest};
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::choose::{Decision, Event, Failure, Placed, PlacementRequest, WritePlan};
 use skep_placement::chunk::hash;
 use skep_placement::ids::{
     ChunkId, DatasourceId, DeviceId, Epoch, InstanceId, PgId, PoolId, Stamp,
 };
 use skep_placement::placement_map::preference_list;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::encoded::{Encoded, Writing, heavy};
+use super::encoded::{Encoded, InstanceHeader, run_cpu_bound};
 use super::instance_ids::{NotRegistered, Registered};
 use super::limits::{LINGER, MAP_WAIT_MAX};
 use super::metrics::{CHUNK_BYTES_STORED, CHUNKS_SHRUNK, CHUNKS_STORED};
 use super::owned_instances::OwnedInstances;
-use super::{Shared, instance_record};
+use super::{ChunkIoContext, instance_record};
 use crate::chunk_rpc::TransportError;
 use crate::cluster_map::{ClusterMap, DatasourceMap, PgSets, PoolMap, code_record};
 use crate::device_store::ShardKey;
 
-/// Why a chunk was not stored.
+/// An error from storing a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// Too few failure domains.
+    /// Too few failure domains are available.
     #[error("the file cannot be stored now: {0}")]
     Unavailable(String),
-    /// Devices have no room.
+    /// The target devices are full.
     #[error("the devices that the file would be stored on are full: {0}")]
     NoSpace(String),
     /// This node does not know the datasource (yet).
     #[error("datasource {0} is not known to this node")]
     UnknownDatasource(DatasourceId),
-    /// This process has no boot number of its own yet.
+    /// This process has not been assigned a boot number yet.
     #[error(transparent)]
     NotRegistered(#[from] NotRegistered),
 }
@@ -58,20 +60,20 @@ pub(super) struct Plaintext {
 impl Plaintext {
     /// Computes the checksum of a chunk.
     pub(super) async fn new(bytes: Bytes) -> Self {
-        heavy(bytes.len(), move || Self { blake3: hash(&bytes), bytes }).await
+        run_cpu_bound(bytes.len(), move || Self { blake3: hash(&bytes), bytes }).await
     }
 }
 
-/// A chunk that is durable, with the owner of its instance.
+/// A durable chunk and the owner of its instance.
 #[derive(Debug)]
-pub(super) struct Stored {
-    /// What a command says of it.
+pub(super) struct DurableChunk {
+    /// The chunk's description for the commit command.
     pub(super) chunk: meta::StoredChunk,
     pub(super) owner: OwnedInstances,
 }
 
-/// A shard on its way, and what became of it.
-struct Arrival {
+/// The result of sending one shard to a device.
+struct ShardPutResult {
     instance: InstanceId,
     index: u8,
     device: DeviceId,
@@ -80,11 +82,11 @@ struct Arrival {
     result: Result<(), TransportError>,
 }
 
-type Arrivals = FuturesUnordered<BoxFuture<'static, Arrival>>;
+type PutsInFlight = FuturesUnordered<BoxFuture<'static, ShardPutResult>>;
 
-/// One chunk being stored.
-struct Storing {
-    shared: Arc<Shared>,
+/// The state of one chunk write.
+struct ChunkWrite {
+    shared: Arc<ChunkIoContext>,
     registered: Registered,
     datasource: DatasourceId,
     chunk: ChunkId,
@@ -94,50 +96,53 @@ struct Storing {
     plaintext: Plaintext,
     plan: WritePlan,
     encoded: Encoded,
-    /// Of everything that was sent.
+    /// Owns every shard sent so far.
     owner: OwnedInstances,
-    arrivals: Arrivals,
-    /// Shards of the instance in force that have not arrived.
+    arrivals: PutsInFlight,
+    /// The shards of the current instance that are still in flight.
     waiting: Vec<(u8, DeviceId)>,
 }
 
-/// Stores a new chunk; durable by the write rule when it returns.
+/// Stores a new chunk. Returns once a write quorum of its shards is durable.
 pub(super) async fn store(
-    shared: Arc<Shared>,
+    shared: Arc<ChunkIoContext>,
     datasource: DatasourceId,
     plaintext: Plaintext,
-) -> Result<Stored, StoreError> {
+) -> Result<DurableChunk, StoreError> {
     let registered = shared.ids.registered().await?;
     let first = shared.ids.draw(registered);
-    store_as(shared, datasource, (ChunkId(first), first), plaintext).await
+    store_as(shared, datasource, ChunkId(first), first, plaintext).await
 }
 
-/// Stores a new instance of a chunk. Before it is refused for want of devices, those are asked that are believed to be out.
+/// Stores a new instance of a chunk. If too few devices are available, probes those believed to be
+/// down and retries once.
 pub(super) async fn store_as(
-    shared: Arc<Shared>,
+    shared: Arc<ChunkIoContext>,
     datasource: DatasourceId,
-    (chunk, instance): (ChunkId, InstanceId),
+    chunk: ChunkId,
+    instance: InstanceId,
     plaintext: Plaintext,
-) -> Result<Stored, StoreError> {
-    match store_once(Arc::clone(&shared), datasource, (chunk, instance), plaintext.clone()).await {
+) -> Result<DurableChunk, StoreError> {
+    match store_once(Arc::clone(&shared), datasource, chunk, instance, plaintext.clone()).await {
         Err(StoreError::Unavailable(why)) => {
             if !shared.health.ask_again(&shared.maps, &*shared.transport).await {
                 return Err(StoreError::Unavailable(why));
             }
-            // Shards of the first try may still arrive: they are of another instance.
+            // Shards from the first attempt may still arrive, so use a new instance id.
             let instance = shared.ids.draw(shared.ids.registered().await?);
-            store_once(shared, datasource, (chunk, instance), plaintext).await
+            store_once(shared, datasource, chunk, instance, plaintext).await
         }
         stored => stored,
     }
 }
 
 async fn store_once(
-    shared: Arc<Shared>,
+    shared: Arc<ChunkIoContext>,
     datasource: DatasourceId,
-    (chunk, instance): (ChunkId, InstanceId),
+    chunk: ChunkId,
+    instance: InstanceId,
     plaintext: Plaintext,
-) -> Result<Stored, StoreError> {
+) -> Result<DurableChunk, StoreError> {
     let registered = shared.ids.registered().await?;
     let map = shared.maps.current();
     let (ds, pg, sets, pool) = locate(&map, datasource, &chunk)?;
@@ -148,8 +153,8 @@ async fn store_once(
     let (plan, decisions) = WritePlan::begin(&request, instance);
     fail::fail_point!("chunk-before-send");
     let began = super::clock_stamp();
-    let writing = Writing { datasource, chunk, instance, code: plan.code(), began, pg };
-    let mut storing = Storing {
+    let writing = InstanceHeader { datasource, chunk, instance, code: plan.code(), began, pg };
+    let mut storing = ChunkWrite {
         registered,
         datasource,
         chunk,
@@ -160,14 +165,14 @@ async fn store_once(
         encoded: Encoded::new(writing, plaintext.bytes.clone()).await,
         plaintext,
         owner: OwnedInstances::new(&shared),
-        arrivals: Arrivals::new(),
+        arrivals: PutsInFlight::new(),
         waiting: Vec::new(),
         shared,
     };
     match storing.run(decisions.into()).await {
         Ok(()) => Ok(storing.finish()),
         Err(error) => {
-            storing.let_arrive(None);
+            storing.finish_in_background(None);
             Err(error)
         }
     }
@@ -196,8 +201,8 @@ fn write_request<'a>(
     preference: &'a [DeviceId],
     failures: &'a std::collections::BTreeMap<DeviceId, Failure>,
     length: usize,
-) -> WriteRequest<'a> {
-    WriteRequest {
+) -> PlacementRequest<'a> {
+    PlacementRequest {
         profile: pool.profile,
         length: u64::try_from(length).expect("usize fits u64"),
         degraded_to_devices: ds.degraded_to_devices,
@@ -208,16 +213,17 @@ fn write_request<'a>(
     }
 }
 
-impl Storing {
-    /// Returns once the chunk is acknowledged and its last shards have arrived or are late.
+impl ChunkWrite {
+    /// Runs until the chunk is acknowledged and its remaining shards have arrived or [`LINGER`] has
+    /// elapsed.
     async fn run(&mut self, mut decisions: VecDeque<Decision>) -> Result<(), StoreError> {
         let mut slow_at = Instant::now() + self.shared.health.slow_after();
         let mut linger_until = None;
         loop {
             while let Some(decision) = decisions.pop_front() {
-                match self.carry_out(decision).await? {
-                    Carried::Going => {}
-                    Carried::Acknowledged => linger_until = Some(Instant::now() + LINGER),
+                match self.execute(decision).await? {
+                    WriteProgress::InProgress => {}
+                    WriteProgress::Acknowledged => linger_until = Some(Instant::now() + LINGER),
                 }
             }
             if linger_until.is_some_and(|until| self.plan.is_over() || Instant::now() >= until) {
@@ -228,7 +234,9 @@ impl Storing {
                 arrival = self.arrivals.next() => match arrival {
                     Some(arrival) => decisions.extend(self.arrived(arrival).await?),
                     None if linger_until.is_some() => return Ok(()),
-                    None => return Err(StoreError::Unavailable("no shard is on its way and too few arrived".into())),
+                    None => {
+                        return Err(StoreError::Unavailable("too few shards were stored".into()));
+                    }
                 },
                 () = sleep_until(wake), if linger_until.is_none() => {
                     slow_at = Instant::now() + self.shared.health.slow_after();
@@ -239,13 +247,13 @@ impl Storing {
         }
     }
 
-    async fn carry_out(&mut self, decision: Decision) -> Result<Carried, StoreError> {
+    async fn execute(&mut self, decision: Decision) -> Result<WriteProgress, StoreError> {
         match decision {
             Decision::Send { instance, index, device, epoch } => {
-                self.send(instance, index, device, epoch)
+                self.send(instance, index, device, epoch);
             }
-            Decision::Acknowledge(_placed) => return Ok(Carried::Acknowledged),
-            // The record is made from the plan's last word, so a late shard is named as durable there.
+            Decision::Acknowledge(_placed) => return Ok(WriteProgress::Acknowledged),
+            // The record is built from the plan's final state, which includes late shards.
             Decision::Late { .. } => {}
             Decision::Discard { instance, device } => {
                 let mut replaced = OwnedInstances::new(&self.shared);
@@ -253,10 +261,15 @@ impl Storing {
                     .for_each(|shard| replaced.note_sent(ShardKey { instance, shard }, device));
             }
             Decision::Restart { abandoned, instance, code, .. } => {
-                tracing::info!(chunk = %self.chunk, %code, "fewer domains answer: the chunk is written anew in a smaller code");
-                self.owner.give_up(abandoned);
+                tracing::info!(
+                    chunk = %self.chunk,
+                    %code,
+                    "too few failure domains are available; rewriting the chunk with a smaller \
+                     code"
+                );
+                self.owner.abandon(abandoned);
                 self.waiting.clear();
-                let writing = Writing { instance, code, ..self.encoded.writing };
+                let writing = InstanceHeader { instance, code, ..self.encoded.writing };
                 self.encoded = Encoded::new(writing, self.plaintext.bytes.clone()).await;
             }
             Decision::Unavailable(unavailable) => {
@@ -272,7 +285,7 @@ impl Storing {
                 });
             }
         }
-        Ok(Carried::Going)
+        Ok(WriteProgress::InProgress)
     }
 
     fn send(&mut self, instance: InstanceId, index: u8, device: DeviceId, epoch: Epoch) {
@@ -284,13 +297,13 @@ impl Storing {
         self.arrivals.push(Box::pin(async move {
             let begun = Instant::now();
             let result = transport.put(device, record).await;
-            Arrival { instance, index, device, epoch, took: begun.elapsed(), result }
+            ShardPutResult { instance, index, device, epoch, took: begun.elapsed(), result }
         }));
     }
 
-    async fn arrived(&mut self, arrival: Arrival) -> Result<Vec<Decision>, StoreError> {
-        delete_if_given_up(&self.shared, &arrival, Some(self.plan.instance()));
-        let Arrival { instance, index, device, epoch, took, result } = arrival;
+    async fn arrived(&mut self, arrival: ShardPutResult) -> Result<Vec<Decision>, StoreError> {
+        delete_if_abandoned(&self.shared, &arrival, Some(self.plan.instance()));
+        let ShardPutResult { instance, index, device, epoch, took, result } = arrival;
         self.waiting.retain(|waiting| *waiting != (index, device));
         let shared = Arc::clone(&self.shared);
         let mut fresh = || shared.ids.draw(self.registered);
@@ -308,7 +321,7 @@ impl Storing {
         }
     }
 
-    /// Waits for sets as new as the device's, and goes on with them.
+    /// Waits for the cluster map to reach the device's epoch, then updates the plan.
     async fn refresh(&mut self, current: Epoch) -> Result<Vec<Decision>, StoreError> {
         let mut maps = self.shared.maps.watch();
         let (pool, chunk) = (self.pool, self.chunk);
@@ -319,7 +332,7 @@ impl Storing {
             Ok(Ok(map)) => Arc::clone(&map),
             Ok(Err(_)) | Err(_) => {
                 let why = format!(
-                    "placement group {} is at epoch {current}, which this node has not heard of yet",
+                    "placement group {} is at epoch {current}, but this node's map is older",
                     self.pg
                 );
                 return Err(StoreError::Unavailable(why));
@@ -346,21 +359,23 @@ impl Storing {
         decisions
     }
 
-    /// Lets shards that are on their way arrive in the background, and deletes those that are not of the instance in force.
-    fn let_arrive(&mut self, in_force: Option<InstanceId>) -> Option<JoinHandle<()>> {
+    /// Lets shards in flight finish in the background, and deletes those that do not belong to the
+    /// current instance.
+    fn finish_in_background(&mut self, current: Option<InstanceId>) -> Option<JoinHandle<()>> {
         let (late, shared) = (std::mem::take(&mut self.arrivals), Arc::clone(&self.shared));
-        let arriving = move |arrival: Arrival| {
-            delete_if_given_up(&shared, &arrival, in_force);
+        let arriving = move |arrival: ShardPutResult| {
+            delete_if_abandoned(&shared, &arrival, current);
             std::future::ready(())
         };
         (!late.is_empty()).then(|| self.shared.background.spawn(late.for_each(arriving)))
     }
 
-    /// The acknowledged chunk; shards still on their way go on in the background and are confirmed by the repair queue.
-    fn finish(mut self) -> Stored {
+    /// Returns the acknowledged chunk. Shards still in flight continue in the background, and the
+    /// repair worker confirms them later.
+    fn finish(mut self) -> DurableChunk {
         fail::fail_point!("chunk-acknowledged");
         let Placed { instance, code, epoch, devices, at_home, missing } = self.plan.placed();
-        if let Some(late) = self.let_arrive(Some(instance)) {
+        if let Some(late) = self.finish_in_background(Some(instance)) {
             self.owner.note_late(instance, late);
         }
         let length = self.plaintext.bytes.len();
@@ -380,7 +395,7 @@ impl Storing {
         }
         let chunk = meta::StoredChunk {
             chunk: Some(instance_record(self.chunk.0)),
-            length: u32::try_from(length).expect("a chunk has 4 MiB at most"),
+            length: u32::try_from(length).expect("a chunk is at most 4 MiB"),
             instance: Some(instance_record(instance)),
             begun: self.began.0,
             code: Some(code_record(code)),
@@ -397,13 +412,17 @@ impl Storing {
             below_profile,
             nonce: Bytes::new(),
         };
-        Stored { chunk, owner: self.owner }
+        DurableChunk { chunk, owner: self.owner }
     }
 }
 
-/// Deletes a shard that has arrived for an instance that was given up meanwhile.
-fn delete_if_given_up(shared: &Arc<Shared>, arrival: &Arrival, in_force: Option<InstanceId>) {
-    if arrival.result.is_ok() && Some(arrival.instance) != in_force {
+/// Deletes a shard that arrived after its instance was abandoned.
+fn delete_if_abandoned(
+    shared: &Arc<ChunkIoContext>,
+    arrival: &ShardPutResult,
+    current: Option<InstanceId>,
+) {
+    if arrival.result.is_ok() && Some(arrival.instance) != current {
         OwnedInstances::new(shared).note_sent(
             ShardKey { instance: arrival.instance, shard: arrival.index },
             arrival.device,
@@ -411,7 +430,7 @@ fn delete_if_given_up(shared: &Arc<Shared>, arrival: &Arrival, in_force: Option<
     }
 }
 
-enum Carried {
-    Going,
+enum WriteProgress {
+    InProgress,
     Acknowledged,
 }

@@ -1,28 +1,35 @@
-//! Keeps a content from being taken apart while somebody reads it for longer than half the grace period. The pin is a lease: it ends by itself after the reader.
+//! Protects a content from garbage collection during a long read. The pin is a lease, so it
+//! expires after the reader is gone.
 
 use std::sync::Arc;
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId};
-use skep_raft::wire::meta::v1 as meta;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::limits::BACKGROUND_DEADLINE;
-use super::{Shared, content_command};
+use super::limits::{BACKGROUND_DEADLINE, PIN_LEASE_MAX, PIN_LEASE_MIN};
+use super::{ChunkIoContext, content_command};
 
-/// Pins a content again and again until it is dropped.
+/// Renews the pin on a content until dropped.
 #[derive(Debug)]
 pub(super) struct ContentPin(JoinHandle<()>);
 
 impl ContentPin {
-    /// Begins to count the time; nothing is pinned before half the grace period has passed.
-    pub(super) fn begin(shared: &Arc<Shared>, datasource: DatasourceId, content: u64) -> Self {
+    /// Starts the timer. The first pin is taken after a quarter of the grace period.
+    pub(super) fn begin(
+        shared: &Arc<ChunkIoContext>,
+        datasource: DatasourceId,
+        content: u64,
+    ) -> Self {
         let shared = Arc::clone(shared);
         Self(tokio::spawn(async move {
             let grace = shared.times.grace;
+            let lease = grace.clamp(PIN_LEASE_MIN, PIN_LEASE_MAX);
+            let lease_seconds = lease.as_secs();
             loop {
-                sleep(grace / 2).await;
-                let lease_seconds = grace.as_secs().max(1);
+                // Renew often enough that one failed attempt does not let the pin expire.
+                sleep(grace.min(lease) / 4).await;
                 let command =
                     content_command(meta::content_command::What::PinContent(meta::PinContent {
                         content,
@@ -32,7 +39,12 @@ impl ContentPin {
                 if let Err(error) =
                     shared.metadata.propose(GroupId::from(datasource), command, deadline).await
                 {
-                    tracing::info!(%datasource, content, %error, "a content that is being read was not pinned");
+                    tracing::info!(
+                        %datasource,
+                        content,
+                        %error,
+                        "failed to pin a content that is being read"
+                    );
                 }
             }
         }))

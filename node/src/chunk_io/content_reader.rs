@@ -1,8 +1,9 @@
-//! Streams a range of a content: chunk by chunk in order, a few fetched ahead.
+//! Streams a range of a content chunk by chunk, with read-ahead.
 //!
 //! Invariants:
-//! - The stream ends cleanly only after `length` bytes; anything else is an error in it.
-//! - A client that takes nothing for [`super::limits::UNREAD_TIME_MAX`] holds no memory but the piece that he is reading.
+//! - The stream either yields exactly `length` bytes or ends with an error.
+//! - A client that stops reading for [`super::limits::UNREAD_TIME_MAX`] holds no memory except the
+//!   piece it has already received.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -11,10 +12,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream;
-use skep_api::budget::Held;
+use skep_api::budget::BudgetPermit;
 use skep_api::ports::{BodyError, ByteStream, ReadRequest};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
-use skep_raft::wire::meta::v1 as meta;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
@@ -23,12 +24,12 @@ use super::chunk_reader::read_range;
 use super::content_pin::ContentPin;
 use super::limits::{BUDGET_WAIT_MAX, MANIFEST_PAGE, METADATA_DEADLINE, READ_AHEAD_CHUNKS};
 use super::memory::User;
-use super::{Shared, instance_id};
+use super::{ChunkIoContext, instance_id};
 
-/// A task that ends when nobody waits for it any more.
-struct Task<T>(JoinHandle<T>);
+/// A task that is aborted on drop.
+struct AbortOnDropTask<T>(JoinHandle<T>);
 
-impl Task<Result<Bytes, BodyError>> {
+impl AbortOnDropTask<Result<Bytes, BodyError>> {
     async fn result(mut self) -> Result<Bytes, BodyError> {
         (&mut self.0).await.unwrap_or_else(|error| {
             Err(BodyError::Unreadable(format!("the fetch ended early: {error}")))
@@ -36,63 +37,63 @@ impl Task<Result<Bytes, BodyError>> {
     }
 }
 
-impl<T> Drop for Task<T> {
+impl<T> Drop for AbortOnDropTask<T> {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
-/// What is wanted of a chunk, on its way.
-struct Fetch {
+/// A read in flight for the needed part of a chunk.
+struct ChunkFetch {
     placed: meta::PlacedChunk,
-    /// Where the chunk begins in the file.
+    /// The chunk's offset in the file.
     chunk_offset: u64,
-    memory: Held<User>,
+    memory: BudgetPermit<User>,
     bytes: BoxFuture<'static, Result<Bytes, BodyError>>,
 }
 
-struct ContentReading {
-    shared: Arc<Shared>,
+struct ContentRead {
+    shared: Arc<ChunkIoContext>,
     datasource: DatasourceId,
     reader: User,
     content: u64,
-    /// Chunks of the manifest not begun yet.
+    /// The manifest entries that have not been fetched yet.
     chunks: VecDeque<meta::PlacedChunk>,
-    /// Where the first of them begins in the file.
+    /// The file offset of the first of `chunks`.
     chunk_offset: u64,
-    /// The manifest goes on after them.
+    /// True if the manifest has more pages.
     more: bool,
-    /// The first byte not given to a fetch.
+    /// The offset of the next byte to fetch.
     position: u64,
-    /// The first byte not given to the client.
+    /// The offset of the next byte to send to the client.
     given: u64,
     end: u64,
     length: u64,
-    ahead: VecDeque<Fetch>,
-    /// When the client was last given a piece.
+    ahead: VecDeque<ChunkFetch>,
+    /// The time when the client last received a piece.
     given_at: Instant,
-    /// The client takes so long for a piece that nothing is fetched before he asks for it.
+    /// True if read-ahead is disabled because the client is slow.
     is_slow: bool,
-    /// From the moment on when a chunk is not fetched at once.
+    /// Set as soon as any chunk's fetch has to be deferred.
     pin: Option<ContentPin>,
 }
 
-/// What the client's end of a reading knows.
-struct Client {
-    /// Told for each piece that he wants.
+/// The client's end of the stream.
+struct StreamConsumer {
+    /// Notified each time the client requests a piece.
     wants: Arc<Notify>,
     pieces: mpsc::Receiver<Result<Bytes, BodyError>>,
     left: u64,
-    _reading: Task<()>,
+    _reading: AbortOnDropTask<()>,
 }
 
 /// Streams a range.
-pub(super) fn read(shared: Arc<Shared>, request: ReadRequest) -> ByteStream {
+pub(super) fn read(shared: Arc<ChunkIoContext>, request: ReadRequest) -> ByteStream {
     let ReadRequest { datasource, reader, first, offset, length } = request;
     if first.is_inlined {
         return Box::pin(stream::iter(inlined(&first.inlined, offset, length)));
     }
-    let reading = ContentReading {
+    let reading = ContentRead {
         shared,
         datasource,
         reader,
@@ -111,8 +112,8 @@ pub(super) fn read(shared: Arc<Shared>, request: ReadRequest) -> ByteStream {
     };
     let wants = Arc::new(Notify::new());
     let (sender, pieces) = mpsc::channel(1);
-    let task = Task(tokio::spawn(reading.run(Arc::clone(&wants), sender)));
-    let client = Client { wants, pieces, left: length, _reading: task };
+    let task = AbortOnDropTask(tokio::spawn(reading.run(Arc::clone(&wants), sender)));
+    let client = StreamConsumer { wants, pieces, left: length, _reading: task };
     Box::pin(stream::unfold(Some(client), |client| async move {
         let mut client = client?;
         if client.left == 0 {
@@ -127,10 +128,7 @@ pub(super) fn read(shared: Arc<Shared>, request: ReadRequest) -> ByteStream {
             }
             Some(Err(error)) => Some((Err(error), None)),
             None => Some((
-                Err(BodyError::Unreadable(format!(
-                    "its reading ended {} bytes early",
-                    client.left
-                ))),
+                Err(BodyError::Unreadable(format!("the read stopped {} bytes early", client.left))),
                 None,
             )),
         }
@@ -147,29 +145,29 @@ fn inlined(content: &Bytes, offset: u64, length: u64) -> Option<Result<Bytes, Bo
     Some(if within {
         Ok(content.slice(begin..end))
     } else {
-        Err(BodyError::Unreadable("its stored length is another".into()))
+        Err(BodyError::Unreadable("its inline content is shorter than expected".into()))
     })
 }
 
-impl ContentReading {
+impl ContentRead {
     async fn run(mut self, wants: Arc<Notify>, client: mpsc::Sender<Result<Bytes, BodyError>>) {
         while self.given < self.end {
-            if let Err(error) = self.give_chunk(&wants, &client).await {
-                // The queue has room: the client takes each piece before he wants the next.
+            if let Err(error) = self.send_chunk(&wants, &client).await {
+                // The channel has room: the client receives each piece before requesting the next.
                 let _gone = client.send(Err(error)).await;
                 return;
             }
         }
     }
 
-    /// Gives the client the next chunk, or as much of it as he takes in time.
-    async fn give_chunk(
+    /// Sends the next chunk to the client, or as much of it as the client reads in time.
+    async fn send_chunk(
         &mut self,
         wants: &Notify,
         client: &mpsc::Sender<Result<Bytes, BodyError>>,
     ) -> Result<(), BodyError> {
         if self.is_slow {
-            // Nothing is held meanwhile. The server ends connections that take nothing for long.
+            // This wait holds no memory. The server closes connections that stall for long.
             wants.notified().await;
             wants.notify_one();
             self.is_slow = self.given_at.elapsed() >= self.shared.times.unread_max;
@@ -194,7 +192,7 @@ impl ContentReading {
         while !rest.is_empty() {
             if timeout(self.shared.times.unread_max, wants.notified()).await.is_err() {
                 drop(rest);
-                self.let_go(fetch);
+                self.discard_fetched(fetch);
                 self.is_slow = true;
                 return Ok(());
             }
@@ -206,8 +204,8 @@ impl ContentReading {
         Ok(())
     }
 
-    /// Forgets what was fetched and not taken. It is fetched anew when the client goes on.
-    fn let_go(&mut self, current: Fetch) {
+    /// Discards data that was fetched but not sent. It is refetched when the client resumes.
+    fn discard_fetched(&mut self, current: ChunkFetch) {
         self.ahead.push_front(current);
         for fetch in self.ahead.drain(..).rev() {
             self.chunk_offset = fetch.chunk_offset;
@@ -217,13 +215,14 @@ impl ContentReading {
         self.pin();
     }
 
-    /// Keeps the content for as long as this reading takes.
+    /// Pins the content for the rest of this read.
     fn pin(&mut self) {
         self.pin
             .get_or_insert_with(|| ContentPin::begin(&self.shared, self.datasource, self.content));
     }
 
-    /// Begins to fetch the next chunk of the range; `false` if memory is short and something is on its way already.
+    /// Starts fetching the next chunk. Returns `false` if memory is short and another fetch is
+    /// already in flight.
     async fn begin_fetch(&mut self) -> Result<bool, BodyError> {
         if self.chunks.is_empty() {
             self.fetch_page().await?;
@@ -264,19 +263,20 @@ impl ContentReading {
                 BodyError::Unreadable(error.to_string())
             })
         };
-        // The first is waited for at once; those behind it go on by themselves.
+        // The first fetch is awaited immediately. Read-ahead fetches need their own tasks to make
+        // progress.
         let bytes: BoxFuture<'_, _> = if self.ahead.is_empty() {
             Box::pin(fetching)
         } else {
-            Box::pin(Task(tokio::spawn(fetching)).result())
+            Box::pin(AbortOnDropTask(tokio::spawn(fetching)).result())
         };
-        self.ahead.push_back(Fetch { placed, chunk_offset, memory, bytes });
+        self.ahead.push_back(ChunkFetch { placed, chunk_offset, memory, bytes });
         Ok(true)
     }
 
-    /// What of the first chunk is wanted, as bytes of it.
+    /// Returns the needed range of the next chunk, relative to the chunk's start.
     fn part(&self, length: u64) -> Range<usize> {
-        let within = |at: u64| usize::try_from(at).expect("a chunk has 4 MiB at most");
+        let within = |at: u64| usize::try_from(at).expect("a chunk is at most 4 MiB");
         within(self.position - self.chunk_offset)
             ..within((self.end - self.chunk_offset).min(length))
     }

@@ -1,7 +1,11 @@
-//! Writes a whole body: inline, as a chunk list, or as a registered upload.
+//! Writes a request body inline, as a chunk list, or as a registered upload.
 //!
-//! Invariants: bytes that have come hold memory until the last one lets go of them ([`super::memory`]); everything stored is durable before the result
-//! names it; every instance has an owner and every upload is aborted by its drop, so that a write may end at any `await`.
+//! Invariants:
+//! - Received bytes count against the budget until their last reference is dropped
+//!   ([`super::memory`]).
+//! - Every chunk is durable before the result refers to it.
+//! - A write can be cancelled at any `await`, because every instance has an owner and every upload
+//!   is aborted on drop.
 
 use std::sync::Arc;
 
@@ -9,40 +13,40 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
-use skep_api::ports::{BodyError, ByteStream, WriteError, WriteRequest, Written};
+use skep_api::ports::{BodyError, ByteStream, ContentWriteRequest, WriteError, Written};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::GroupId;
 use skep_placement::limits::{CHUNK_LENGTH_BYTES_MAX, INLINE_LENGTH_BYTES_MAX};
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::{Instant, timeout};
 
-use super::chunk_store::{Plaintext, StoreError, Stored, store};
+use super::chunk_store::{DurableChunk, Plaintext, StoreError, store};
+use super::durability_check::{self, AppendedChunks};
 use super::file_hashes::FileHashes;
-use super::last_look::{self, Appended};
 use super::limits::{
     APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, METADATA_DEADLINE,
-    UNREGISTERED_BYTES_MAX, UPLOAD_LEASE,
+    UNREGISTERED_BYTES_MAX,
 };
-use super::memory::Taken;
+use super::memory::FillOutcome;
 use super::open_upload::OpenUpload;
 use super::owned_instances::OwnedInstances;
-use super::unnamed_content::Unnamed;
-use super::{Shared, content_command};
+use super::unnamed_content::PendingContent;
+use super::{ChunkIoContext, content_command};
 
-/// Writes a body.
+/// Stores a body and returns its content, ready to be committed.
 pub(super) async fn write(
-    shared: Arc<Shared>,
-    request: WriteRequest,
+    shared: Arc<ChunkIoContext>,
+    request: ContentWriteRequest,
     body: ByteStream,
 ) -> Result<Written, WriteError> {
-    let written = ContentWriting::new(shared, request)?.run(body).await?;
+    let written = ContentWrite::new(shared, request)?.run(body).await?;
     fail::fail_point!("content-before-commit");
     Ok(written)
 }
 
-/// One chunk, full or cut.
-struct Cut {
+/// One chunk's worth of the body. It may be shorter than a full chunk.
+struct BodyChunk {
     bytes: Bytes,
-    /// The body ended with it.
+    /// True if this is the end of the body.
     last: bool,
 }
 
@@ -51,28 +55,30 @@ struct Upload {
     open: OpenUpload,
     parts: u64,
     appended_at: Instant,
-    /// What it has, for the last look.
-    appended: Appended,
+    /// The chunks appended so far, for the durability check before the commit.
+    appended: AppendedChunks,
 }
 
-type InFlight = FuturesOrdered<BoxFuture<'static, Result<Stored, StoreError>>>;
+type InFlight = FuturesOrdered<BoxFuture<'static, Result<DurableChunk, StoreError>>>;
 
-struct ContentWriting {
-    shared: Arc<Shared>,
-    request: WriteRequest,
+struct ContentWrite {
+    shared: Arc<ChunkIoContext>,
+    request: ContentWriteRequest,
     begun: Instant,
     begun_stamp: u64,
     hashes: FileHashes,
     size: u64,
+    /// The total length of the chunks that are durable so far.
+    stored_bytes: u64,
     rest: Bytes,
     in_flight: InFlight,
-    /// Stored, not yet named by a command.
-    pending: Vec<Stored>,
+    /// Chunks that are stored but not yet referenced by a command.
+    pending: Vec<DurableChunk>,
     upload: Option<Upload>,
 }
 
-impl ContentWriting {
-    fn new(shared: Arc<Shared>, request: WriteRequest) -> Result<Self, WriteError> {
+impl ContentWrite {
+    fn new(shared: Arc<ChunkIoContext>, request: ContentWriteRequest) -> Result<Self, WriteError> {
         if !shared.maps.current().datasources.contains_key(&request.datasource) {
             return Err(unavailable(StoreError::UnknownDatasource(request.datasource)));
         }
@@ -84,6 +90,7 @@ impl ContentWriting {
             begun_stamp: super::clock_stamp().0,
             hashes,
             size: 0,
+            stored_bytes: 0,
             rest: Bytes::new(),
             in_flight: InFlight::new(),
             pending: Vec::new(),
@@ -99,8 +106,13 @@ impl ContentWriting {
             self.hashes.update(&cut.bytes).await;
             if cut.last && self.is_inline() {
                 let nothing = OwnedInstances::new(&self.shared);
-                // A copy: what goes into the metadata must not hold on to the request's memory.
+                // Copy the bytes so that the metadata does not hold on to the request's memory.
                 let inlined = Bytes::copy_from_slice(&cut.bytes);
+                assert_eq!(
+                    u64::try_from(inlined.len()),
+                    Ok(self.size),
+                    "inline content must be the whole body"
+                );
                 return Ok(self.written(meta::new_content::From::Inlined(inlined), nothing));
             }
             let last = cut.last;
@@ -117,14 +129,19 @@ impl ContentWriting {
         }
     }
 
-    /// Looks at the devices once more, and gives what was written to who commits it.
+    /// Rechecks that all chunks are durable and returns the content for the caller to commit.
     async fn finish(mut self) -> Result<Written, WriteError> {
+        assert_eq!(self.stored_bytes, self.size, "the durable chunks must cover the whole body");
+        assert!(
+            self.upload.is_none() || self.pending.is_empty(),
+            "every chunk must be appended to the upload before it is committed"
+        );
         let datasource = self.request.datasource;
-        last_look::at_stored(&self.shared, datasource, &mut self.pending)
+        durability_check::check_stored(&self.shared, datasource, &mut self.pending)
             .await
             .map_err(unavailable)?;
         if let Some(upload) = &self.upload {
-            last_look::at_appended(&self.shared, datasource, &upload.appended)
+            durability_check::check_appended(&self.shared, datasource, &upload.appended)
                 .await
                 .map_err(unavailable)?;
         }
@@ -142,7 +159,7 @@ impl ContentWriting {
     }
 
     fn written(self, from: meta::new_content::From, owner: OwnedInstances) -> Written {
-        let content = Unnamed {
+        let content = PendingContent {
             datasource: self.request.datasource,
             content: meta::NewContent { from: Some(from), key_version: 0 },
             owner,
@@ -165,8 +182,8 @@ impl ContentWriting {
         }
     }
 
-    /// Reads until a chunk is full, the body ends, memory is short, or the client took too long to fill it.
-    async fn next_cut(&mut self, body: &mut ByteStream) -> Result<Cut, WriteError> {
+    /// Reads until the chunk is full, the body ends, memory runs short, or the fill time expires.
+    async fn next_cut(&mut self, body: &mut ByteStream) -> Result<BodyChunk, WriteError> {
         let full = u64::try_from(CHUNK_LENGTH_BYTES_MAX).expect("4 MiB");
         let ends_full = self
             .request
@@ -177,10 +194,10 @@ impl ContentWriting {
         let mut filling_since = None;
         loop {
             let taken = chunk.fill(&mut self.rest).await?;
-            // Announced as the end: see it, so that a body that is too long is noticed.
+            // If the declared length ends with this chunk, read on to detect an overlong body.
             let is_done = chunk.is_full() && !(ends_full && self.rest.is_empty());
-            if is_done || taken == Taken::NoMemory {
-                return Ok(Cut { bytes: chunk.finish(), last: false });
+            if is_done || taken == FillOutcome::NoMemory {
+                return Ok(BodyChunk { bytes: chunk.finish(), last: false });
             }
             let patience = if chunk.is_empty() {
                 BODY_IDLE_MAX
@@ -191,22 +208,23 @@ impl ContentWriting {
             match timeout(patience, body.next()).await {
                 Ok(Some(Ok(piece))) => self.rest = piece,
                 Ok(Some(Err(error))) => return Err(WriteError::Body(error)),
-                Ok(None) => return Ok(Cut { bytes: chunk.finish(), last: true }),
+                Ok(None) => return Ok(BodyChunk { bytes: chunk.finish(), last: true }),
                 Err(_elapsed) if chunk.is_empty() => {
                     return Err(WriteError::Body(BodyError::TooSlow(BODY_IDLE_MAX)));
                 }
-                Err(_elapsed) => return Ok(Cut { bytes: chunk.finish(), last: false }),
+                Err(_elapsed) => return Ok(BodyChunk { bytes: chunk.finish(), last: false }),
             }
         }
     }
 
-    fn begin_chunk(&mut self, cut: Cut) {
-        // The first chunk is all that the file's hash has seen yet: it has the same.
+    fn begin_chunk(&mut self, cut: BodyChunk) {
+        // After the first chunk the file hash equals the chunk hash, so reuse it.
         let is_first = u64::try_from(cut.bytes.len()) == Ok(self.size);
         let blake3 = is_first.then(|| self.hashes.blake3());
         let bytes = cut.bytes;
         let (shared, datasource) = (Arc::clone(&self.shared), self.request.datasource);
-        // A task of its own: it goes on while the next chunk is read. If nobody waits for it any more, the chunk is dropped with its owner.
+        // Store in a separate task while the next chunk is read. If the write is cancelled, the
+        // task drops the chunk's owner, which deletes the shards.
         let stored = self.shared.spawn(async move {
             let plaintext = match blake3 {
                 Some(blake3) => Plaintext { bytes, blake3 },
@@ -216,18 +234,20 @@ impl ContentWriting {
         });
         self.in_flight.push_back(Box::pin(async move {
             stored.await.unwrap_or_else(|_ended| {
-                Err(StoreError::Unavailable("the task that stored it has ended early".to_owned()))
+                Err(StoreError::Unavailable("the storage task stopped unexpectedly".to_owned()))
             })
         }));
     }
 
     async fn finish_chunk(&mut self) -> Result<(), WriteError> {
         let Some(stored) = self.in_flight.next().await else { return Ok(()) };
-        self.pending.push(stored.map_err(unavailable)?);
+        let stored = stored.map_err(unavailable)?;
+        self.stored_bytes += u64::from(stored.chunk.length);
+        self.pending.push(stored);
         Ok(())
     }
 
-    /// Names the pending chunks by commands of an upload once the body is large or slow.
+    /// Once the body is large or slow, opens an upload and appends the pending chunks to it.
     async fn register(&mut self, last: bool) -> Result<(), WriteError> {
         let large = self.size > UNREGISTERED_BYTES_MAX
             || self.begun.elapsed() > self.shared.times.unregistered_max;
@@ -253,7 +273,7 @@ impl ContentWriting {
     async fn open_upload(&mut self) -> Result<(), WriteError> {
         let open = meta::OpenUpload {
             begun: self.begun_stamp,
-            lease_seconds: UPLOAD_LEASE.as_secs(),
+            lease_seconds: self.shared.times.upload_lease.as_secs(),
             job: Bytes::new(),
         };
         let command = self.command(meta::content_command::What::OpenUpload(open));
@@ -269,7 +289,7 @@ impl ContentWriting {
             open,
             parts: 0,
             appended_at: Instant::now(),
-            appended: Appended::default(),
+            appended: AppendedChunks::default(),
         });
         Ok(())
     }
@@ -283,7 +303,7 @@ impl ContentWriting {
             upload: id,
             part,
             chunks: chunks.clone(),
-            lease_seconds: UPLOAD_LEASE.as_secs(),
+            lease_seconds: self.shared.times.upload_lease.as_secs(),
         };
         let command = self.command(meta::content_command::What::AppendUpload(append));
         owner
@@ -303,7 +323,8 @@ impl ContentWriting {
     }
 
     fn command(&self, what: meta::content_command::What) -> meta::Command {
-        let WriteRequest { actor, rights_index, request_id, from, .. } = self.request.clone();
+        let ContentWriteRequest { actor, rights_index, request_id, from, .. } =
+            self.request.clone();
         meta::Command {
             actor: Some(actor),
             rights_index,
@@ -314,10 +335,13 @@ impl ContentWriting {
     }
 }
 
-/// Takes chunks and their instances apart, to name the chunks in a command that takes the owner.
-fn owner_of(shared: &Arc<Shared>, stored: Vec<Stored>) -> (Vec<meta::StoredChunk>, OwnedInstances) {
+/// Splits stored chunks into their descriptions for a command and one combined owner.
+fn owner_of(
+    shared: &Arc<ChunkIoContext>,
+    stored: Vec<DurableChunk>,
+) -> (Vec<meta::StoredChunk>, OwnedInstances) {
     let mut all = OwnedInstances::new(shared);
-    let chunks = stored.into_iter().map(|Stored { chunk, owner }| {
+    let chunks = stored.into_iter().map(|DurableChunk { chunk, owner }| {
         all.absorb(owner);
         chunk
     });

@@ -1,6 +1,6 @@
-//! A chunk cut into the shards of one instance, with their checksums.
+//! Encodes a chunk into the shards of one instance and computes their checksums.
 //!
-//! Data shards are slices of the plaintext, so that encoding copies only parity and a padded tail.
+//! Data shards are slices of the plaintext, so only parity and a padded tail need new buffers.
 
 use bytes::Bytes;
 use skep_placement::checksum::{ShardAddress, block_checksums};
@@ -10,12 +10,12 @@ use skep_placement::profile::Code;
 
 use crate::device_store::{ShardHeader, ShardRecord};
 
-/// Above it hashing and encoding go to a blocking thread.
+/// Larger inputs are hashed and encoded on a blocking thread.
 const INLINE_WORK_BYTES_MAX: usize = 64 << 10;
 
-/// What all shards of an instance have in common.
+/// The header fields shared by all shards of an instance.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Writing {
+pub(super) struct InstanceHeader {
     pub(super) datasource: DatasourceId,
     pub(super) chunk: ChunkId,
     pub(super) instance: InstanceId,
@@ -27,18 +27,18 @@ pub(super) struct Writing {
 /// The shards of one instance.
 #[derive(Clone, Debug)]
 pub(super) struct Encoded {
-    pub(super) writing: Writing,
+    pub(super) writing: InstanceHeader,
     plaintext_length: u32,
     shards: Vec<(Bytes, Vec<u32>)>,
 }
 
 impl Encoded {
     /// Encodes a chunk.
-    pub(super) async fn new(writing: Writing, plaintext: Bytes) -> Self {
-        heavy(plaintext.len(), move || Self::encode(writing, &plaintext)).await
+    pub(super) async fn new(writing: InstanceHeader, plaintext: Bytes) -> Self {
+        run_cpu_bound(plaintext.len(), move || Self::encode(writing, &plaintext)).await
     }
 
-    fn encode(writing: Writing, plaintext: &Bytes) -> Self {
+    fn encode(writing: InstanceHeader, plaintext: &Bytes) -> Self {
         let length = shard_length(writing.code, plaintext.len());
         let data = (0..writing.code.data()).map(|index| {
             let start = usize::from(index) * length;
@@ -53,14 +53,14 @@ impl Encoded {
                 block_checksums(ShardAddress { instance: writing.instance, index }, &bytes);
             (bytes, checksums)
         });
-        let plaintext_length = u32::try_from(plaintext.len()).expect("a chunk has 4 MiB at most");
+        let plaintext_length = u32::try_from(plaintext.len()).expect("a chunk is at most 4 MiB");
         Self { writing, plaintext_length, shards: shards.collect() }
     }
 
-    /// One shard, ready to be sent.
+    /// Returns one shard, ready to send, or `None` if `index` is out of range.
     pub(super) fn record(&self, index: u8, epoch: Epoch) -> Option<ShardRecord> {
         let (payload, checksums) = self.shards.get(usize::from(index))?;
-        let Writing { datasource, chunk, instance, code, began, pg } = self.writing;
+        let InstanceHeader { datasource, chunk, instance, code, began, pg } = self.writing;
         let header = ShardHeader {
             datasource,
             chunk,
@@ -79,8 +79,8 @@ impl Encoded {
     }
 }
 
-/// Runs work on `bytes` bytes where it does not hold up other requests.
-pub(super) async fn heavy<T: Send + 'static>(
+/// Runs CPU-bound work, on a blocking thread if its input size `bytes` is large.
+pub(super) async fn run_cpu_bound<T: Send + 'static>(
     bytes: usize,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> T {

@@ -1,14 +1,15 @@
-//! The hashes of a whole file, computed while it streams through: always its BLAKE3, its MD5 only where a client needs it.
+//! Computes whole-file hashes while a file is streamed: always BLAKE3, and MD5 on request.
 //!
-//! MD5 protects nothing; it is what `Content-MD5` compares. The only file that names it.
+//! MD5 exists only for `Content-MD5`; integrity does not depend on it. Its use is confined to this
+//! file.
 
 use bytes::Bytes;
 use md5::{Digest, Md5};
 use skep_placement::chunk::FileHasher;
 
-use super::encoded::heavy;
+use super::encoded::run_cpu_bound;
 
-/// Both hashes of the bytes taken so far.
+/// The running hashes of a file.
 #[derive(Clone, Debug)]
 pub(super) struct FileHashes {
     blake3: FileHasher,
@@ -16,15 +17,15 @@ pub(super) struct FileHashes {
 }
 
 impl FileHashes {
-    /// Begins an empty file.
+    /// Creates the hashers for an empty file.
     pub(super) fn new(want_md5: bool) -> Self {
         Self { blake3: FileHasher::new(), md5: want_md5.then(Md5::new) }
     }
 
-    /// Takes the next bytes, where that holds up no other request.
+    /// Hashes the next bytes without blocking the runtime.
     pub(super) async fn update(&mut self, bytes: &Bytes) {
         let (mut hashes, bytes) = (self.clone(), bytes.clone());
-        *self = heavy(bytes.len(), move || {
+        *self = run_cpu_bound(bytes.len(), move || {
             hashes.blake3.update(&bytes);
             if let Some(md5) = &mut hashes.md5 {
                 md5.update(&bytes);
@@ -34,12 +35,12 @@ impl FileHashes {
         .await;
     }
 
-    /// The BLAKE3 of all bytes taken so far.
+    /// Returns the BLAKE3 hash of the bytes so far.
     pub(super) fn blake3(&self) -> [u8; 32] {
         self.blake3.hash()
     }
 
-    /// Their MD5, if it was asked for.
+    /// Returns the MD5 hash of the bytes so far, if it was requested.
     pub(super) fn md5(&self) -> Option<[u8; 16]> {
         self.md5.clone().map(|md5| md5.finalize().into())
     }
@@ -59,7 +60,7 @@ mod tests {
         assert_eq!(
             hashes.blake3(),
             skep_placement::chunk::hash(&whole),
-            "of both lengths, here and on a blocking thread"
+            "short pieces are hashed inline and long ones on a blocking thread"
         );
         assert_eq!(hashes.md5(), Some(Md5::digest(&whole).into()));
     }
@@ -73,13 +74,13 @@ mod tests {
         assert_eq!(
             hashes.md5().map(|md5| md5[..2].to_vec()),
             Some(vec![0xd4, 0x1d]),
-            "of no byte (RFC 1321, A.5)"
+            "the MD5 of empty input (RFC 1321, A.5)"
         );
         hashes.update(&Bytes::from_static(b"abc")).await;
         let of_abc = [
             0x90, 0x01, 0x50, 0x98, 0x3c, 0xd2, 0x4f, 0xb0, 0xd6, 0x96, 0x3f, 0x7d, 0x28, 0xe1,
             0x7f, 0x72,
         ];
-        assert_eq!(hashes.md5(), Some(of_abc), "as RFC 1321 has it");
+        assert_eq!(hashes.md5(), Some(of_abc), "the test vector from RFC 1321");
     }
 }

@@ -1,24 +1,24 @@
-//! What reading and writing contents asks of the metadata, as a trait, so that their behaviour is tested without groups.
+//! The metadata operations that chunk I/O needs, as a trait so that tests can run without Raft.
 
 use std::fmt;
 
 use futures_util::future::BoxFuture;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::GroupId;
 use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::handle::{Metadata, Proposed};
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 
-/// The groups of the cluster. Means the same as [`Metadata`]'s functions of the same names.
+/// Access to the cluster's metadata groups. Mirrors the [`Metadata`] methods of the same names.
 pub trait Groups: Send + Sync + fmt::Debug {
-    /// Has a command done exactly once.
+    /// Proposes a command to be applied exactly once.
     fn propose(
         &self,
         group: GroupId,
         command: meta::Command,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Proposed, ProposeError>>;
-    /// Answers a question by a state that holds everything acknowledged before this call.
+    /// Runs a query that sees every command acknowledged before this call.
     fn query(
         &self,
         group: GroupId,

@@ -1,6 +1,7 @@
-//! Draws instance ids: (node, boot number, counter).
+//! Allocates instance ids of the form (node, boot number, counter).
 //!
-//! **No id is ever drawn twice.** The system group gives a boot number to one process only, and nothing is drawn before this process has its own.
+//! **No id is ever allocated twice.** The system group assigns each boot number to only one
+//! process, and a process allocates no ids until it has its number.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,7 +11,7 @@ use tokio::time::timeout;
 
 use super::limits::REGISTRATION_WAIT_MAX;
 
-/// Counts the instances of this process.
+/// The instance id allocator of this process.
 #[derive(Debug)]
 pub(super) struct InstanceIds {
     node: NodeId,
@@ -18,17 +19,17 @@ pub(super) struct InstanceIds {
     last: AtomicU64,
 }
 
-/// The boot number that the system group gave this process.
+/// The boot number that the system group assigned to this process.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Registered(BootNumber);
 
-/// The system group has not given this process a boot number yet.
+/// The system group has not assigned this process a boot number yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the cluster does not know this process of the node yet")]
+#[error("this node has not registered with the cluster since it started; try again shortly")]
 pub struct NotRegistered;
 
 impl InstanceIds {
-    /// Begins to count; `boot` is `None` until the process is registered.
+    /// Creates an allocator. `boot` is `None` until the process is registered.
     pub(super) fn new(node: NodeId, boot: watch::Receiver<Option<BootNumber>>) -> Self {
         Self { node, boot, last: AtomicU64::new(0) }
     }
@@ -36,7 +37,7 @@ impl InstanceIds {
     /// Waits until the process is registered.
     ///
     /// # Errors
-    /// [`NotRegistered`] if that takes too long: the system group has no quorum.
+    /// [`NotRegistered`] on timeout, which suggests that the system group has no quorum.
     pub(super) async fn registered(&self) -> Result<Registered, NotRegistered> {
         let mut boot = self.boot.clone();
         let waited = timeout(REGISTRATION_WAIT_MAX, boot.wait_for(Option::is_some)).await;
@@ -44,7 +45,7 @@ impl InstanceIds {
         boot.map(Registered).ok_or(NotRegistered)
     }
 
-    /// Draws the next id.
+    /// Allocates the next id.
     pub(super) fn draw(&self, Registered(boot): Registered) -> InstanceId {
         InstanceId { node: self.node, boot, counter: self.last.fetch_add(1, Ordering::Relaxed) + 1 }
     }
@@ -57,7 +58,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn nothing_is_drawn_before_the_process_is_registered() {
+    async fn no_id_is_allocated_before_registration() {
         let (sender, boot) = watch::channel(None);
         let ids = InstanceIds::new(NodeId(3), boot);
         assert!(ids.registered().now_or_never().is_none(), "it waits");

@@ -1,13 +1,15 @@
-//! The node's memory for contents.
+//! The node's memory budget for file contents.
 //!
 //! Invariants:
-//! - Memory is charged for bytes that have arrived, never for those that may come.
-//! - It is given back when the last one lets go of the bytes: the connection of a slow client, the queue of a slow device.
-//! - Whoever waits for memory while he holds some gives that back after [`SHORT_WAIT_MAX`], so that writers never wait for each other.
-//! - Small requests, reading and writing each have a part that the others cannot take, and of each part no user can take everything.
+//! - Memory is charged for bytes that have arrived, never in advance.
+//! - It is released when the last reference to the bytes is dropped, which may be in a slow
+//!   client's connection or a slow device's queue.
+//! - A write that waits for more memory releases what it holds after [`SHORT_WAIT_MAX`], so writes
+//!   cannot deadlock.
+//! - Small requests, reads and writes each have a reserved share, and no user can exhaust a share.
 
 use bytes::{Bytes, BytesMut};
-use skep_api::budget::{Budget, Held};
+use skep_api::budget::{Budget, BudgetPermit};
 use skep_api::ports::WriteError;
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
 
@@ -16,7 +18,7 @@ use super::limits::{
     SMALL_REQUEST_BYTES_MAX,
 };
 
-/// The record id of a user; empty: the cluster itself.
+/// The record id of a user, or empty for the cluster itself.
 pub(super) type User = Bytes;
 
 /// The memory that all requests share.
@@ -25,7 +27,8 @@ pub(super) struct Memory {
     small: Budget<User>,
     reading: Budget<User>,
     writing: Budget<User>,
-    /// What of the memory for reading may be in the hands of clients as whole chunks, which those who stop reading keep.
+    /// Limits the read memory handed to clients as whole chunks, since it cannot be reclaimed from
+    /// a stalled client.
     lent: Budget<User>,
 }
 
@@ -38,18 +41,20 @@ impl Memory {
         Self { small, reading, writing, lent }
     }
 
-    /// The part that a read of so many bytes takes its memory from.
+    /// Returns the budget for a read of `length` bytes.
     pub(super) fn for_reading(&self, length: u64) -> &Budget<User> {
         if length <= SMALL_REQUEST_BYTES_MAX { &self.small } else { &self.reading }
     }
 
-    /// The next piece of a chunk for a client, with its part of the chunk's memory: all of it, or, if clients hold many chunks already, a copy of its
-    /// beginning. A slice would hold the whole chunk.
+    /// Takes the next piece of `chunk` for a client, together with its share of `memory`.
+    ///
+    /// The piece is the whole chunk unless clients already hold too many. In that case it is a copy
+    /// of a short prefix, because a slice would keep the whole chunk alive.
     pub(super) fn piece_of(
         &self,
         user: &User,
         chunk: &mut Bytes,
-        memory: &mut Held<User>,
+        memory: &mut BudgetPermit<User>,
     ) -> Bytes {
         match self.lent.try_take(user, chunk.len()) {
             Some(lent) => charged(std::mem::take(chunk), (memory.split(usize::MAX), lent)),
@@ -60,7 +65,7 @@ impl Memory {
         }
     }
 
-    /// An empty chunk of a body whose sender announced so many bytes.
+    /// Creates an empty chunk buffer for a body with the declared length `announced`.
     pub(super) fn chunk_of(&self, user: &User, announced: Option<u64>) -> FillingChunk {
         let is_small = announced.is_some_and(|length| length <= SMALL_REQUEST_BYTES_MAX);
         let budget = if is_small { self.small.clone() } else { self.writing.clone() };
@@ -68,21 +73,21 @@ impl Memory {
     }
 }
 
-/// Whether bytes found memory.
+/// The outcome of [`FillingChunk::fill`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Taken {
-    /// They were taken.
-    Yes,
-    /// Memory is short: the chunk must be stored as it is, which gives its own memory back.
+pub(super) enum FillOutcome {
+    /// The piece is used up or the chunk is full.
+    Filled,
+    /// Memory is short. The caller must store the partial chunk, which releases its memory.
     NoMemory,
 }
 
-/// The next chunk of a body, with the memory that it holds.
+/// A buffer for the next chunk of a body, with its memory reservation.
 pub(super) struct FillingChunk {
     budget: Budget<User>,
     user: User,
     buffer: BytesMut,
-    held: Option<Held<User>>,
+    held: Option<BudgetPermit<User>>,
 }
 
 impl FillingChunk {
@@ -94,21 +99,21 @@ impl FillingChunk {
         self.buffer.len() >= CHUNK_LENGTH_BYTES_MAX
     }
 
-    /// Moves bytes from the front of `piece` into the chunk until either has no more.
+    /// Moves bytes from the front of `piece` until it is empty or the chunk is full.
     ///
     /// # Errors
-    /// [`WriteError::TooBusy`] if there is no memory for the first byte.
-    pub(super) async fn fill(&mut self, piece: &mut Bytes) -> Result<Taken, WriteError> {
+    /// [`WriteError::TooBusy`] if there is no memory for the chunk's first byte.
+    pub(super) async fn fill(&mut self, piece: &mut Bytes) -> Result<FillOutcome, WriteError> {
         while !self.is_full() && !piece.is_empty() {
             let bytes = piece
                 .len()
                 .min(CHUNK_LENGTH_BYTES_MAX - self.buffer.len())
                 .min(CHARGED_AT_ONCE_BYTES);
-            // Twice: the buffer grows by doubling, and later the parity shards are made.
+            // Charge twice the size: the buffer grows by doubling, and parity is added later.
             let patience = if self.held.is_none() { BUDGET_WAIT_MAX } else { SHORT_WAIT_MAX };
             let Some(more) = self.budget.take(&self.user, 2 * bytes, patience).await else {
                 return if self.held.is_some() {
-                    Ok(Taken::NoMemory)
+                    Ok(FillOutcome::NoMemory)
                 } else {
                     Err(WriteError::TooBusy)
                 };
@@ -123,10 +128,10 @@ impl FillingChunk {
             }
             self.buffer.extend_from_slice(&piece.split_to(bytes));
         }
-        Ok(Taken::Yes)
+        Ok(FillOutcome::Filled)
     }
 
-    /// The bytes, which hold their memory until the last slice of them is dropped.
+    /// Returns the bytes. They keep their reservation until their last slice is dropped.
     pub(super) fn finish(self) -> Bytes {
         match self.held {
             Some(held) => charged(self.buffer.freeze(), held),
@@ -135,7 +140,7 @@ impl FillingChunk {
     }
 }
 
-/// Bytes that hold their memory until the last slice of them is dropped.
+/// Attaches a reservation to `bytes`, to be released when their last slice is dropped.
 fn charged<M: Send + 'static>(bytes: Bytes, memory: M) -> Bytes {
     struct Charged<M> {
         bytes: Bytes,

@@ -1,16 +1,16 @@
 //! Names of this module's metrics.
 
-/// 64 KiB blocks of shards that were asked for by readers.
+/// The 64 KiB shard blocks requested by reads.
 pub const BLOCKS_READ: &str = "skep_shard_blocks_read_total";
 /// Label of [`BLOCKS_READ`]: [`FIRST`] or [`AGAIN`].
 pub const ASKED: &str = "asked";
-/// What the range takes, asked for at the beginning.
+/// The label value for the initial requests of a read.
 pub const FIRST: &str = "first";
-/// Asked for later, because a shard was slow, damaged or gone.
+/// The label value for extra requests after a shard was slow, damaged or missing.
 pub const AGAIN: &str = "again";
 /// Chunks read with at least one shard reconstructed from parity.
 pub const DEGRADED_READS: &str = "skep_degraded_chunk_reads_total";
-/// Reads that asked another shard because one was slow.
+/// Reads that requested an extra shard because one was slow.
 pub const HEDGED_READS: &str = "skep_hedged_chunk_reads_total";
 /// Chunks stored.
 pub const CHUNKS_STORED: &str = "skep_chunks_stored_total";
@@ -20,14 +20,15 @@ pub const CHUNKS_SHRUNK: &str = "skep_chunks_shrunk_total";
 pub const CHUNK_BYTES_STORED: &str = "skep_chunk_bytes_stored_total";
 /// Shards found damaged or absent.
 pub const DAMAGED_SHARDS: &str = "skep_damaged_shards_total";
-/// Chunks whose shards passed their checksums and gave another chunk.
+/// Chunks whose shards passed their checksums but did not decode to the expected hash.
 pub const WRONG_CHUNKS: &str = "skep_wrong_chunks_total";
 
 /// Registers the help texts.
 pub fn describe() {
     metrics::describe_counter!(
         BLOCKS_READ,
-        "64 KiB blocks of shards that readers asked devices for: first what a range takes, again for what was slow, damaged or gone"
+        "64 KiB shard blocks requested by reads: initially (first), or after a slow, damaged or \
+         missing shard (again)"
     );
     metrics::describe_counter!(
         DEGRADED_READS,
@@ -35,12 +36,12 @@ pub fn describe() {
     );
     metrics::describe_counter!(
         HEDGED_READS,
-        "chunk reads that asked another shard because one was slow"
+        "chunk reads that requested an extra shard because one was slow"
     );
     metrics::describe_counter!(CHUNKS_STORED, "chunks written to devices by this node");
     metrics::describe_counter!(
         CHUNKS_SHRUNK,
-        "chunks written in a smaller code than the profile's, for want of live domains"
+        "chunks written with a smaller code because too few failure domains were available"
     );
     metrics::describe_counter!(
         CHUNK_BYTES_STORED,
@@ -48,7 +49,7 @@ pub fn describe() {
     );
     metrics::describe_counter!(
         WRONG_CHUNKS,
-        "chunks looked for among all shards because those read gave another chunk"
+        "chunks whose shards passed their checksums but did not match the chunk's hash"
     );
     metrics::describe_counter!(DAMAGED_SHARDS, "shards that readers found damaged or absent");
 }

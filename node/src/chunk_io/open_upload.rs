@@ -1,24 +1,26 @@
-//! An upload that the group holds open for one write. Its drop aborts it, whatever came before: an abort may overtake an append or a commit, which is then
-//! refused, and one that comes after a commit finds no upload.
+//! A guard for an open upload, which aborts the upload on drop.
+//!
+//! Aborting is always safe. If the abort overtakes an append or a commit, that command is rejected.
+//! If it arrives after the commit, it finds no upload.
 
 use std::fmt;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::limits::BACKGROUND_DEADLINE;
 use super::owned_instances::ended_early;
-use super::{Shared, content_command};
+use super::{ChunkIoContext, content_command};
 
-/// An open upload.
+/// An upload that is open in the datasource's group.
 pub(super) struct OpenUpload {
-    shared: Arc<Shared>,
+    shared: Arc<ChunkIoContext>,
     datasource: DatasourceId,
     id: u64,
     is_committed: bool,
@@ -31,15 +33,15 @@ impl fmt::Debug for OpenUpload {
 }
 
 impl OpenUpload {
-    /// Opens an upload by the command given.
+    /// Opens an upload by proposing `command`.
     ///
     /// # Errors
-    /// See [`ProposeError`]. An upload that was opened without an answer ends by its lease.
+    /// See [`ProposeError`]. If the upload was opened but the reply was lost, its lease expires.
     ///
     /// # Cancel safety
     /// An upload that is opened after the future was dropped is aborted.
     pub(super) async fn begin(
-        shared: &Arc<Shared>,
+        shared: &Arc<ChunkIoContext>,
         datasource: DatasourceId,
         command: meta::Command,
         deadline: Instant,
@@ -58,18 +60,18 @@ impl OpenUpload {
         opened.await.unwrap_or_else(|_ended| Err(ended_early()))
     }
 
-    /// Its id in the group.
+    /// Returns the upload's id within its group.
     pub(super) fn id(&self) -> u64 {
         self.id
     }
 
-    /// Has the command done that makes the upload a file. If it is not done, the upload is aborted.
+    /// Proposes the command that turns the upload into a file. Aborts the upload if that fails.
     ///
     /// # Errors
     /// See [`ProposeError`].
     ///
     /// # Cancel safety
-    /// The command goes on when the future is dropped.
+    /// The command continues if the future is dropped.
     pub(super) fn commit(
         mut self,
         command: meta::Command,
@@ -97,7 +99,7 @@ impl OpenUpload {
 
 impl Drop for OpenUpload {
     fn drop(&mut self) {
-        // Without a runtime the process ends, and the lease ends the upload.
+        // Without a runtime the process is exiting. The upload's lease will expire.
         if let (false, Ok(runtime)) = (self.is_committed, Handle::try_current()) {
             let (shared, datasource, id) = (Arc::clone(&self.shared), self.datasource, self.id);
             self.shared.background.spawn_on(abort(shared, datasource, id), &runtime);
@@ -105,7 +107,7 @@ impl Drop for OpenUpload {
     }
 }
 
-async fn abort(shared: Arc<Shared>, datasource: DatasourceId, upload: u64) {
+async fn abort(shared: Arc<ChunkIoContext>, datasource: DatasourceId, upload: u64) {
     let command =
         content_command(meta::content_command::What::AbortUpload(meta::AbortUpload { upload }));
     match shared
@@ -114,11 +116,11 @@ async fn abort(shared: Arc<Shared>, datasource: DatasourceId, upload: u64) {
         .await
     {
         Ok(_aborted) => {}
-        // A commit whose answer was lost has ended it.
+        // A commit whose reply was lost has already closed the upload.
         Err(ProposeError::Rejected(rejection))
             if rejection.code() == meta::RejectionCode::UploadNotFound => {}
         Err(error) => {
-            tracing::info!(upload, %error, "an upload was not aborted; its lease ends it")
+            tracing::info!(upload, %error, "failed to abort an upload; its lease will expire");
         }
     }
 }

@@ -1,38 +1,43 @@
-//! The owner of the instances that this process has written and that no record names: its drop deletes their shards.
+//! Ownership of instances that this process has written but no record references yet. Dropping the
+//! owner deletes their shards.
 //!
-//! **Nothing else in a gateway deletes an instance by itself**, and an instance is only deleted if no record can ever name it:
-//! - Before a command names an instance, the owner is there. A request that ends early, at whatever `await`, drops it.
-//! - [`OwnedInstances::propose`] takes the owner together with the command, in a task that nobody can cancel. While the command is under way, no value owns
-//!   the instances. Then the answer decides ([`is_surely_unnamed`]). If there is none, they are left to the sweep.
-//! - Such a command is never proposed again: its instances are gone with the owner.
+//! **Nothing else in a gateway decides to delete an instance**, and an instance is deleted only if
+//! no record can ever reference it:
+//! - Until it is proposed, an instance has an owner. Cancelling the request at any `await` drops
+//!   that owner.
+//! - [`OwnedInstances::propose`] moves the owner and the command into a task that cannot be
+//!   cancelled. While the command is in flight, the instances have no owner. Its result then
+//!   decides whether they are deleted ([`is_never_referenced`]). If the result is unknown, they are
+//!   left to the orphan sweep.
+//! - The command is never proposed again, because the owner has been consumed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, join_all};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DeviceId, GroupId, InstanceId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::Shared;
+use super::ChunkIoContext;
 use crate::device_store::ShardKey;
 
 /// Instances that this process may delete.
 pub(super) struct OwnedInstances {
-    shared: Arc<Shared>,
-    instances: BTreeMap<InstanceId, Sent>,
+    shared: Arc<ChunkIoContext>,
+    instances: BTreeMap<InstanceId, SentShards>,
 }
 
-/// Where shards of an instance may be.
+/// The possible locations of an instance's shards.
 #[derive(Debug, Default)]
-struct Sent {
+struct SentShards {
     shards: BTreeSet<(u8, DeviceId)>,
-    /// Ends when the shards have arrived that were still under way when the chunk was acknowledged.
+    /// The task that finishes the shard writes still in flight when the chunk was acknowledged.
     late: Option<JoinHandle<()>>,
 }
 
@@ -43,39 +48,44 @@ impl fmt::Debug for OwnedInstances {
 }
 
 impl OwnedInstances {
-    /// Owns nothing yet.
-    pub(super) fn new(shared: &Arc<Shared>) -> Self {
+    /// Creates an empty owner.
+    pub(super) fn new(shared: &Arc<ChunkIoContext>) -> Self {
         Self { shared: Arc::clone(shared), instances: BTreeMap::new() }
     }
 
-    /// Notes where a shard goes. Call it before the shard is sent.
+    /// Records a shard's destination. Call this before sending the shard.
     pub(super) fn note_sent(&mut self, key: ShardKey, device: DeviceId) {
         self.instances.entry(key.instance).or_default().shards.insert((key.shard, device));
     }
 
-    /// Notes the task in which shards of an instance still arrive.
+    /// Records the task that is still sending shards of an instance.
     pub(super) fn note_late(&mut self, instance: InstanceId, late: JoinHandle<()>) {
         self.instances.entry(instance).or_default().late = Some(late);
     }
 
-    /// Deletes one of the instances: another one takes its place.
-    pub(super) fn give_up(&mut self, instance: InstanceId) {
-        let given_up = self.instances.remove(&instance).map(|sent| (instance, sent));
-        drop(Self { shared: Arc::clone(&self.shared), instances: given_up.into_iter().collect() });
+    /// Deletes an instance that is being replaced.
+    pub(super) fn abandon(&mut self, instance: InstanceId) {
+        let abandoned = self.instances.remove(&instance).map(|sent| (instance, sent));
+        drop(Self { shared: Arc::clone(&self.shared), instances: abandoned.into_iter().collect() });
     }
 
-    /// Takes over what another owner has.
+    /// Takes over the instances of another owner.
     pub(super) fn absorb(&mut self, mut other: Self) {
+        assert!(
+            other.instances.keys().all(|instance| !self.instances.contains_key(instance)),
+            "an instance must have only one owner"
+        );
         self.instances.append(&mut other.instances);
     }
 
-    /// Has a command done that names the instances as new. Afterwards they belong to the group, are deleted, or are left to the sweep.
+    /// Proposes a command that references the instances for the first time. Afterwards they belong
+    /// to the group, are deleted, or are left to the orphan sweep.
     ///
     /// # Errors
     /// See [`ProposeError`].
     ///
     /// # Cancel safety
-    /// A command that names instances goes on when the future is dropped.
+    /// If there are any instances, the command continues when the future is dropped.
     pub(super) fn propose(
         mut self,
         group: GroupId,
@@ -89,10 +99,11 @@ impl OwnedInstances {
             );
         }
         let answer = shared.spawn(async move {
-            // From here on the command may name them: a task that is ended by the runtime deletes nothing.
+            // The command may be applied from here on. Disown the instances, so that nothing is
+            // deleted if the runtime drops this task.
             let named = std::mem::take(&mut self.instances);
             let answer = self.shared.metadata.propose(group, command, deadline).await;
-            if is_surely_unnamed(&answer) {
+            if is_never_referenced(&answer) {
                 drop(Self { shared: Arc::clone(&self.shared), instances: named });
             }
             answer
@@ -104,7 +115,7 @@ impl OwnedInstances {
 impl Drop for OwnedInstances {
     fn drop(&mut self) {
         let instances = std::mem::take(&mut self.instances);
-        // Without a runtime the process ends, and the sweep does it.
+        // Without a runtime the process is exiting. The orphan sweep will delete the shards.
         if let (false, Ok(runtime)) = (instances.is_empty(), Handle::try_current()) {
             let shared = Arc::clone(&self.shared);
             self.shared.background.spawn_on(delete(shared, instances), &runtime);
@@ -112,24 +123,25 @@ impl Drop for OwnedInstances {
     }
 }
 
-/// The answer of a command whose task the runtime has ended.
+/// Returns the error for a command whose task was dropped by the runtime.
 pub(super) fn ended_early() -> ProposeError {
-    ProposeError::Unknown { why: "the task of the command has ended early".to_owned() }
+    ProposeError::Unknown { why: "the command's task stopped unexpectedly".to_owned() }
 }
 
-/// Whether no record can ever name the new instances of a command after this answer.
+/// Returns whether this result proves that no record will ever reference the command's instances.
 ///
-/// "Unavailable", "no space" and "too busy" say so for this try only: another node may have taken the command before, and a group that lost its quorum applies
-/// what a lost leader has in its log.
-pub(super) fn is_surely_unnamed(answer: &Result<Proposed, ProposeError>) -> bool {
+/// `Unavailable`, `NoSpace` and `TooBusy` describe only the last attempt. Another node may have
+/// accepted the command earlier, and a group that lost its quorum may still apply entries from the
+/// former leader's log.
+pub(super) fn is_never_referenced(answer: &Result<Proposed, ProposeError>) -> bool {
     match answer {
-        // The group gave the stored answer to a repeated idempotency key: the first request's bytes are the file.
+        // On a repeated idempotency key, the file keeps the first request's instances.
         Ok(proposed) => proposed.done.replayed,
-        // An instance that has a record belongs to the group, however that came about.
+        // An instance that already has a record belongs to the group.
         Err(ProposeError::Rejected(rejection)) => {
             rejection.code() != meta::RejectionCode::InstanceKnown
         }
-        // Raised before anything leaves this process.
+        // These errors occur before the command leaves this process.
         Err(ProposeError::TooLarge { .. } | ProposeError::NoSuchGroup(_)) => true,
         Err(
             ProposeError::Unknown { .. }
@@ -140,23 +152,28 @@ pub(super) fn is_surely_unnamed(answer: &Result<Proposed, ProposeError>) -> bool
     }
 }
 
-async fn delete(shared: Arc<Shared>, instances: BTreeMap<InstanceId, Sent>) {
-    for (instance, Sent { shards, late }) in instances {
+async fn delete(shared: Arc<ChunkIoContext>, instances: BTreeMap<InstanceId, SentShards>) {
+    for (instance, SentShards { shards, late }) in instances {
         delete_shards(&shared, instance, &shards).await;
         if let Some(late) = late {
-            // A shard that arrived after its deletion is deleted now. A task that panicked sends nothing any more.
+            // Delete again, in case a shard arrived after the first deletion. A join error is
+            // harmless: a task that panicked sends nothing more.
             let _ended = late.await;
             delete_shards(&shared, instance, &shards).await;
         }
     }
 }
 
-async fn delete_shards(shared: &Shared, instance: InstanceId, shards: &BTreeSet<(u8, DeviceId)>) {
+async fn delete_shards(
+    shared: &ChunkIoContext,
+    instance: InstanceId,
+    shards: &BTreeSet<(u8, DeviceId)>,
+) {
     let deletions = shards.iter().map(|(shard, device)| async move {
         let key = ShardKey { instance, shard: *shard };
         if let Err(error) = shared.transport.delete(*device, key).await {
-            // The sweep finds it: no record names it.
-            tracing::debug!(%device, %key, %error, "a shard that no record names was not deleted");
+            // No record references the shard, so the orphan sweep will delete it.
+            tracing::debug!(%device, %key, %error, "failed to delete an unreferenced shard");
         }
     });
     join_all(deletions).await;
@@ -171,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_surely_refused_command_leaves_its_instances_unnamed() {
+    fn only_a_definite_rejection_leaves_instances_unreferenced() {
         let done = |replayed| {
             Ok(Proposed {
                 stamp: Stamp(1),
@@ -185,7 +202,7 @@ mod tests {
                 ..meta::Rejection::default()
             }))
         };
-        let why = || "the test says so".to_owned();
+        let why = || "injected fault".to_owned();
         let unnamed = [
             done(true),
             refused(meta::RejectionCode::PreconditionFailed),
@@ -193,7 +210,7 @@ mod tests {
             Err(ProposeError::TooLarge { bytes: 2, limit: 1 }),
             Err(ProposeError::NoSuchGroup(GroupId(9))),
         ];
-        assert!(unnamed.iter().all(is_surely_unnamed), "{unnamed:?}");
+        assert!(unnamed.iter().all(is_never_referenced), "{unnamed:?}");
         let perhaps_named = [
             done(false),
             refused(meta::RejectionCode::InstanceKnown),
@@ -202,6 +219,6 @@ mod tests {
             Err(ProposeError::NoSpace),
             Err(ProposeError::TooBusy),
         ];
-        assert!(!perhaps_named.iter().any(is_surely_unnamed), "{perhaps_named:?}");
+        assert!(!perhaps_named.iter().any(is_never_referenced), "{perhaps_named:?}");
     }
 }

@@ -1,14 +1,18 @@
-//! Repairs one chunk of the repair queue: carries out what [`plan_repair`] decides.
+//! Repairs one chunk from the repair queue by executing the result of [`plan_repair`].
 //!
-//! Invariants: a repair names the instance it read, so that a record that has meanwhile another is not touched; a re-encoding is proposed
-//! only when every one of its shards is durable, together with their owner; shards are made only of a plaintext that has the chunk's checksum.
+//! Invariants:
+//! - A repair command includes the instance that was read, so it cannot change a record whose
+//!   instance has been replaced since.
+//! - A re-encoded instance is proposed through its owner, and only once all its shards are durable.
+//! - Shards are rebuilt only from plaintext that matches the chunk's hash.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::{join_all, try_join_all};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::checksum::{block_checksums, block_count};
-use skep_placement::choose::WriteRequest;
+use skep_placement::choose::PlacementRequest;
 use skep_placement::chunk::hash;
 use skep_placement::erasure::{decode, encode, shard_length};
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Epoch, GroupId, PgId, Stamp};
@@ -16,32 +20,31 @@ use skep_placement::placement_map::preference_list;
 use skep_placement::profile::Code;
 use skep_placement::repair_plan::{ChunkRecord, RepairPlan, ShardMove, WaitReason, plan_repair};
 use skep_raft::errors::ProposeError;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 
 use super::chunk_reader::{ChunkReadError, ChunkSource, read_source};
-use super::encoded::{Encoded, Writing, heavy};
+use super::encoded::{Encoded, InstanceHeader, run_cpu_bound};
 use super::instance_ids::NotRegistered;
 use super::limits::BACKGROUND_DEADLINE;
 use super::owned_instances::OwnedInstances;
-use super::{Chunks, Shared, content_command, instance_id, instance_record, sound_shards};
+use super::{ChunkIoContext, Chunks, content_command, instance_id, instance_record, shard_search};
 use crate::chunk_rpc::TransportError;
 use crate::cluster_map::{ClusterMap, code, code_record};
 use crate::device_store::{ShardHeader, ShardKey, ShardRecord};
 
-/// What became of a repair.
+/// The outcome of a repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repaired {
-    /// The record is as it should be now.
+    /// The repair finished and the record is up to date.
     Done,
-    /// Nothing can be done now.
+    /// The repair has to wait for the given reason.
     Waits(String),
 }
 
-/// Why a repair did not come to an end; it is tried again.
+/// An error that interrupted a repair. The repair is retried later.
 #[derive(Debug, thiserror::Error)]
 pub enum RepairError {
-    /// The record or the map is not one.
+    /// The record is malformed or inconsistent with the cluster map.
     #[error("the record of chunk {0} does not fit the cluster map")]
     Record(ChunkId),
     /// This process cannot write a new instance yet.
@@ -53,35 +56,35 @@ pub enum RepairError {
     /// The chunk can't be read.
     #[error(transparent)]
     Read(#[from] ChunkReadError),
-    /// The sources give no shards.
-    #[error("the shards of chunk {0} that were read give none of those missing")]
+    /// The missing shards cannot be rebuilt from the source shards.
+    #[error("the missing shards of chunk {0} cannot be rebuilt from the readable ones")]
     Shards(ChunkId),
-    /// The command was not carried out.
+    /// Proposing the record update failed.
     #[error(transparent)]
     Metadata(#[from] ProposeError),
 }
 
-/// A chunk in repair.
+/// The state of one chunk repair.
 pub(super) struct Repair<'a> {
-    shared: &'a Arc<Shared>,
+    shared: &'a Arc<ChunkIoContext>,
     datasource: DatasourceId,
     chunk: ChunkId,
     record: &'a meta::ChunkRecord,
     seen: ChunkRecord,
     pg: PgId,
-    /// The set of the record's epoch.
+    /// The placement set at the record's epoch.
     home: Vec<DeviceId>,
-    /// The set and epoch in force.
+    /// The current placement set, which belongs to `epoch`.
     acting: Vec<DeviceId>,
     epoch: Epoch,
     devices: Vec<DeviceId>,
 }
 
 impl Chunks {
-    /// Brings a chunk nearer to its profile.
+    /// Performs one repair step towards the redundancy that the chunk's profile requires.
     ///
     /// # Errors
-    /// [`RepairError`]; the chunk stays in the queue.
+    /// [`RepairError`]. The chunk stays in the queue.
     pub async fn repair(
         &self,
         datasource: DatasourceId,
@@ -91,15 +94,15 @@ impl Chunks {
             placed.chunk.as_ref().map(|chunk| ChunkId(instance_id(chunk))).unwrap_or_default();
         let record = placed.record.as_ref().ok_or(RepairError::Record(chunk))?;
         let map = self.shared.maps.current();
-        let repair = Repair::new(&self.shared, &map, (datasource, chunk), record, 0)
+        let repair = Repair::new(&self.shared, &map, datasource, chunk, record, 0)
             .ok_or(RepairError::Record(chunk))?;
         match repair.plan(&map).ok_or(RepairError::Record(chunk))? {
             RepairPlan::Nothing => repair.propose_repaired(0, repair.devices.clone()).await,
             RepairPlan::Fill { shards, sources, .. } => repair.fill(shards, sources).await,
-            RepairPlan::ReEncode { code, devices, .. } => repair.encode_anew(code, devices).await,
+            RepairPlan::ReEncode { code, devices, .. } => repair.reencode(code, devices).await,
             RepairPlan::BringHome { shards, .. } => repair.bring_home(shards).await,
             RepairPlan::Wait(WaitReason::TooFewShards { .. }) if record.missing != 0 => {
-                repair.look_again().await
+                repair.recheck_missing().await
             }
             RepairPlan::Wait(reason) => Ok(Repaired::Waits(reason.to_string())),
         }
@@ -107,11 +110,13 @@ impl Chunks {
 }
 
 impl<'a> Repair<'a> {
-    /// Looks at a chunk; `gone` are shards that are to be made anew although the record calls them durable.
+    /// Prepares a repair. `gone` is a bit mask of shards to rebuild even though the record lists
+    /// them as durable.
     pub(super) fn new(
-        shared: &'a Arc<Shared>,
+        shared: &'a Arc<ChunkIoContext>,
         map: &ClusterMap,
-        (datasource, chunk): (DatasourceId, ChunkId),
+        datasource: DatasourceId,
+        chunk: ChunkId,
         record: &'a meta::ChunkRecord,
         gone: u32,
     ) -> Option<Self> {
@@ -156,7 +161,7 @@ impl<'a> Repair<'a> {
         let (pg, sets, pool) = map.place(ds.pool, &self.chunk)?;
         let preference = preference_list(&map.view, pg, pool.profile.domain);
         let failures = self.shared.health.failures();
-        let request = WriteRequest {
+        let request = PlacementRequest {
             profile: pool.profile,
             length: self.seen.length,
             degraded_to_devices: ds.degraded_to_devices,
@@ -172,7 +177,7 @@ impl<'a> Repair<'a> {
         ShardKey { instance: self.seen.instance, shard }
     }
 
-    /// Stores missing shards of the same instance, and says so in the record.
+    /// Rebuilds missing shards of the existing instance and updates the record.
     pub(super) async fn fill(
         &self,
         wanted: Vec<(u8, DeviceId)>,
@@ -182,13 +187,15 @@ impl<'a> Repair<'a> {
         self.propose_repaired(missing, devices).await
     }
 
-    /// Stores missing shards of the same instance. Returns which are still missing, and the device of each shard.
+    /// Rebuilds missing shards of the existing instance. Returns a bit mask of the shards that are
+    /// still missing, and the device of each shard.
     pub(super) async fn store_missing(
         &self,
         wanted: &[(u8, DeviceId)],
         sources: &[(u8, DeviceId)],
     ) -> Result<(u32, Vec<DeviceId>), RepairError> {
-        // A shard that was late at the commit, or whose repair was not recorded, may be there; a damaged one is there and bad.
+        // A "missing" shard may exist if it arrived after the commit or its repair went unrecorded.
+        // A damaged shard exists too, so read each one in full.
         let whole =
             join_all(wanted.iter().map(|(shard, device)| self.is_whole(*shard, *device))).await;
         let absent: Vec<(u8, DeviceId)> = wanted
@@ -219,26 +226,27 @@ impl<'a> Repair<'a> {
         Ok((missing, devices))
     }
 
-    /// Whether a device has a shard, every block of it as it was written.
+    /// Returns whether the device has the shard and all its blocks pass their checksums.
     async fn is_whole(&self, shard: u8, device: DeviceId) -> bool {
         self.shared.transport.read(device, self.key(shard), 0..self.blocks()).await.is_ok()
     }
 
-    /// Blocks of a shard.
+    /// Returns the number of blocks per shard.
     fn blocks(&self) -> u32 {
         let length = shard_length(
             self.seen.code,
-            usize::try_from(self.record.length).expect("usize has 32 bits at least"),
+            usize::try_from(self.record.length).expect("usize has at least 32 bits"),
         );
-        u32::try_from(block_count(length)).expect("a shard has 4 MiB at most")
+        u32::try_from(block_count(length)).expect("a shard is at most 4 MiB")
     }
 
-    /// Fewer than k shards are said to be there. What is said to be missing may not be, or be there again: each is read, and the record put right.
-    async fn look_again(&self) -> Result<Repaired, RepairError> {
-        let said = (0..self.seen.code.total())
+    /// Handles a record with fewer than k durable shards. Reads each shard marked as missing, in
+    /// case the mark is wrong or outdated, and corrects the record.
+    async fn recheck_missing(&self) -> Result<Repaired, RepairError> {
+        let marked = (0..self.seen.code.total())
             .zip(&self.devices)
             .filter(|(shard, _)| self.record.missing & (1 << shard) != 0);
-        let looks = said.map(|(shard, device)| async move {
+        let looks = marked.map(|(shard, device)| async move {
             self.is_whole(shard, *device).await.then_some(shard)
         });
         let found = join_all(looks)
@@ -247,12 +255,12 @@ impl<'a> Repair<'a> {
             .flatten()
             .fold(0_u32, |found, shard| found | 1 << shard);
         if found == 0 {
-            return Ok(Repaired::Waits("fewer shards than are needed can be read".to_owned()));
+            return Ok(Repaired::Waits("too few shards are readable".to_owned()));
         }
         self.propose_repaired(self.record.missing & !found, self.devices.clone()).await
     }
 
-    /// Reads k shards whole and makes others of them.
+    /// Reads k whole shards and rebuilds the `wanted` ones from them.
     async fn make_shards(
         &self,
         wanted: &[u8],
@@ -261,7 +269,7 @@ impl<'a> Repair<'a> {
         let code = self.seen.code;
         let length = shard_length(
             code,
-            usize::try_from(self.record.length).expect("usize has 32 bits at least"),
+            usize::try_from(self.record.length).expect("usize has at least 32 bits"),
         );
         let blocks = self.blocks();
         let mut shards: Vec<Option<Vec<u8>>> = vec![None; usize::from(code.total())];
@@ -287,7 +295,7 @@ impl<'a> Repair<'a> {
         }
         let plaintext = self.plaintext_of(shards).await?;
         let indexes = wanted.to_vec();
-        let made = heavy(length, move || {
+        let made = run_cpu_bound(length, move || {
             let mut all = encode(code, &plaintext);
             let taken = indexes
                 .iter()
@@ -297,11 +305,12 @@ impl<'a> Repair<'a> {
         Ok(made.await)
     }
 
-    /// The chunk that k shards give, or others if one of them is wrong: what is made of wrong shards would be wrong too.
+    /// Decodes and verifies the chunk. Tries other shards on a hash mismatch, so that corruption
+    /// does not spread to the rebuilt shards.
     async fn plaintext_of(&self, shards: Vec<Option<Vec<u8>>>) -> Result<Bytes, RepairError> {
-        let length = usize::try_from(self.record.length).expect("usize has 32 bits at least");
+        let length = usize::try_from(self.record.length).expect("usize has at least 32 bits");
         let (code, expected) = (self.seen.code, self.record.blake3.clone());
-        let decoded = heavy(length, move || {
+        let decoded = run_cpu_bound(length, move || {
             let plaintext = decode(code, length, shards).ok()?;
             let is_right = hash(&plaintext)[..] == expected[..];
             Some((Bytes::from(plaintext), is_right))
@@ -311,7 +320,7 @@ impl<'a> Repair<'a> {
             (_wrong, false) => {
                 let source =
                     ChunkSource::of_record(self.shared, self.datasource, self.chunk, self.record)?;
-                Ok(sound_shards::read_whole(self.shared, &source).await?)
+                Ok(shard_search::read_whole(self.shared, &source).await?)
             }
         }
     }
@@ -328,7 +337,7 @@ impl<'a> Repair<'a> {
             pg: self.pg,
             epoch: self.epoch,
             plaintext_length: self.record.length,
-            payload_length: u32::try_from(payload.len()).expect("a shard has 4 MiB at most"),
+            payload_length: u32::try_from(payload.len()).expect("a shard is at most 4 MiB"),
             key_version: (self.record.key_version != 0).then_some(self.record.key_version),
         };
         let checksums = block_checksums(key.address(), &payload);
@@ -339,7 +348,7 @@ impl<'a> Repair<'a> {
         })
     }
 
-    /// Copies shards to the set in force.
+    /// Copies shards to the current placement set.
     async fn bring_home(&self, moves: Vec<ShardMove>) -> Result<Repaired, RepairError> {
         let mut devices = self.devices.clone();
         for ShardMove { index, from, to } in moves {
@@ -361,7 +370,7 @@ impl<'a> Repair<'a> {
         self.propose_repaired(self.record.missing, devices).await
     }
 
-    /// Tells the group where the instance's shards are now.
+    /// Records the new shard locations in the group.
     async fn propose_repaired(
         &self,
         missing: u32,
@@ -382,7 +391,8 @@ impl<'a> Repair<'a> {
         Ok(Repaired::Done)
     }
 
-    /// The devices and the epoch as a record has them for shards on these devices.
+    /// Returns the record's `devices` and `epoch` fields for shards on `devices`. The list is empty
+    /// if the placement set of that epoch implies it.
     pub(super) fn recorded(&self, devices: &[DeviceId]) -> (Vec<u64>, u64) {
         let is_at_home = self.acting.get(..devices.len()) == Some(devices);
         match (is_at_home, self.home == devices) {
@@ -392,18 +402,14 @@ impl<'a> Repair<'a> {
         }
     }
 
-    /// Writes the chunk in another code, or to other devices than one instance can be on, and has the record name the new instance.
-    async fn encode_anew(
-        &self,
-        code: Code,
-        devices: Vec<DeviceId>,
-    ) -> Result<Repaired, RepairError> {
+    /// Writes a new instance with the given code and devices, and switches the record to it.
+    async fn reencode(&self, code: Code, devices: Vec<DeviceId>) -> Result<Repaired, RepairError> {
         let source = ChunkSource::of_record(self.shared, self.datasource, self.chunk, self.record)?;
         let length = source.length;
         let plaintext = read_source(self.shared, &source, 0..length).await?;
         let began = super::clock_stamp();
         let instance = self.shared.ids.draw(self.shared.ids.registered().await?);
-        let writing = Writing {
+        let writing = InstanceHeader {
             datasource: self.datasource,
             chunk: self.chunk,
             instance,
@@ -442,7 +448,8 @@ impl<'a> Repair<'a> {
         Ok(Repaired::Done)
     }
 
-    /// Has the record name a new instance, all of whose shards are durable, instead of the one that was read.
+    /// Switches the record from the instance that was read to `new`, whose shards must all be
+    /// durable.
     pub(super) async fn replace_by(
         &self,
         owner: OwnedInstances,
@@ -459,7 +466,7 @@ impl<'a> Repair<'a> {
         owner: OwnedInstances,
         what: meta::content_command::What,
     ) -> Result<(), ProposeError> {
-        // Shards are on devices and no record names them there yet.
+        // The shards are stored, but no record references their new locations yet.
         fail::fail_point!("repair-before-commit");
         let group = GroupId::from(self.datasource);
         owner

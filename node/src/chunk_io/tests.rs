@@ -1,11 +1,11 @@
-//! Reading and writing contents over devices and groups that do as the test says.
+//! Tests for reading and writing contents, with fake devices and metadata groups.
 
 mod owning;
 mod reading;
 mod repairing;
 mod rig;
+mod scripted_groups;
 mod slow_clients;
-mod told_groups;
 mod writing;
 
 use super::FAILPOINTS;

@@ -1,28 +1,28 @@
-//! A content that is durable and that no version names yet, as [`skep_api::ports::Written`] contains it.
+//! The content in a [`skep_api::ports::Written`]: durable, but not yet referenced by a version.
 
 use futures_util::future::BoxFuture;
 use skep_api::ports::{UnnamedContent, with_content};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 
 use super::open_upload::OpenUpload;
 use super::owned_instances::OwnedInstances;
 
-/// A content and what has to go if nobody commits it.
+/// A content with the guards that clean it up unless it is committed.
 #[derive(Debug)]
-pub(super) struct Unnamed {
+pub(super) struct PendingContent {
     pub(super) datasource: DatasourceId,
     pub(super) content: meta::NewContent,
-    /// The instances that the content names.
+    /// The instances that the content references directly.
     pub(super) owner: OwnedInstances,
-    /// The upload that it names instead.
+    /// The upload that holds the chunks, if the write used one.
     pub(super) upload: Option<OpenUpload>,
 }
 
-impl UnnamedContent for Unnamed {
+impl UnnamedContent for PendingContent {
     fn commit(
         self: Box<Self>,
         command: meta::Command,

@@ -1,7 +1,8 @@
-//! The transport: a local device is called directly, a remote one through a pool of connections, one request at a time on each.
+//! The shard client. It calls local devices directly and remote ones through a connection pool,
+//! with one request per connection at a time.
 //!
-//! Invariant: a connection goes back to the pool only after a whole answer was read; a request that timed out or failed closes its
-//! connection, so that no late answer is taken for the next one's.
+//! Invariant: a connection returns to the pool only after a complete reply was read. A timeout or
+//! error closes it, so a late reply is never matched with the next request.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -27,11 +28,11 @@ use crate::device_store::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
 /// Idle connections kept for each node.
 const IDLE_CONNECTIONS_MAX: usize = 32;
-/// After which a node is taken for unreachable.
+/// The timeout for connecting to a node.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
-/// After which a request is given up.
+/// The timeout for a shard request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// After which a ping is given up.
+/// The timeout for a ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A connection with another node, opened for [`super::SHARD_PROTOCOL`].
@@ -39,21 +40,21 @@ pub trait ShardStream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> ShardStream for S {}
 
-/// Opens connections whose peer proved to be the node asked for.
+/// Opens connections to other nodes and verifies the peer's identity.
 pub trait ShardDialer: Send + Sync + fmt::Debug {
     /// Connects to a node.
     fn dial(&self, node: NodeId) -> BoxFuture<'_, io::Result<Box<dyn ShardStream>>>;
 }
 
-/// Knows on which node a device is.
+/// Maps devices to their nodes.
 pub trait DeviceDirectory: Send + Sync + fmt::Debug {
-    /// The node of a device.
+    /// Returns the node that hosts a device, or `None` if the device is unknown.
     fn node_of(&self, device: DeviceId) -> Option<NodeId>;
 }
 
 type Idle = BTreeMap<NodeId, Vec<Box<dyn ShardStream>>>;
 
-/// Reaches local and remote devices.
+/// The [`ShardTransport`] for local and remote devices.
 pub struct ShardClient {
     local: LocalDevices,
     directory: Arc<dyn DeviceDirectory>,
@@ -68,7 +69,7 @@ impl fmt::Debug for ShardClient {
 }
 
 impl ShardClient {
-    /// A transport for this node.
+    /// Creates a client with an empty connection pool.
     pub fn new(
         local: LocalDevices,
         directory: Arc<dyn DeviceDirectory>,
@@ -98,7 +99,8 @@ impl ShardClient {
     ) -> Result<(Reply, Bytes), TransportError> {
         let request = Request { to_node: node.0, what: Some(what) };
         let unreachable = |why: String| TransportError::Unreachable { node, why };
-        // An idle connection may have been closed by the peer: every shard request can be repeated, so a fresh one is tried once.
+        // The peer may have closed an idle connection. All shard requests are idempotent, so retry
+        // once on a new connection.
         if let Some(stream) = self.take_idle(node) {
             match timeout(limit, exchange(stream, &request, payload)).await {
                 Ok(Ok((stream, reply, bytes))) => {
@@ -129,7 +131,7 @@ impl ShardClient {
         }
     }
 
-    /// Calls the node of a device; the answer's status is [`Status::Ok`].
+    /// Sends a request to a device's node. Any status other than [`Status::Ok`] becomes an error.
     async fn ask(
         &self,
         device: DeviceId,
@@ -138,7 +140,7 @@ impl ShardClient {
     ) -> Result<(Reply, Bytes), TransportError> {
         let node = self.directory.node_of(device).ok_or(TransportError::UnknownDevice(device))?;
         if node == self.local.node() {
-            // It is not open, or it would have been called directly.
+            // The device is not open, or the caller would have used it directly.
             return Err(local_failure(device, node, &self.local.refusal(device)));
         }
         let (reply, bytes) = self.call(node, what, &payload, REQUEST_TIMEOUT).await?;
@@ -179,7 +181,7 @@ fn failure(device: DeviceId, node: NodeId, reply: &Reply) -> Option<TransportErr
     }
 }
 
-/// The same for a device of this node.
+/// Converts the error reply of a local device to a transport error.
 fn local_failure(device: DeviceId, node: NodeId, refusal: &Reply) -> TransportError {
     failure(device, node, refusal)
         .unwrap_or_else(|| TransportError::Refused { device, why: "it gave no reason".into() })
@@ -231,7 +233,7 @@ impl ShardTransport for ShardClient {
             let (reply, payload) = self.ask(device, What::Read(read), Bytes::new()).await?;
             let header = header_from_wire(reply.shard).map_err(|error| malformed(device, error))?;
             if header.key() != key || reply.first_block != blocks.start {
-                return Err(malformed(device, "it is about another shard"));
+                return Err(malformed(device, "it is for a different shard or block"));
             }
             verify_blocks(key.address(), reply.first_block, &payload, &reply.checksums)
                 .map_err(|error| TransportError::Corrupt { device, why: error.to_string() })?;
@@ -305,7 +307,7 @@ impl ShardTransport for ShardClient {
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>> {
         Box::pin(async move {
             if let Some(store) = self.local.get(device) {
-                let limit = usize::try_from(limit).expect("usize has 32 bits at least");
+                let limit = usize::try_from(limit).expect("usize has at least 32 bits");
                 return store
                     .list_pg(group, after, limit)
                     .await

@@ -1,7 +1,7 @@
-//! Answers shard requests of other nodes from this node's devices.
+//! Serves shard requests from other nodes using this node's devices.
 //!
-//! Invariant: one request is in work on a connection at a time; a request for another node or device is refused, never served from
-//! what happens to be here.
+//! Invariants: each connection handles one request at a time. A request addressed to another node
+//! or device is rejected, even if the shard happens to be stored here.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,7 +21,7 @@ use crate::device_store::{
     ChangeError, DeviceState, DeviceStore, PutError, ReadError, ShardRecord,
 };
 
-/// Most shards in one answer.
+/// The maximum number of shards in one listing reply.
 const LIST_LENGTH_MAX: u32 = 1_000;
 
 /// The devices of this node, by id.
@@ -35,7 +35,7 @@ pub struct LocalDevices {
 }
 
 impl LocalDevices {
-    /// The devices that this node opened.
+    /// Creates the set from the devices that this node has opened.
     pub fn new(
         node: NodeId,
         boot: BootNumber,
@@ -44,29 +44,29 @@ impl LocalDevices {
         Self { node, boot, stores: Arc::new(stores), failed: Arc::default() }
     }
 
-    /// Adds the devices of this node that could not be opened, each with the reason. They are reported as failed and
-    /// refuse every request.
+    /// Adds the devices of this node that could not be opened, each with the reason. They are
+    /// reported as failed and refuse every request.
     #[must_use]
     pub fn with_failed(self, failed: BTreeMap<DeviceId, String>) -> Self {
         Self { failed: Arc::new(failed), ..self }
     }
 
-    /// The node whose they are.
+    /// Returns this node's id.
     pub fn node(&self) -> NodeId {
         self.node
     }
 
-    /// One device.
+    /// Returns a device, or `None` if it is not open on this node.
     pub fn get(&self, device: DeviceId) -> Option<&DeviceStore> {
         self.stores.get(&device).map(Arc::as_ref)
     }
 
-    /// All devices in the order of their ids.
+    /// Iterates over the open devices in id order.
     pub fn iter(&self) -> impl Iterator<Item = (DeviceId, &DeviceStore)> {
         self.stores.iter().map(|(id, store)| (*id, store.as_ref()))
     }
 
-    /// What this node says of its devices.
+    /// Returns the usage and condition of this node's devices.
     pub fn report(&self) -> super::NodeReport {
         let opened = self.iter().map(|(id, store)| usage(id, store));
         let failed = self.failed.iter().map(|(id, reason)| failed_usage(*id, reason.clone()));
@@ -76,7 +76,7 @@ impl LocalDevices {
     /// Serves one connection until the peer closes it.
     ///
     /// # Errors
-    /// What the connection says; a malformed frame ends the connection.
+    /// Any I/O error from the connection. A malformed frame also closes the connection.
     pub async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send>(
         &self,
         mut stream: S,
@@ -97,14 +97,14 @@ impl LocalDevices {
                 Bytes::new(),
             );
         }
-        match self.carry_out(request, payload).await {
+        match self.execute(request, payload).await {
             Ok(answer) => answer,
             Err(refusal) => (refusal, Bytes::new()),
         }
     }
 
-    async fn carry_out(&self, request: Request, payload: Bytes) -> Result<(Reply, Bytes), Reply> {
-        match request.what.ok_or(Malformed("it asks for nothing"))? {
+    async fn execute(&self, request: Request, payload: Bytes) -> Result<(Reply, Bytes), Reply> {
+        match request.what.ok_or(Malformed("it has no operation"))? {
             What::Put(put) => {
                 let header = header_from_wire(put.shard)?;
                 self.device(put.device)?
@@ -167,7 +167,7 @@ impl LocalDevices {
         self.get(DeviceId(device)).ok_or_else(|| self.refusal(DeviceId(device)))
     }
 
-    /// The answer to a request for a device that is not open here.
+    /// Returns the error reply for a device that is not open on this node.
     pub(super) fn refusal(&self, device: DeviceId) -> Reply {
         let (status, detail) = match self.failed.get(&device) {
             Some(reason) => (Status::Failed, reason.clone()),
@@ -181,15 +181,12 @@ fn done(reply: Reply) -> (Reply, Bytes) {
     (Reply { status: Status::Ok.into(), ..reply }, Bytes::new())
 }
 
-/// How a device is, as a message.
+/// Returns a device's usage and condition in wire form.
 pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
     let usage = match store.usage() {
         Ok(usage) => usage,
         Err(error) => {
-            return failed_usage(
-                id,
-                format!("its file system does not say how full it is: {error}"),
-            );
+            return failed_usage(id, format!("its free space cannot be read: {error}"));
         }
     };
     let (condition, reason) = match usage.state {

@@ -1,11 +1,11 @@
-//! Amounts as people write them: sizes, counts and times, and `none`.
+//! Parsers for sizes, counts and durations on the command line.
 
-use skep_raft::state::policy::seconds_of;
+use skep_metadata::state::policy::seconds_of;
 
-/// What takes a limit away.
+/// The value that removes a limit.
 const NONE: &str = "none";
 
-/// Bytes: a number, also with KiB, MiB, GiB or TiB; none: no limit, which is 0.
+/// Parses a byte count with an optional unit (KiB, MiB, GiB or TiB). `none` is 0, for no limit.
 pub(super) fn size(text: &str) -> Result<u64, String> {
     if text == NONE {
         return Ok(0);
@@ -20,17 +20,18 @@ pub(super) fn size(text: &str) -> Result<u64, String> {
         "TiB" => 40,
         _ => {
             return Err(format!(
-                "`{text}` is no size: say bytes, a number with KiB, MiB, GiB or TiB, or none"
+                "`{text}` is not a size: use a number of bytes, a number with KiB, MiB, GiB or \
+                 TiB, or none"
             ));
         }
     };
     let number: u64 = number.parse().map_err(|_no_number| {
-        format!("`{text}` does not begin with a whole number; say none for no limit")
+        format!("`{text}` does not start with a whole number; use none for no limit")
     })?;
-    number.checked_mul(1 << shift).ok_or_else(|| format!("`{text}` is more than can be counted"))
+    number.checked_mul(1 << shift).ok_or_else(|| format!("`{text}` is too large"))
 }
 
-/// A count; none: no limit, which is 0.
+/// Parses a count. `none` is 0, for no limit.
 pub(super) fn count(text: &str) -> Result<u64, String> {
     if text == NONE {
         Ok(0)
@@ -39,16 +40,19 @@ pub(super) fn count(text: &str) -> Result<u64, String> {
     }
 }
 
-/// Seconds: a number with s, m, h, d, w, M or y; none: 0.
+/// Parses a duration with a unit (s, m, h, d, w, M or y) into seconds. `none` is 0.
 pub(super) fn age(text: &str) -> Result<u64, String> {
     if text == NONE {
         return Ok(0);
     }
-    seconds_of(text)
-        .ok_or_else(|| format!("`{text}` is no time: say 90s, 10m, 12h, 30d, 2w, 6M, 1y or none"))
+    seconds_of(text).ok_or_else(|| {
+        format!(
+            "`{text}` is not a duration: use a value such as 90s, 10m, 12h, 30d, 2w, 6M, 1y or none"
+        )
+    })
 }
 
-/// A time for people.
+/// Formats a duration in the largest unit that divides it evenly.
 pub(super) fn age_text(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "m")];
     let whole =
@@ -61,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn amounts_are_read_as_people_write_them() {
+    fn parses_sizes_counts_and_durations() {
         assert_eq!(
             ["0", "1500", "10GiB", "2 MiB", "none"].map(size),
             [0, 1_500, 10 << 30, 2 << 20, 0].map(Ok)

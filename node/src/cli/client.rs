@@ -1,4 +1,5 @@
-//! Asks a running node: by the certificate of the node whose configuration is given, over the port between nodes.
+//! The client of the admin service. It connects to the RPC port of a running node and authenticates
+//! with the certificate of the configured node.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -13,31 +14,31 @@ use super::{ConfigSource, block_on};
 use crate::admin_rpc::wire::admin_client::AdminClient;
 use crate::config::Config;
 use crate::identity::require_member;
-use crate::join::client::sentence;
+use crate::join::client::root_cause;
 use crate::peers::channel_to;
 use crate::tls::verify::Expected;
 use crate::tls::{NodeCredentials, NodeTls};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Which node to ask.
+/// The arguments that select the node to contact.
 #[derive(Clone, Debug, Args)]
-pub(super) struct Target {
+pub(super) struct TargetNode {
     #[command(flatten)]
     source: ConfigSource,
-    /// Asks the node at this RPC address instead of the one whose configuration this is.
+    /// Contacts the node at this RPC address instead of the configured node.
     #[arg(long, value_name = "HOST:PORT")]
     address: Option<String>,
 }
 
-/// A way to a node's admin service.
+/// A client for a node's admin service.
 pub(super) struct Admin {
     calls: AdminClient<Channel>,
     address: String,
 }
 
-impl Target {
-    /// Asks; the connection is made by the first call.
+impl TargetNode {
+    /// Runs `work` with an admin client, which connects on its first call.
     pub(super) fn with_admin<T>(
         &self,
         work: impl AsyncFnOnce(Admin) -> Result<T, CliError>,
@@ -48,7 +49,8 @@ impl Target {
 }
 
 impl Admin {
-    /// For the node of a configuration, or another one's address. Only within a runtime.
+    /// Creates a client for the configured node, or for the node at `address`. Must be called
+    /// within a runtime.
     pub(super) fn of(config: &Config, address: Option<String>) -> Result<Self, CliError> {
         let identity = require_member(&config.node.data_dir)?;
         let tls = Arc::new(NodeTls::new(&NodeCredentials::load(&config.node.data_dir)?)?);
@@ -60,16 +62,16 @@ impl Admin {
         Ok(Self { calls, address })
     }
 
-    /// Makes a call and waits for its answer; says in a sentence why there is none.
+    /// Makes a call with the default timeout, and turns a failure into a readable error.
     pub(super) async fn ask<T>(
         &self,
         call: impl AsyncFnOnce(&mut AdminClient<Channel>) -> Result<Response<T>, Status>,
     ) -> Result<T, CliError> {
-        self.ask_within(PATIENCE, call).await
+        self.call_with_timeout(CALL_TIMEOUT, call).await
     }
 
-    /// The same, for what takes longer.
-    pub(super) async fn ask_within<T>(
+    /// Makes a call with the given timeout.
+    pub(super) async fn call_with_timeout<T>(
         &self,
         patience: Duration,
         call: impl AsyncFnOnce(&mut AdminClient<Channel>) -> Result<Response<T>, Status>,
@@ -79,30 +81,31 @@ impl Admin {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
             Ok(Err(status)) => Err(self.error(&status)),
             Err(_elapsed) => Err(CliError::unreachable(format!(
-                "the node at {} does not answer within {patience:?}",
+                "the node at {} did not answer within {patience:?}",
                 self.address
             ))),
         }
     }
 
     fn error(&self, status: &Status) -> CliError {
-        let why = sentence(status);
+        let why = root_cause(status);
         let from_transport = std::error::Error::source(status).is_some();
         match status.code() {
             Code::Unavailable | Code::Unknown if from_transport => CliError::unreachable(format!(
-                "the node at {} cannot be asked ({why}): is it running? `skep node --config FILE` starts it; --address asks another node",
+                "cannot reach the node at {} ({why}): is it running? Start it with `skep node \
+                 --config FILE`, or choose another node with --address",
                 self.address
             )),
             Code::Unauthenticated | Code::PermissionDenied => {
-                CliError::failed(format!("the node at {} refuses: {why}", self.address))
+                CliError::failed(format!("the node at {} denied access: {why}", self.address))
             }
-            Code::NotFound => CliError::absent(why),
+            Code::NotFound => CliError::not_found(why),
             _ => CliError::failed(why),
         }
     }
 }
 
-/// Where a listener of this machine is reached from this machine.
+/// Returns the address at which a listener is reachable from the same machine.
 fn local(listen: SocketAddr) -> SocketAddr {
     match listen.ip() {
         IpAddr::V4(address) if address.is_unspecified() => {

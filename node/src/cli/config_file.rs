@@ -1,4 +1,4 @@
-//! `skep config`: the example file, and whether a file is good.
+//! `skep config`: prints the example configuration or validates a file.
 
 use clap::{Args, Subcommand};
 
@@ -21,9 +21,9 @@ pub(super) struct ConfigArguments {
 
 #[derive(Debug, Subcommand)]
 enum ConfigCommand {
-    /// Prints the example file: every key with a comment, its default and its environment variable.
+    /// Prints an example file with every key's description, default and environment variable.
     Example,
-    /// Reads a configuration with environment and flags, and tells all its faults at once.
+    /// Validates a configuration, including environment variables and flags, and lists all errors.
     Check(ConfigSource),
 }
 
@@ -33,7 +33,7 @@ pub(super) fn run(arguments: &ConfigArguments) -> Result<(), CliError> {
         ConfigCommand::Check(source) => {
             let config = source.load()?;
             output::line(format!(
-                "{} is good: node {}, zone {}",
+                "{} is valid: node {}, zone {}",
                 config.file.display(),
                 config.node.name,
                 config.node.zone

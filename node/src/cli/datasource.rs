@@ -1,8 +1,8 @@
-//! `skep datasource`: where bytes go.
+//! `skep datasource`: manages datasources and lists versioning policies.
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::client::Target;
+use super::client::TargetNode;
 use super::errors::CliError;
 use super::{amount, output};
 use crate::admin_rpc::wire::{
@@ -12,15 +12,16 @@ use crate::admin_rpc::wire::{
 
 const AFTER_HELP: &str = "\
 Examples:
-  skep datasource list --config /etc/skep/skep.toml
-  skep datasource create archive --config /etc/skep/skep.toml --profile 4+2/zone
-  skep datasource create inbox --config /etc/skep/skep.toml --degraded-writes device
-  skep datasource policies --config /etc/skep/skep.toml
-  skep datasource set archive --policy regular-pruning --quota 2TiB --config /etc/skep/skep.toml
-  skep datasource set archive --history 30d --recycle-after 60d --recycle-bytes 100GiB --config /etc/skep/skep.toml
-  skep datasource set archive --policy none --config /etc/skep/skep.toml    keeps current versions alone";
+  skep datasource list --config skep.toml
+  skep datasource create archive --config skep.toml --profile 4+2/zone
+  skep datasource create inbox --config skep.toml --degraded-writes device
+  skep datasource policies --config skep.toml
+  skep datasource set archive --policy regular-pruning --quota 2TiB --config skep.toml
+  skep datasource set archive --history 30d --config skep.toml
+  skep datasource set archive --recycle-after 60d --recycle-bytes 100GiB --config skep.toml
+  skep datasource set archive --policy none --config skep.toml    keep only current versions";
 
-/// Lists, creates or changes datasources: named roots of storage, each with a profile and a versioning policy of its own.
+/// Manages datasources: named storage roots, each with its own profile and versioning policy.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct DatasourceArguments {
@@ -33,73 +34,77 @@ enum DatasourceCommand {
     /// Lists all datasources.
     List {
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
-    /// Creates a datasource with a Raft group of its own.
+    /// Creates a datasource with its own Raft group.
     Create {
         #[command(flatten)]
-        target: Target,
-        /// Its name: a-z, 0-9, - and _.
+        target: TargetNode,
+        /// Name of the new datasource; may contain a-z, 0-9, - and _.
         name: String,
-        /// auto, K+M or K+M/DOMAIN (device, node or zone); datasources of one profile share a pool.
+        /// Redundancy profile: auto, K+M or K+M/DOMAIN (K data and M parity shards, spread by
+        /// device, node or zone). Datasources with the same profile share a pool.
         #[arg(long, default_value = "auto", value_name = "PROFILE", value_parser = profile_text)]
         profile: String,
-        /// Bytes of stored data at most; none: no limit.
+        /// Maximum size of the stored data, such as 2TiB, or `none` for no limit.
         #[arg(long, default_value = "none", value_name = "SIZE", value_parser = amount::size)]
         quota: u64,
-        /// What a write does while fewer failure domains are alive than it needs to outlive the loss of one.
+        /// How to handle writes while too few failure domains are up to survive the loss of one.
         #[arg(long, value_enum, default_value_t = DegradedWrites::Refuse, value_name = "HOW")]
         degraded_writes: DegradedWrites,
     },
-    /// Changes a datasource; what is not named stays.
+    /// Changes a datasource; omitted settings keep their values.
     Set(SetArguments),
-    /// Lists the versioning policies: what each keeps by age, and how many bytes of a file at most. Administrators make their own over the API.
+    /// Lists the versioning policies with their age and size limits. Administrators can create
+    /// custom policies through the API.
     Policies {
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
 }
 
-/// What is set of a datasource.
+/// The arguments of `skep datasource set`.
 #[derive(Debug, Args)]
 struct SetArguments {
     #[command(flatten)]
-    target: Target,
-    /// The datasource.
+    target: TargetNode,
+    /// Name of the datasource.
     name: String,
-    /// Uuid of the versioning policy that says which versions are kept; none: of each file the current one alone.
+    /// UUID of the versioning policy, or `none` to keep only the current version of each file.
     #[arg(long, value_name = "UUID")]
     policy: Option<String>,
-    /// Bytes of stored data at most; none: no limit.
+    /// Maximum size of the stored data, such as 2TiB, or `none` for no limit.
     #[arg(long, value_name = "SIZE", value_parser = amount::size)]
     quota: Option<u64>,
-    /// Files and folders at most; none: no limit.
+    /// Maximum number of files and folders, or `none` for no limit.
     #[arg(long, value_name = "COUNT", value_parser = amount::count)]
     quota_entries: Option<u64>,
-    /// How far back every folder can be looked at and restored, as 30d; a week if it was never set.
+    /// How far back folders can be browsed and restored, such as 30d; initially one week.
     #[arg(long, value_name = "TIME", value_parser = amount::age)]
     history: Option<u64>,
-    /// What lies longer in a recycle bin is deleted for good; none: never.
+    /// Permanently deletes items after this long in a recycle bin; `none` keeps them indefinitely.
     #[arg(long, value_name = "TIME", value_parser = amount::age)]
     recycle_after: Option<u64>,
-    /// Bytes that each recycle bin may hold, the oldest goes first; none: no limit.
+    /// Maximum size of each recycle bin, or `none` for no limit; the oldest items are deleted
+    /// first.
     #[arg(long, value_name = "SIZE", value_parser = amount::size)]
     recycle_bytes: Option<u64>,
-    /// What a write does while fewer failure domains are alive than it needs to outlive the loss of one.
+    /// How to handle writes while too few failure domains are up to survive the loss of one.
     #[arg(long, value_enum, value_name = "HOW")]
     degraded_writes: Option<DegradedWrites>,
 }
 
-/// What a write does where too few failure domains are alive.
+/// The handling of writes while too few failure domains are up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum DegradedWrites {
-    /// It is refused (503), and says which domains are missing.
+    /// Rejects the write with status 503 and reports which domains are missing.
     Refuse,
-    /// It goes to several devices of one domain: it outlives the loss of a device, not of the domain; repaired when domains return.
+    /// Writes to several devices in one domain. The data survives the loss of a device but not of
+    /// that domain, and is repaired when more domains are up.
     Device,
 }
 
-/// Checks the profile here, so that a typing error needs no node.
+/// Validates the profile locally, so that a typo is reported without contacting a node.
 fn profile_text(text: &str) -> Result<String, String> {
     super::init::profile(text).map(|_choice| text.to_owned())
 }
@@ -141,54 +146,58 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
                 admin.ask(async |calls| calls.create_datasource(request).await).await
             })?;
             output::line(format!(
-                "datasource {name} is created with id {}; give it a workspace: skep workspace create",
+                "created datasource {name} with id {}; to use it, add a workspace with `skep \
+                 workspace create`",
                 reply.id
             ));
         }
         DatasourceCommand::Set(set) => change(set)?,
-        DatasourceCommand::Policies { target } => {
-            let reply = target.with_admin(async |admin| {
-                admin.ask(async |calls| calls.list_policies(ListPoliciesRequest {}).await).await
-            })?;
-            let rows = reply.policies.into_iter().map(|policy| {
-                let kind = if policy.built_in { "built in" } else { "own" };
-                let limits = limits_text(&policy);
-                vec![
-                    policy.uuid,
-                    policy.name,
-                    kind.to_owned(),
-                    policy.periods,
-                    limits,
-                    policy.deleted,
-                    policy.datasources.join(", "),
-                ]
-            });
-            let heads = [
-                "uuid",
-                "name",
-                "",
-                "keeps, by age",
-                "bytes of a file at most",
-                "of deleted files",
-                "datasources",
-            ];
-            output::table(&heads, rows.collect(), "no policy");
-        }
+        DatasourceCommand::Policies { target } => list_policies(target)?,
     }
     Ok(())
 }
 
-/// The limits of bytes of a policy, as people read them.
+fn list_policies(target: &TargetNode) -> Result<(), CliError> {
+    let reply = target.with_admin(async |admin| {
+        admin.ask(async |calls| calls.list_policies(ListPoliciesRequest {}).await).await
+    })?;
+    let rows = reply.policies.into_iter().map(|policy| {
+        let kind = if policy.built_in { "built in" } else { "custom" };
+        let limits = limits_text(&policy);
+        vec![
+            policy.uuid,
+            policy.name,
+            kind.to_owned(),
+            policy.periods,
+            limits,
+            policy.deleted,
+            policy.datasources.join(", "),
+        ]
+    });
+    let heads = [
+        "uuid",
+        "name",
+        "",
+        "versions kept by age",
+        "size limits per file",
+        "deleted files",
+        "datasources",
+    ];
+    output::table(&heads, rows.collect(), "no policy");
+    Ok(())
+}
+
+/// Formats the size limits of a policy.
 fn limits_text(policy: &Policy) -> String {
     let limits = [
         ("all versions", policy.max_total_size),
         ("old versions", policy.max_size_per_file),
-        ("an old version", policy.ignore_files_greater_than),
+        ("each old version", policy.ignore_files_greater_than),
     ];
-    let said = limits
+    let text = limits
         .into_iter()
         .filter_map(|(what, most)| most.map(|most| format!("{what} {}", output::bytes(most))));
-    said.collect::<Vec<_>>().join(", ")
+    text.collect::<Vec<_>>().join(", ")
 }
 
 fn change(set: &SetArguments) -> Result<(), CliError> {
@@ -205,9 +214,11 @@ fn change(set: &SetArguments) -> Result<(), CliError> {
     set.target.with_admin(async |admin| {
         admin.ask(async |calls| calls.change_datasource(request).await).await
     })?;
-    output::line(format!("datasource {} is changed", set.name));
+    output::line(format!("updated datasource {}", set.name));
     if set.policy.is_some() {
-        output::line("its files are looked at anew; `skep status` shows what is freed");
+        output::line(
+            "the policy is being applied to existing files; `skep status` shows the space it frees",
+        );
     }
     Ok(())
 }
@@ -225,7 +236,7 @@ fn row(datasource: Datasource) -> Vec<String> {
         amount::age_text(datasource.history_seconds)
     };
     let bins = match (datasource.recycle_seconds, datasource.recycle_bytes) {
-        (0, 0) => "for ever".to_owned(),
+        (0, 0) => "no limit".to_owned(),
         (0, bytes) => output::bytes(bytes),
         (seconds, 0) => amount::age_text(seconds),
         (seconds, bytes) => format!("{}, {}", amount::age_text(seconds), output::bytes(bytes)),

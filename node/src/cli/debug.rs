@@ -1,8 +1,8 @@
-//! `skep debug`: what lies where, for people who look for what went wrong.
+//! `skep debug`: shows where data is stored, for troubleshooting.
 
 use clap::{Args, Subcommand};
 
-use super::client::Target;
+use super::client::TargetNode;
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::{
@@ -11,7 +11,8 @@ use crate::admin_rpc::wire::{
 };
 
 const AFTER_HELP: &str = "\
-Nothing is changed by these. Each asks the devices now; they show a node or device that does not answer.
+These commands are read-only. They query the devices directly, and report any node or device
+that does not respond.
 
 Examples:
   skep debug chunk --path holidays/beach.jpg --config /etc/skep/skep.toml
@@ -21,7 +22,7 @@ Examples:
   skep debug segment --name large-0000000000000001.seg --config /etc/skep/skep.toml
   skep debug log --config /etc/skep/skep.toml";
 
-/// Shows where chunks, segments and the log lie.
+/// Inspects chunks, segments and the Raft log.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct DebugArguments {
@@ -31,14 +32,14 @@ pub(super) struct DebugArguments {
 
 #[derive(Debug, Subcommand)]
 enum DebugCommand {
-    /// Shows on which devices and nodes the shards of a chunk, or of a file's chunks, lie.
+    /// Shows which devices and nodes hold the shards of a chunk or a file.
     Chunk {
         #[command(flatten)]
-        target: Target,
-        /// The datasource.
+        target: TargetNode,
+        /// Name of the datasource.
         #[arg(long, default_value = "pydiods1", value_name = "NAME")]
         datasource: String,
-        /// A file, by its path below the root of the datasource.
+        /// Path of a file, relative to the root of the datasource.
         #[arg(
             long,
             value_name = "PATH",
@@ -46,33 +47,33 @@ enum DebugCommand {
             required_unless_present = "chunk"
         )]
         path: Option<String>,
-        /// A chunk, by its id: node, boot and count.
+        /// Id of a chunk, as NODE.BOOT.COUNTER.
         #[arg(long, value_name = "ID")]
         chunk: Option<String>,
-        /// Chunks of a file that are shown at most.
+        /// Maximum number of chunks to show.
         #[arg(long, default_value_t = 16, value_name = "COUNT")]
         limit: u32,
     },
-    /// Lists the segments of the node's devices, or the records of one.
+    /// Lists the segments on the node's devices, or the records in one segment.
     Segment {
         #[command(flatten)]
-        target: Target,
-        /// Only of this device.
+        target: TargetNode,
+        /// Shows only the segments of this device.
         #[arg(long, default_value_t = 0, hide_default_value = true, value_name = "ID")]
         device: u64,
-        /// A segment whose records are shown and checked, by the name of its file.
+        /// File name of a segment; lists and verifies its records.
         #[arg(long, value_name = "FILE")]
         name: Option<String>,
-        /// Records that are shown at most.
+        /// Maximum number of records to show.
         #[arg(long, default_value_t = 1000, value_name = "COUNT")]
         limit: u32,
     },
     /// Shows the node's replicas and the files of its log.
     Log {
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
-    /// Lists the failpoints of a build for tests, one a line; none in a release.
+    /// Lists the failpoints of a test build, one per line; release builds have none.
     #[command(hide = true)]
     Failpoints,
 }
@@ -92,7 +93,7 @@ pub(super) fn run(arguments: &DebugArguments) -> Result<(), CliError> {
             output::line(&reply.subject);
             reply.chunks.iter().for_each(show_chunk);
             if reply.more {
-                output::note("the file has further chunks; --limit shows more");
+                output::note("the file has more chunks; raise --limit to see them");
             }
         }
         DebugCommand::Segment { target, device, name, limit } => {
@@ -122,17 +123,14 @@ pub(super) fn run(arguments: &DebugArguments) -> Result<(), CliError> {
 fn show_chunk(chunk: &Chunk) {
     let Chunk { chunk: id, length, instance, code, group, epoch, .. } = chunk;
     output::heading(&format!("chunk {id}"));
-    let home = if chunk.at_home {
-        "at home"
-    } else {
-        "on devices of its own, the repair queue brings it home"
-    };
+    let home =
+        if chunk.at_home { "at home" } else { "on substitute devices until repair moves it home" };
     output::line(format!(
-        "  {length} bytes in code {code}, instance {instance}, begun {}",
+        "  {length} bytes in code {code}, instance {instance}, created {}",
         output::moment(chunk.begun)
     ));
     output::line(format!(
-        "  placement group {group} at epoch {epoch}, {home}; named by {} contents",
+        "  placement group {group} at epoch {epoch}, {home}; referenced by {} contents",
         chunk.contents
     ));
     let rows = chunk.shards.iter().map(|shard| {
@@ -150,7 +148,7 @@ fn show_chunk(chunk: &Chunk) {
         ]
     });
     output::table(
-        &["  shard", "device", "node", "zone", "record", "device says", "bytes"],
+        &["  shard", "device", "node", "zone", "record", "on device", "bytes"],
         rows.collect(),
         "no shard",
     );
@@ -171,17 +169,17 @@ fn show_segments(reply: DebugSegmentReply) {
         let rows = reply.records.into_iter().map(|record| {
             vec![record.offset.to_string(), record.kind, record.length.to_string(), record.detail]
         });
-        output::table(&["offset", "kind", "payload", "what"], rows.collect(), "no record");
+        output::table(&["offset", "kind", "payload", "detail"], rows.collect(), "no record");
     }
     if reply.more {
-        output::note("the segment has further records; --limit shows more");
+        output::note("the segment has more records; raise --limit to see them");
     }
 }
 
 fn show_log(reply: DebugLogReply) {
     let rows = reply.replicas.into_iter().map(|replica| {
         let leader = if replica.leader_node == 0 {
-            "none known".to_owned()
+            "unknown".to_owned()
         } else {
             format!("node {}", replica.leader_node)
         };

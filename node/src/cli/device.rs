@@ -1,15 +1,16 @@
-//! `skep device`: what becomes of a single disk.
+//! `skep device`: declares a single disk lost.
 
 use clap::{Args, Subcommand};
 
-use super::client::Target;
+use super::client::TargetNode;
 use super::errors::CliError;
-use super::node::tell_lost;
+use super::node::print_lost;
 use crate::admin_rpc::wire::DeclareDeviceLostRequest;
 
 const AFTER_HELP: &str = "\
-A device that is declared lost never comes back: its shards are made anew on other devices, and a repaired or new disk enters the
-cluster as another device. A device that answers is refused.
+Declaring a device lost cannot be undone. Its shards are rebuilt on other devices, and a
+repaired or replacement disk joins the cluster as a new device. The command fails if the device
+still responds.
 
 Examples:
   skep device lost 7 --config /etc/skep/skep.toml
@@ -25,13 +26,13 @@ pub(super) struct DeviceArguments {
 
 #[derive(Debug, Subcommand)]
 enum DeviceCommand {
-    /// Gives a device up for ever that does not answer, so that its shards are made anew on others.
+    /// Declares an unresponsive device permanently lost, so that its shards are rebuilt elsewhere.
     Lost {
         #[command(flatten)]
-        target: Target,
-        /// The device's id, as `skep status` shows it.
+        target: TargetNode,
+        /// Id of the device, as shown by `skep status`.
         device: u64,
-        /// Does it; without this nothing is changed.
+        /// Applies the change; without this flag, the command is a dry run.
         #[arg(long)]
         yes: bool,
     },
@@ -43,6 +44,6 @@ pub(super) fn run(arguments: &DeviceArguments) -> Result<(), CliError> {
     let reply = target.with_admin(async |admin| {
         admin.ask(async |calls| calls.declare_device_lost(request).await).await
     })?;
-    tell_lost(&format!("device {device} of node {}", reply.name), *yes);
+    print_lost(&format!("device {device} of node {}", reply.name), *yes);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Why a command ended without having done its work: a sentence for the person at the terminal, and an exit code for scripts.
+//! Command-line errors: a message for the user and an exit code for scripts.
 
 use std::fmt;
 
@@ -8,50 +8,50 @@ use crate::identity::IdentityError;
 use crate::master_key::MasterKeyError;
 use crate::tls::TlsError;
 
-/// Exit code: it failed.
+/// The exit code for a failed command.
 const FAILED: u8 = 1;
-/// Exit code: wrong usage or configuration.
+/// The exit code for invalid usage or configuration.
 pub(super) const USAGE: u8 = 2;
-/// Exit code: no node could be reached.
+/// The exit code for an unreachable node.
 const UNREACHABLE: u8 = 3;
 
-/// Why a command failed.
+/// The error of a failed command.
 #[derive(Debug)]
 pub(super) struct CliError {
-    sentence: String,
+    message: String,
     exit_code: u8,
-    /// A node says that there is no such thing.
-    is_absence: bool,
+    /// True if the node responded with "not found".
+    is_not_found: bool,
 }
 
 impl CliError {
-    /// It was tried and failed.
-    pub(super) fn failed(sentence: impl Into<String>) -> Self {
-        Self { sentence: sentence.into(), exit_code: FAILED, is_absence: false }
+    /// Creates the error for an operation that failed.
+    pub(super) fn failed(message: impl Into<String>) -> Self {
+        Self { message: message.into(), exit_code: FAILED, is_not_found: false }
     }
 
-    /// It was asked for wrongly.
-    pub(super) fn usage(sentence: impl Into<String>) -> Self {
-        Self { sentence: sentence.into(), exit_code: USAGE, is_absence: false }
+    /// Creates the error for invalid usage or configuration.
+    pub(super) fn usage(message: impl Into<String>) -> Self {
+        Self { message: message.into(), exit_code: USAGE, is_not_found: false }
     }
 
-    /// Nobody was there to do it.
-    pub(super) fn unreachable(sentence: impl Into<String>) -> Self {
-        Self { sentence: sentence.into(), exit_code: UNREACHABLE, is_absence: false }
+    /// Creates the error for a node that could not be reached.
+    pub(super) fn unreachable(message: impl Into<String>) -> Self {
+        Self { message: message.into(), exit_code: UNREACHABLE, is_not_found: false }
     }
 
-    /// A node knows of no such thing.
-    pub(super) fn absent(sentence: impl Into<String>) -> Self {
-        Self { is_absence: true, ..Self::failed(sentence) }
+    /// Creates the error for a "not found" response.
+    pub(super) fn not_found(message: impl Into<String>) -> Self {
+        Self { is_not_found: true, ..Self::failed(message) }
     }
 
-    /// The same with something more that the person should know.
-    pub(super) fn adding(self, more: &str) -> Self {
-        Self { sentence: format!("{}; {more}", self.sentence), ..self }
+    /// Appends a further explanation to the message.
+    pub(super) fn with_detail(self, more: &str) -> Self {
+        Self { message: format!("{}; {more}", self.message), ..self }
     }
 
-    pub(super) fn is_absence(&self) -> bool {
-        self.is_absence
+    pub(super) fn is_not_found(&self) -> bool {
+        self.is_not_found
     }
 
     pub(super) fn exit_code(&self) -> u8 {
@@ -61,7 +61,7 @@ impl CliError {
 
 impl fmt::Display for CliError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.sentence)
+        f.write_str(&self.message)
     }
 }
 

@@ -1,4 +1,4 @@
-//! `skep init`: begins a cluster with this node.
+//! `skep init`: creates a cluster with this node as its first member.
 
 use std::path::{Path, PathBuf};
 
@@ -13,38 +13,43 @@ use crate::form::{FormOptions, Formed, form};
 use crate::password;
 
 const AFTER_HELP: &str = "\
-It makes the cluster's certificate authority and master key, the datasources pydiods1 and personal, the workspaces common-files and
-personal-files, and the user admin. It prints a recovery sheet: keep it apart from the machines, it opens everything that is sealed.
+Creates the cluster's certificate authority and master key, the datasources pydiods1 and
+personal, the workspaces common-files and personal-files, and the user admin.
+
+Also prints a recovery sheet with the master key. Keep it secret and store it away from the
+cluster's machines: it decrypts all of the cluster's other keys.
 
 Examples:
   skep init --config /etc/skep/skep.toml
   skep init --config /etc/skep/skep.toml --admin-password-file /run/secrets/admin
   skep init --config /etc/skep/skep.toml --profile 4+2";
 
-/// Begins a cluster with this node as its first; then run it with `skep node`.
+/// Creates a cluster with this node as its first member; then start it with `skep node`.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct InitArguments {
     #[command(flatten)]
     source: ConfigSource,
-    /// File whose first line is the password of the user admin. Without it one is drawn and printed once.
+    /// Reads the password of the user admin from the first line of this file. If omitted, a
+    /// password is generated and printed once.
     #[arg(long, value_name = "FILE")]
     admin_password_file: Option<PathBuf>,
-    /// How chunks are spread: auto follows the number of nodes; K+M is k data and m parity shards, K+M/zone over zones.
+    /// Redundancy profile: auto adapts to the number of nodes; K+M stores K data and M parity
+    /// shards; K+M/zone spreads them over zones.
     #[arg(long, default_value = "auto", value_name = "PROFILE", value_parser = profile)]
     profile: ProfileChoice,
 }
 
-/// What `--profile` says.
+/// The value of `--profile`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProfileChoice {
-    /// Follows the number of nodes.
+    /// The profile adapts to the number of nodes.
     Auto,
-    /// This one.
+    /// The profile is fixed.
     Fixed(Profile),
 }
 
-/// Reads `auto`, `K+M` or `K+M/DOMAIN`.
+/// Parses `auto`, `K+M` or `K+M/DOMAIN`.
 pub(super) fn profile(text: &str) -> Result<ProfileChoice, String> {
     match text {
         "auto" => Ok(ProfileChoice::Auto),
@@ -56,9 +61,10 @@ pub(super) fn profile(text: &str) -> Result<ProfileChoice, String> {
 }
 
 /// Reads a secret from the first line of a file.
-pub(super) fn secret_of(path: &Path) -> Result<Zeroizing<String>, CliError> {
+pub(super) fn read_secret(path: &Path) -> Result<Zeroizing<String>, CliError> {
     let bytes = durable_file::read(path, 64 * 1024)?.map(Zeroizing::new);
-    let bytes = bytes.ok_or_else(|| CliError::usage(format!("{} is not there", path.display())))?;
+    let bytes =
+        bytes.ok_or_else(|| CliError::usage(format!("{} does not exist", path.display())))?;
     let text = std::str::from_utf8(&bytes)
         .map_err(|_not_text| CliError::usage(format!("{} is not text", path.display())))?;
     match text.lines().next().unwrap_or_default() {
@@ -69,11 +75,11 @@ pub(super) fn secret_of(path: &Path) -> Result<Zeroizing<String>, CliError> {
 
 pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
-    let (admin_password, drawn) = match &arguments.admin_password_file {
-        Some(path) => (secret_of(path)?, false),
-        None => (password::draw(), true),
+    let (admin_password, generated) = match &arguments.admin_password_file {
+        Some(path) => (read_secret(path)?, false),
+        None => (password::generate(), true),
     };
-    crate::telemetry::begin_logging(&crate::telemetry::LogOptions {
+    crate::telemetry::init_logging(&crate::telemetry::LogOptions {
         filter: "warn".to_owned(),
         ..config.log
     })
@@ -86,25 +92,28 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
     let formed = block_on(async {
         form(&config, options).await.map_err(|error| CliError::failed(error.to_string()))
     })?;
-    tell(&formed, &config.file, drawn.then_some(admin_password.as_str()));
+    print_summary(&formed, &config.file, generated.then_some(admin_password.as_str()));
     output::note(&config.lone_node_warning());
     Ok(())
 }
 
-fn tell(formed: &Formed, file: &Path, drawn_password: Option<&str>) {
-    output::line(format!("cluster {} begins with this node as node 1", formed.cluster));
-    if let Some(password) = drawn_password {
+fn print_summary(formed: &Formed, file: &Path, generated_password: Option<&str>) {
+    output::line(format!("created cluster {} with this node as node 1", formed.cluster));
+    if let Some(password) = generated_password {
         output::line(format!(
-            "\nadministrator: admin\npassword:      {password}\n(shown once; `skep user password admin` sets another)"
+            "\n\
+             administrator: admin\n\
+             password:      {password}\n\
+             (shown only once; change it with `skep user password admin`)"
         ));
     }
     output::line(
-        "\n---- recovery sheet: print it, keep it apart from the machines, show it to nobody ----",
+        "\n---- recovery sheet: print it, keep it secret, and store it away from the machines ----",
     );
     output::line(formed.recovery_sheet.trim_end());
     output::line(format!("authority sha256 {}", formed.authority_sha256));
     output::line("---- end of the recovery sheet; `skep key export` prints it again ----\n");
-    output::line(format!("start it: skep node --config {}", file.display()));
+    output::line(format!("start the node with: skep node --config {}", file.display()));
 }
 
 #[cfg(test)]
@@ -122,10 +131,10 @@ mod tests {
     fn a_secret_is_the_first_line() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("secret");
-        assert!(secret_of(&path).unwrap_err().to_string().contains("not there"));
+        assert!(read_secret(&path).unwrap_err().to_string().contains("does not exist"));
         std::fs::write(&path, "\nsecond").unwrap();
-        assert!(secret_of(&path).unwrap_err().to_string().contains("empty"));
+        assert!(read_secret(&path).unwrap_err().to_string().contains("empty"));
         std::fs::write(&path, "pass word\r\nsecond").unwrap();
-        assert_eq!(secret_of(&path).unwrap().as_str(), "pass word");
+        assert_eq!(read_secret(&path).unwrap().as_str(), "pass word");
     }
 }

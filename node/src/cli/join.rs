@@ -1,21 +1,22 @@
-//! `skep join` and `skep join-token`: how a further node enters the cluster.
+//! `skep join` and `skep join-token`: add a node to the cluster.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use clap::Args;
 
-use super::client::Target;
+use super::client::TargetNode;
 use super::errors::CliError;
-use super::init::secret_of;
+use super::init::read_secret;
 use super::{ConfigSource, block_on, output};
 use crate::admin_rpc::wire::CreateJoinTokenRequest;
 use crate::join::JoinToken;
 use crate::join::client::{JoinError, join};
 
 const AFTER_HELP: &str = "\
-The token says where the cluster is and pins its authority, so nobody can pass for the cluster. A join that was interrupted is
-repeated with the same token.
+The token contains the cluster's addresses and the fingerprint of its certificate authority, so
+no other server can impersonate the cluster. If a join is interrupted, run it again with the
+same token.
 
 Examples:
   skep join --config /etc/skep/skep.toml --token skep1.eyJhZGR…
@@ -26,7 +27,7 @@ Examples:
   skep join-token --config /etc/skep/skep.toml
   skep join-token --config /etc/skep/skep.toml --minutes 10 > token";
 
-/// Enters a cluster as a further node, by a token of it; then run it with `skep node`.
+/// Joins this node to an existing cluster; then start it with `skep node`.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct JoinArguments {
@@ -40,19 +41,24 @@ pub(super) struct JoinArguments {
         required_unless_present = "token_file"
     )]
     token: Option<String>,
-    /// File whose first line is the token; other users of the machine cannot see it in the list of processes then.
+    /// Reads the token from the first line of this file, which keeps it out of the process list.
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
 }
 
-/// Makes a token that lets one node join, once, within an hour.
+/// Creates a single-use token that lets one node join the cluster.
 #[derive(Debug, Args)]
 #[command(after_help = TOKEN_AFTER_HELP)]
 pub(super) struct JoinTokenArguments {
     #[command(flatten)]
-    target: Target,
-    /// How long it lives, minutes.
-    #[arg(long, default_value_t = 60, value_name = "MINUTES", value_parser = clap::value_parser!(u64).range(1..=10_080))]
+    target: TargetNode,
+    /// Minutes until the token expires.
+    #[arg(
+        long,
+        default_value_t = 60,
+        value_name = "MINUTES",
+        value_parser = clap::value_parser!(u64).range(1..=10_080)
+    )]
     minutes: u64,
 }
 
@@ -60,8 +66,8 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
     let text = match (&arguments.token, &arguments.token_file) {
         (Some(token), _) => token.clone().into(),
-        (None, Some(path)) => secret_of(path)?,
-        (None, None) => return Err(CliError::usage("name a token by --token or --token-file")),
+        (None, Some(path)) => read_secret(path)?,
+        (None, None) => return Err(CliError::usage("pass a token with --token or --token-file")),
     };
     let token: JoinToken = text
         .parse()
@@ -72,8 +78,8 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
             error => CliError::failed(error.to_string()),
         })
     })?;
-    output::line(format!("this is {identity}"));
-    output::line(format!("start it: skep node --config {}", config.file.display()));
+    output::line(format!("joined as {identity}"));
+    output::line(format!("start the node with: skep node --config {}", config.file.display()));
     Ok(())
 }
 
@@ -86,16 +92,17 @@ pub(super) fn run_token(arguments: &JoinTokenArguments) -> Result<(), CliError> 
     if let Some(warning) = token.and_then(|token| loopback_warning(&token.addresses)) {
         output::note(&warning);
     }
-    // The token alone goes to standard output, so that it can be piped.
+    // Only the token goes to standard output, so that it can be piped.
     output::note(&format!(
-        "good for one node until {}; on the new machine: skep join --config FILE --token TOKEN",
+        "valid for one node until {}; on the new machine, run: skep join --config FILE --token \
+         TOKEN",
         output::moment(made.expires_at)
     ));
     output::line(made.token);
     Ok(())
 }
 
-/// Other machines would look for the cluster on themselves.
+/// Returns a warning if the token has only loopback addresses, which other machines cannot use.
 fn loopback_warning(addresses: &[String]) -> Option<String> {
     let is_loopback = |address: &String| {
         let host = address.rsplit_once(':').map_or(address.as_str(), |(host, _port)| host);
@@ -105,8 +112,9 @@ fn loopback_warning(addresses: &[String]) -> Option<String> {
     let all = addresses.join(", ");
     addresses.iter().all(is_loopback).then(|| {
         format!(
-            "the token names {all}, which no other machine can reach: it is good for a node on this machine only. For others, set `listen` in \
-             [rpc] to an address of this machine in your network, and start the node again"
+            "the token contains only loopback addresses ({all}), which no other machine can \
+             reach. To join other machines, set rpc.listen to a network address of this machine \
+             and restart the node"
         )
     })
 }
@@ -116,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_that_no_other_machine_can_use_is_noticed() {
+    fn warns_about_loopback_only_tokens() {
         let warns = |addresses: &[&str]| {
             loopback_warning(&addresses.iter().map(ToString::to_string).collect::<Vec<_>>())
                 .is_some()

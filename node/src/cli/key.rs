@@ -1,4 +1,4 @@
-//! `skep key`: the recovery sheet, printed again or put back.
+//! `skep key`: exports and imports the master key as a recovery sheet.
 
 use std::path::PathBuf;
 
@@ -10,14 +10,14 @@ use crate::durable_file;
 use crate::master_key::MasterKey;
 
 const AFTER_HELP: &str = "\
-The master key opens what the cluster keeps sealed: its authority and the keys of its datasources. Without it on any node, and
-without the sheet, the files of the cluster cannot be read.
+The master key encrypts the keys of the cluster's certificate authority and datasources. If it
+is lost on all nodes and you have no recovery sheet, the cluster's files cannot be read.
 
 Examples:
   skep key export --config /etc/skep/skep.toml
   skep key import --config /etc/skep/skep.toml --sheet sheet.txt";
 
-/// Prints the recovery sheet again, or makes the master key's file from it.
+/// Prints the recovery sheet, or restores the master key file from it.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct KeyArguments {
@@ -27,13 +27,13 @@ pub(super) struct KeyArguments {
 
 #[derive(Debug, Subcommand)]
 enum KeyCommand {
-    /// Prints the recovery sheet: keep it apart from the machines.
+    /// Prints the recovery sheet; store it away from the cluster's machines.
     Export(ConfigSource),
-    /// Writes the master key's file from the lines of the recovery sheet; a key that is there is never overwritten.
+    /// Restores the master key file from the recovery sheet; never overwrites an existing key.
     Import {
         #[command(flatten)]
         source: ConfigSource,
-        /// File with the lines of the sheet.
+        /// File that contains the text of the recovery sheet.
         #[arg(long, value_name = "FILE")]
         sheet: PathBuf,
     },
@@ -43,17 +43,19 @@ pub(super) fn run(arguments: &KeyArguments) -> Result<(), CliError> {
     match &arguments.command {
         KeyCommand::Export(source) => {
             let key = MasterKey::load(&source.load()?.node.master_key_file)?;
-            output::note("who has these lines can read everything that is sealed");
+            output::note(
+                "keep this sheet secret: anyone who has it can decrypt the cluster's keys",
+            );
             output::line(key.sheet().trim_end());
         }
         KeyCommand::Import { source, sheet } => {
             let config = source.load()?;
             let lines = durable_file::read(sheet, 64 * 1024)?
-                .ok_or_else(|| CliError::usage(format!("{} is not there", sheet.display())))?;
+                .ok_or_else(|| CliError::usage(format!("{} does not exist", sheet.display())))?;
             let key = MasterKey::parse(&lines, &sheet.display().to_string())?;
             key.store(&config.node.master_key_file)?;
             let path = config.node.master_key_file.display();
-            output::line(format!("{path} holds the master key of cluster {}", key.cluster()));
+            output::line(format!("{path} now holds the master key of cluster {}", key.cluster()));
         }
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! The only place that writes to the terminal: lines, tables, errors; in colour only where a terminal shows it.
+//! All terminal output: lines, tables and errors. Colour is used only on a terminal.
 
 use std::io::{IsTerminal, Write};
 
@@ -7,19 +7,19 @@ use comfy_table::{Cell, ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
 use owo_colors::OwoColorize;
 
-/// A line for people or scripts.
+/// Prints a line to standard output.
 pub(super) fn line(text: impl AsRef<str>) {
-    // A reader that closed the pipe wants no more lines.
+    // Ignore the error if the reader has closed the pipe.
     let _closed = writeln!(std::io::stdout().lock(), "{}", text.as_ref());
 }
 
-/// The heading of a table.
+/// Prints the heading of a table.
 pub(super) fn heading(text: &str) {
     line("");
     line(if std::io::stdout().is_terminal() { text.bold().to_string() } else { text.to_owned() });
 }
 
-/// Rows under a header; an empty table is said to be empty.
+/// Prints a table, or `if_empty` if there are no rows.
 pub(super) fn table(header: &[&str], rows: Vec<Vec<String>>, if_empty: &str) {
     if rows.is_empty() {
         line(format!("  {if_empty}"));
@@ -34,15 +34,16 @@ pub(super) fn table(header: &[&str], rows: Vec<Vec<String>>, if_empty: &str) {
     table.lines().for_each(|text| line(text.trim_end()));
 }
 
-/// A bar on the error stream for what is told in thousandths, with a message; nothing where that is no terminal.
-pub(super) fn progress_of_thousand() -> ProgressBar {
+/// Returns a progress bar that counts thousandths. It is drawn only if standard error is a
+/// terminal.
+pub(super) fn permille_bar() -> ProgressBar {
     let style =
         ProgressStyle::with_template("{bar:30.cyan/blue} {percent:>3} % {elapsed} {wide_msg}")
-            .expect("the template is right");
+            .expect("the template is valid");
     ProgressBar::new(1_000).with_style(style)
 }
 
-/// Something a person should know that does not stop the command.
+/// Prints a non-fatal note to standard error.
 pub(super) fn note(text: &str) {
     let mark = if std::io::stderr().is_terminal() {
         "note:".yellow().to_string()
@@ -52,7 +53,7 @@ pub(super) fn note(text: &str) {
     let _closed = writeln!(std::io::stderr().lock(), "{mark} {text}");
 }
 
-/// Why the command ends.
+/// Prints a fatal error to standard error.
 pub(super) fn error(text: &str) {
     let mark = if std::io::stderr().is_terminal() {
         "error:".red().bold().to_string()
@@ -62,20 +63,20 @@ pub(super) fn error(text: &str) {
     let _closed = writeln!(std::io::stderr().lock(), "{mark} {text}");
 }
 
-/// Help, version or a usage error.
+/// Prints the help, the version or a usage error.
 pub(super) fn clap(error: &clap::Error) {
-    // A reader that closed the pipe wants no more lines.
+    // Ignore the error if the reader has closed the pipe.
     let _closed = error.print();
 }
 
-/// Empties the screen before it is written anew.
+/// Clears the terminal for a redraw.
 pub(super) fn clear_screen() {
     if std::io::stdout().is_terminal() {
         let _closed = write!(std::io::stdout().lock(), "\x1b[2J\x1b[H");
     }
 }
 
-/// Bytes as people read them.
+/// Formats a byte count with a binary unit.
 pub(super) fn bytes(count: u64) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if count < 1024 {
@@ -92,7 +93,7 @@ pub(super) fn bytes(count: u64) -> String {
     format!("{}.{} {}", tenths / 10, tenths % 10, UNITS[unit])
 }
 
-/// A moment in microseconds since the Unix epoch, UTC.
+/// Formats microseconds since the Unix epoch as an RFC 3339 time in UTC.
 pub(super) fn moment(micros: u64) -> String {
     let moment = time::OffsetDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1000);
     let text = moment.ok().and_then(|moment| moment.replace_nanosecond(0).ok());
@@ -106,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_and_moments_are_for_people() {
+    fn formats_sizes_and_times() {
         let shown = [0, 1023, 1024, 1536, 10_239, 1_048_576, 5_000_000_000, u64::MAX].map(bytes);
         assert_eq!(
             shown,

@@ -1,49 +1,55 @@
-//! `skep recover`: a group that lost its quorum for ever goes on from what is left.
+//! `skep recover`: restarts a group that permanently lost its quorum from a surviving replica.
 
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::client::{Admin, Target};
+use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::{RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
 
-/// A replica's whole log is applied, and its state copied.
-const PATIENCE: Duration = Duration::from_secs(360);
+/// The timeout for recovery, which applies a replica's whole log and copies its state.
+const CALL_TIMEOUT: Duration = Duration::from_secs(360);
 
 const AFTER_HELP: &str = "\
-A group goes on without asking as long as a majority of its voters lives; this is for when more are gone for ever. It shows every replica
-that is left, which one would be taken (the one whose log ends last) and what may be lost; with --yes the group goes on from that replica
-alone, under a higher generation, and grows again by itself. Members of older generations are refused for ever: what only they have is
-lost, and when they come back they begin anew, empty.
+A group keeps working as long as a majority of its voters is up. Use this command only if that
+majority is permanently gone.
 
-Be sure that the nodes shown as unreachable are down and stay down until this has ended: until they hear of it they may still
-acknowledge things among themselves, and those would be lost too. Recover the group system first, then the datasources.
+Without --yes, it shows the surviving replicas, the one it would choose (the one with the most
+recent log), and what may be lost. With --yes, the group restarts from that replica alone, with
+a higher generation, and then adds replicas automatically. Replicas of older generations are
+permanently rejected: changes that only they have are lost, and they start empty if they return.
 
-When all groups go on, give up the nodes that are gone for good (`skep node lost NAME`): code and placement follow the nodes that are left.
+Steps:
+  1. Make sure that the nodes shown as unreachable are down, and keep them down until recovery is
+     complete. Otherwise they may keep acknowledging writes, and those writes will be lost.
+  2. Recover the group `system`, then the datasources.
+  3. Run `skep node lost NAME` for each node that is permanently gone, so that erasure coding and
+     placement adapt to the remaining nodes.
 
-VOTE is term-member, an entry is term-member:index. Interrupted, it is simply run again.
+Votes are shown as term-member, and log entries as term-member:index. If the command is
+interrupted, run it again.
 
 Examples:
   skep recover --group system --config /etc/skep/skep.toml
   skep recover --group system --yes --config /etc/skep/skep.toml
   skep recover --group pydiods1 --json --config /etc/skep/skep.toml | jq .choice";
 
-/// Shows what is left of a group that lost its quorum, and with --yes has it go on from there.
+/// Shows the surviving replicas of a group that lost its quorum; with --yes, recovers the group.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct RecoverArguments {
     #[command(flatten)]
-    target: Target,
-    /// The group: system, the name of a datasource, or a number.
+    target: TargetNode,
+    /// The group to recover: system, the name of a datasource, or a group number.
     #[arg(long, value_name = "GROUP")]
     group: String,
-    /// Does it; without this nothing is changed.
+    /// Performs the recovery; without this flag, the command is a dry run.
     #[arg(long)]
     yes: bool,
-    /// One JSON object instead of tables.
+    /// Prints a JSON object instead of tables.
     #[arg(long)]
     json: bool,
 }
@@ -52,8 +58,9 @@ pub(super) fn run(arguments: &RecoverArguments) -> Result<(), CliError> {
     arguments.target.with_admin(async |admin| {
         let request = SurveyGroupRequest { group: arguments.group.clone() };
         let found = admin.ask(async |calls| calls.survey_group(request).await).await?;
-        let mut survey: Value = serde_json::from_str(&found.json)
-            .map_err(|error| CliError::failed(format!("the answer is no JSON: {error}")))?;
+        let mut survey: Value = serde_json::from_str(&found.json).map_err(|error| {
+            CliError::failed(format!("the node's response is not valid JSON: {error}"))
+        })?;
         if !arguments.json {
             show(arguments, &survey, &found);
         }
@@ -66,7 +73,7 @@ pub(super) fn run(arguments: &RecoverArguments) -> Result<(), CliError> {
     })
 }
 
-/// Recovers if that was asked for and may be; what was done as JSON.
+/// Recovers the group if that was confirmed and is allowed. Returns the result as JSON.
 async fn decide(
     arguments: &RecoverArguments,
     admin: &Admin,
@@ -77,7 +84,7 @@ async fn decide(
         return Err(CliError::failed(format!("nothing was changed: {}", found.refusal)));
     }
     if !arguments.yes {
-        output::note("nothing was changed; if that is what you want, run the same with --yes");
+        output::note("nothing was changed; to proceed, run the command again with --yes");
         return Ok(Value::Null);
     }
     let (choice, last) = (&survey["choice"], &survey["choice"]["last"]);
@@ -90,10 +97,14 @@ async fn decide(
         last_leader: number(&last["leader"]),
         last_index: number(&last["index"]),
     };
-    let done = admin.ask_within(PATIENCE, async |calls| calls.recover_group(request).await).await?;
+    let done = admin
+        .call_with_timeout(CALL_TIMEOUT, async |calls| calls.recover_group(request).await)
+        .await?;
     if !arguments.json {
         output::line(format!(
-            "\ngroup {} goes on from node {}; it grows again by itself, `skep status` shows how far",
+            "\n\
+             group {} was recovered from node {}; it adds replicas automatically, and `skep \
+             status` shows the progress",
             arguments.group, done.node
         ));
         output::line(next_steps(survey));
@@ -101,7 +112,7 @@ async fn decide(
     Ok(json!({ "node": done.node, "raft_id": done.raft_id }))
 }
 
-/// What an operator does once a group goes on.
+/// Returns instructions for the operator to follow after a recovery.
 fn next_steps(survey: &Value) -> String {
     let nodes = survey["nodes"].as_array().into_iter().flatten();
     let silent = nodes.filter(|node| !node["unreachable"].is_null()).map(|node| match node["name"]
@@ -116,7 +127,9 @@ fn next_steps(survey: &Value) -> String {
         return recover.to_owned();
     }
     format!(
-        "{recover}; then give up each node that is gone for good:\n{}\nuntil then files may be refused, and what those nodes had is not made anew",
+        "{recover}; then declare each permanently failed node lost:\n\
+         {}\n\
+         until then, writes may be rejected and the data of those nodes is not rebuilt",
         commands.join("\n")
     )
 }
@@ -138,7 +151,7 @@ fn show(arguments: &RecoverArguments, survey: &Value, found: &SurveyGroupReply) 
         "last entry",
         "applied",
         "committed",
-        "taken",
+        "chosen",
     ];
     output::table(
         &header,
@@ -147,7 +160,7 @@ fn show(arguments: &RecoverArguments, survey: &Value, found: &SurveyGroupReply) 
     );
     for node in nodes {
         if let Some(why) = node["unreachable"].as_str() {
-            output::note(&format!("node {} was not asked: {why}", node["node"]));
+            output::note(&format!("node {} could not be reached: {why}", node["node"]));
         }
     }
     if found.refusal.is_empty() {
@@ -155,17 +168,17 @@ fn show(arguments: &RecoverArguments, survey: &Value, found: &SurveyGroupReply) 
     }
 }
 
-/// The lines of one node: one a replica, or why there is none.
+/// Returns a node's table rows: one per replica, or one that explains why there is none.
 fn rows(node: &Value, choice: &Value) -> Vec<Vec<String>> {
     let name = vec![node["node"].to_string(), node["name"].as_str().unwrap_or_default().to_owned()];
     let replicas = node["replicas"].as_array().map(Vec::as_slice).unwrap_or_default();
     if replicas.is_empty() {
-        let why = if node["unreachable"].is_null() { "has none" } else { "unreachable" };
+        let why = if node["unreachable"].is_null() { "no replica" } else { "unreachable" };
         return vec![[name, vec!["-".to_owned(), why.to_owned()]].concat()];
     }
     let row = |replica: &Value| {
         let is_taken = choice["node"] == node["node"] && choice["raft_id"] == replica["raft_id"];
-        let state = if replica["running"].as_bool() == Some(true) { "runs" } else { "stopped" };
+        let state = if replica["running"].as_bool() == Some(true) { "running" } else { "stopped" };
         let vote = match replica["vote"].as_array().map(Vec::as_slice) {
             Some([term, member]) => format!("{term}-{member}"),
             _ => "-".to_owned(),
@@ -183,7 +196,7 @@ fn rows(node: &Value, choice: &Value) -> Vec<Vec<String>> {
     replicas.iter().map(row).collect()
 }
 
-/// An entry's place, for people.
+/// Formats the position of a log entry.
 fn entry(position: &Value) -> String {
     if position.is_null() {
         "-".to_owned()
@@ -194,35 +207,36 @@ fn entry(position: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::recovery::{Choice, Position, Replica, SurveyedNode};
+    use skep_raft::recovery::{Choice, ReplicaReport, SurveyPosition, SurveyedNode};
 
     use super::*;
 
     #[test]
-    fn nodes_that_are_silent_are_to_be_given_up() {
+    fn suggests_declaring_unreachable_nodes_lost() {
         let node = |node, unreachable: Option<&str>| SurveyedNode {
             node,
             unreachable: unreachable.map(str::to_owned),
             replicas: Vec::new(),
         };
-        let mut survey = json!({ "nodes": [node(1, None), node(2, Some("no answer")), node(3, Some("no answer"))] });
+        let nodes = [node(1, None), node(2, Some("no answer")), node(3, Some("no answer"))];
+        let mut survey = json!({ "nodes": nodes });
         survey["nodes"][1]["name"] = json!("n2");
-        let said = next_steps(&survey);
+        let text = next_steps(&survey);
         assert!(
-            said.contains("skep node lost n2\n")
-                && said.contains("skep node lost 3\n")
-                && !said.contains("lost 1"),
-            "{said}"
+            text.contains("skep node lost n2\n")
+                && text.contains("skep node lost 3\n")
+                && !text.contains("lost 1"),
+            "{text}"
         );
         survey["nodes"] = json!([node(1, None)]);
-        assert!(!next_steps(&survey).contains("node lost"), "nobody is");
+        assert!(!next_steps(&survey).contains("node lost"), "every node is reachable");
     }
 
-    /// The table reads what a survey writes.
+    /// Checks that the table uses the field names that a survey serializes.
     #[test]
     fn every_replica_has_a_line() {
-        let last = Position { term: 3, leader: 1, index: 40 };
-        let replica = Replica {
+        let last = SurveyPosition { term: 3, leader: 1, index: 40 };
+        let replica = ReplicaReport {
             raft_id: 7,
             generation: 1,
             running: true,
@@ -243,7 +257,8 @@ mod tests {
         let lines = [node, silent].map(|node| rows(&serde_json::to_value(node).unwrap(), &choice));
         assert_eq!(
             lines[0],
-            [["1", "", "7", "runs", "1", "4-2", "3-1:40", "-", "3-1:40", "yes"].map(str::to_owned)]
+            [["1", "", "7", "running", "1", "4-2", "3-1:40", "-", "3-1:40", "yes"]
+                .map(str::to_owned)]
         );
         assert_eq!(lines[1], [["2", "", "-", "unreachable"].map(str::to_owned)]);
     }

@@ -1,4 +1,4 @@
-//! `skep restore`: a file or folder as it was.
+//! `skep restore`: restores a file or folder to an earlier point in time.
 
 use std::time::{Duration, Instant};
 
@@ -6,45 +6,49 @@ use bytes::Bytes;
 use clap::Args;
 use skep_placement::ids::RecordId;
 
-use super::client::{Admin, Target};
+use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::{JobProgressRequest, JobStage, RestoreReply, RestoreRequest};
 
 const AFTER_HELP: &str = "\
-Everything below the path is brought back at once: files that changed get their older content as a new version, what is gone is made again,
-what was moved goes back, what is new goes. No bytes are copied, and the state before stays within reach: restore to a minute ago to undo it.
-Where more than 10,000 entries differ, a job does it on the cluster, as the user named by --as; this command shows how far it is and may be ended.
+Everything below the path is restored at once: changed files get their old content as a new
+version, deleted entries are recreated, moved entries are moved back, and new entries are
+removed. No data is copied. To undo a restore, restore to a time just before it.
+
+If more than 10,000 entries differ, the cluster runs the restore as a background job, which
+requires --as. The command then shows the job's progress; interrupting it does not stop the job.
 
 Examples:
   skep restore common-files/plans --at 2026-11-20T08:00:00Z --dry-run --config /etc/skep/skep.toml
   skep restore common-files/plans --at 2026-11-20T08:00:00Z --config /etc/skep/skep.toml
   skep restore personal-files/thesis.odt --at 1795000000 --as alice --config /etc/skep/skep.toml";
 
-/// How long a restoration by one change may take.
+/// The timeout for a restore that fits in a single command.
 const LIMIT: Duration = Duration::from_secs(60);
-/// How often a job is asked how far it is.
-const LOOK_EVERY: Duration = Duration::from_millis(300);
-/// How long a node that does not answer is asked on how far a job is.
+/// The interval between polls of a job's progress.
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+/// How long to keep polling a node that does not respond.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// How long a node may not have heard yet of a job that was just begun.
-const NEWS_MAX: Duration = Duration::from_secs(5);
+/// How long a node may report a newly queued job as unknown.
+const JOB_UNKNOWN_MAX: Duration = Duration::from_secs(5);
 
-/// Brings a file or folder back to an instant.
+/// Restores a file or folder to an earlier point in time.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct RestoreArguments {
     #[command(flatten)]
-    target: Target,
-    /// workspace/folder or workspace/folder/file.
+    target: TargetNode,
+    /// Path to restore, as workspace/folder or workspace/folder/file.
     path: String,
-    /// The instant: RFC 3339 (2026-11-20T08:00:00Z) or Unix time in seconds.
+    /// Time to restore to: RFC 3339 (2026-11-20T08:00:00Z) or Unix time in seconds.
     #[arg(long, value_name = "TIME")]
     at: String,
-    /// The user whose rights and own folders count; left out: the operator, who may do everything.
+    /// Acts with this user's permissions and personal folders. If omitted, acts as the operator,
+    /// who has full access.
     #[arg(long = "as", default_value = "", value_name = "LOGIN", hide_default_value = true)]
     login: String,
-    /// Only says what would be done.
+    /// Shows what would change without changing anything.
     #[arg(long)]
     dry_run: bool,
     /// Prints JSON.
@@ -60,60 +64,67 @@ pub(super) fn run(arguments: &RestoreArguments) -> Result<(), CliError> {
         only_say: arguments.dry_run,
     };
     let ask = async |admin: Admin| {
-        let done = admin.ask_within(LIMIT, async |calls| calls.restore(request).await).await?;
-        let said = if done.job.is_empty() { None } else { Some(follow(&admin, &done.job).await?) };
-        Ok((done, said))
+        let done =
+            admin.call_with_timeout(LIMIT, async |calls| calls.restore(request).await).await?;
+        let text = if done.job.is_empty() { None } else { Some(follow(&admin, &done.job).await?) };
+        Ok((done, text))
     };
-    let (done, said) = arguments.target.with_admin(ask)?;
-    if let Some(said) = said {
+    let (done, text) = arguments.target.with_admin(ask)?;
+    if let Some(text) = text {
         output::line(if arguments.json {
-            serde_json::json!({"at": done.at, "done": true, "job": uuid(&done.job), "message": said}).to_string()
+            let job = uuid(&done.job);
+            serde_json::json!({"at": done.at, "done": true, "job": job, "message": text})
+                .to_string()
         } else {
-            format!("{} is as it was at {}: {said}", arguments.path, done.at)
+            format!("{} was restored to {}: {text}", arguments.path, done.at)
         });
     } else if arguments.json {
         output::line(json(&done, arguments.dry_run).to_string());
     } else {
-        output::line(sentence(&arguments.path, &done, arguments.dry_run));
+        output::line(message(&arguments.path, &done, arguments.dry_run));
     }
     Ok(())
 }
 
-/// Waits until a job has ended, under a bar, and gives what it says it did. The job does not need the node that is asked.
+/// Shows a progress bar until the job is done, and returns the job's final message. The job does
+/// not depend on the node that is polled.
 async fn follow(admin: &Admin, job: &Bytes) -> Result<String, CliError> {
-    let bar = output::progress_of_thousand();
-    let (mut heard, mut is_known) = (Instant::now(), false);
+    let bar = output::permille_bar();
+    let (mut last_reply, mut is_known) = (Instant::now(), false);
     loop {
         let asked = JobProgressRequest { job: job.clone() };
         let seen = match admin.ask(async |calls| calls.job_progress(asked).await).await {
             Ok(seen) => seen,
-            Err(error) if error.is_absence() && (is_known || heard.elapsed() > NEWS_MAX) => {
-                return Err(error.adding(&format!(
-                    "the job was {}, and what became of it is not kept",
+            Err(error)
+                if error.is_not_found() && (is_known || last_reply.elapsed() > JOB_UNKNOWN_MAX) =>
+            {
+                return Err(error.with_detail(&format!(
+                    "the result of job {} is no longer available",
                     uuid(job)
                 )));
             }
-            Err(error) if heard.elapsed() > SILENCE_MAX => {
+            Err(error) if last_reply.elapsed() > SILENCE_MAX => {
                 let id = uuid(job);
-                return Err(
-                    error.adding(&format!("the job {id} does not need this node and may go on: `skep status` at any node lists it"))
-                );
+                return Err(error.with_detail(&format!(
+                    "job {id} does not depend on this node and may still be running: check \
+                         `skep status` on any node"
+                )));
             }
             Err(error) => {
                 bar.set_message(format!(
-                    "no word of the job for {} s ({error})",
-                    heard.elapsed().as_secs()
+                    "no progress report for {} s ({error})",
+                    last_reply.elapsed().as_secs()
                 ));
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 continue;
             }
         };
-        (heard, is_known) = (Instant::now(), true);
+        (last_reply, is_known) = (Instant::now(), true);
         bar.set_position(seen.permille);
         bar.set_message(seen.message.clone());
         let failed = match seen.stage() {
             JobStage::Unspecified | JobStage::GoesOn => {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 continue;
             }
             JobStage::Finished => None,
@@ -134,40 +145,46 @@ fn uuid(job: &[u8]) -> String {
     RecordId::try_from(job).map(|id| id.to_string()).unwrap_or_default()
 }
 
-fn json(done: &RestoreReply, only_said: bool) -> serde_json::Value {
+fn json(done: &RestoreReply, dry_run: bool) -> serde_json::Value {
     serde_json::json!({
-        "at": done.at, "done": !only_said, "made": done.made, "reverted": done.reverted, "moved": done.moved, "removed": done.removed,
+        "at": done.at,
+        "done": !dry_run,
+        "made": done.made,
+        "reverted": done.reverted,
+        "moved": done.moved,
+        "removed": done.removed,
         "compared": done.looked_at,
     })
 }
 
-fn sentence(path: &str, done: &RestoreReply, only_said: bool) -> String {
+fn message(path: &str, done: &RestoreReply, dry_run: bool) -> String {
     if done.made + done.reverted + done.moved + done.removed == 0 {
         return format!(
-            "{path} is as it was at {}: nothing to do ({} names compared)",
+            "{path} already matches its state at {}: nothing to do ({} names compared)",
             done.at, done.looked_at
         );
     }
-    let (is, verb) = if only_said { ("would be", "would get") } else { ("is", "got") };
+    let verb = if dry_run { "would be" } else { "was" };
     format!(
-        "{path} {is} as it was at {}: {} made again, {} {verb} an older version, {} moved back, {} removed ({} names compared)",
+        "{path} {verb} restored to {}: {} recreated, {} reverted to an older version, {} moved \
+         back, {} removed ({} names compared)",
         done.at, done.made, done.reverted, done.moved, done.removed, done.looked_at
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{RestoreReply, sentence};
+    use super::{RestoreReply, message};
 
     #[test]
-    fn what_was_done_and_what_would_be_are_told_apart() {
+    fn dry_run_output_differs_from_a_real_restore() {
         let done = RestoreReply {
             made: 1,
             at: "2026-11-20T08:00:00Z".to_owned(),
             ..RestoreReply::default()
         };
-        assert!(sentence("ws/a", &done, true).contains("would be"));
-        assert!(!sentence("ws/a", &done, false).contains("would"));
-        assert!(sentence("ws/a", &RestoreReply::default(), false).contains("nothing to do"));
+        assert!(message("ws/a", &done, true).contains("would be"));
+        assert!(!message("ws/a", &done, false).contains("would"));
+        assert!(message("ws/a", &RestoreReply::default(), false).contains("nothing to do"));
     }
 }

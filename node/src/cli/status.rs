@@ -1,38 +1,43 @@
-//! `skep status`: the state of the cluster, a table for people, JSON for scripts.
+//! `skep status`: prints the state of the cluster as tables or as JSON.
 
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::Value;
 
-use super::client::{Admin, Target};
+use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::StatusRequest;
 
 const AFTER_HELP: &str = "\
-CLOCK is how far a node's clock is ahead of the nodes' median: more than 2 s and it does not lead if another node can, more than 10 s
-and it is not ready. LAG is how many log entries a group's slowest voter is behind. REPAIR QUEUE counts every chunk that lacks a shard, also
-because a device does not answer: while it is 0, any device may be lost. BELOW PROFILE are chunks stored in a smaller code than their pool's; the
-repair queue brings them up. ON DISK is what `du` says of a device: LIVE shards, what is RECLAIMABLE by compaction, and its own records.
-AWAITING COLLECTION are bytes that no version needs any more and that are deleted after the grace period; DELETED, STILL KEPT are bytes of what was deleted
-for good and stays until history has passed it.
+Columns:
+  CLOCK                Offset from the median of the nodes' clocks. Beyond 2 s, the node leads
+                       only if no other node can; beyond 10 s, it is not ready.
+  LAG                  Log entries by which the group's slowest voter is behind.
+  ON DISK              Disk usage of a device, as `du` reports it: STORED shards (LIVE or
+                       CONDEMNED), space that is RECLAIMABLE by compaction, and OVERHEAD.
+  REPAIR QUEUE         Chunks with a shard that is missing or on an unresponsive device. At 0,
+                       every chunk has its full redundancy.
+  BELOW PROFILE        Chunks stored with a smaller code than their pool's; repair re-encodes them.
+  DELETED, STILL KEPT  Permanently deleted data that is still within the history period.
+  AWAITING COLLECTION  Condemned data: no version refers to it. It is freed after the grace period.
 
 Examples:
   skep status --config /etc/skep/skep.toml
   skep status --config /etc/skep/skep.toml --watch
   skep status --config /etc/skep/skep.toml --json | jq .repair_queue";
 
-/// Shows nodes, devices, groups, pools, repair and jobs as the node sees them now.
+/// Shows the current state of nodes, devices, groups, pools, repairs and jobs.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct StatusArguments {
     #[command(flatten)]
-    target: Target,
-    /// One JSON object instead of tables.
+    target: TargetNode,
+    /// Prints a JSON object instead of tables.
     #[arg(long)]
     json: bool,
-    /// Shows it anew every two seconds until Ctrl-C.
+    /// Refreshes every two seconds until you press Ctrl-C.
     #[arg(long)]
     watch: bool,
 }
@@ -64,15 +69,15 @@ async fn status(admin: &Admin) -> Result<String, CliError> {
 fn parse(json: &str) -> Result<Value, CliError> {
     serde_json::from_str(json).map_err(|error| {
         CliError::failed(format!(
-            "the node's answer cannot be read: {error}; is it of another version?"
+            "cannot parse the node's response: {error}; does it run a different version of skep?"
         ))
     })
 }
 
-/// One row of the status with its fields by name.
-struct Row<'a>(&'a Value);
+/// One JSON object of the status, with accessors for its fields.
+struct StatusRow<'a>(&'a Value);
 
-impl Row<'_> {
+impl StatusRow<'_> {
     fn text(&self, name: &str) -> String {
         match &self.0[name] {
             Value::String(text) => text.clone(),
@@ -99,15 +104,19 @@ impl Row<'_> {
     }
 }
 
-fn rows(status: &Value, name: &str, row: impl Fn(&Row<'_>) -> Vec<String>) -> Vec<Vec<String>> {
+fn rows(
+    status: &Value,
+    name: &str,
+    row: impl Fn(&StatusRow<'_>) -> Vec<String>,
+) -> Vec<Vec<String>> {
     status[name]
         .as_array()
-        .map(|items| items.iter().map(|item| row(&Row(item))).collect())
+        .map(|items| items.iter().map(|item| row(&StatusRow(item))).collect())
         .unwrap_or_default()
 }
 
 fn show(status: &Value) {
-    let whole = Row(status);
+    let whole = StatusRow(status);
     output::line(format!(
         "cluster {}, seen by node {}",
         whole.text("cluster"),
@@ -149,7 +158,7 @@ fn show(status: &Value) {
         "node",
         "state",
         "file system used",
-        "live",
+        "stored",
         "reclaimable",
         "on disk",
         "shards",
@@ -164,7 +173,7 @@ fn show(status: &Value) {
     }
 }
 
-/// How far a clock is off, for people.
+/// Formats a clock offset.
 fn clock(offset_ms: Option<i64>) -> String {
     offset_ms.map_or_else(|| "-".to_owned(), |off| format!("{off:+} ms"))
 }
@@ -174,7 +183,7 @@ fn show_groups(status: &Value) {
     let groups = rows(status, "groups", |row| {
         let leader = match row.0["leader"].as_u64() {
             Some(node) => format!("node {node}"),
-            None => "none known".to_owned(),
+            None => "unknown".to_owned(),
         };
         vec![
             row.text("id"),
@@ -244,7 +253,13 @@ fn show_storage(status: &Value) {
         classes(status),
         "no datasource",
     );
-    output::heading("versions, locks and what waits to go");
+    show_retention(status);
+    show_quotas(status);
+    show_repair(status);
+}
+
+fn show_retention(status: &Value) {
+    output::heading("versions, locks and pending deletions");
     let kept = rows(status, "datasources", |row| {
         let (condemned, unlinked) = (row.bytes("condemned_bytes"), row.bytes("unlinked_bytes"));
         vec![
@@ -268,8 +283,14 @@ fn show_storage(status: &Value) {
         kept,
         "no datasource",
     );
-    show_quotas(status);
-    let whole = Row(status);
+}
+
+fn show_repair(status: &Value) {
+    let whole = StatusRow(status);
+    output::heading("disk space");
+    let parts = ["live", "condemned", "reclaimable", "overhead", "total"];
+    let sizes = parts.map(|part| StatusRow(&status["disk"]).bytes(&format!("{part}_bytes")));
+    output::table(&parts, vec![sizes.into()], "");
     output::heading("repair and collection");
     let mut counts = vec![whole.text("repair_queue"), below_profile(&whole)];
     counts.extend([whole.bytes("unlinked_bytes"), whole.bytes("awaiting_collection_bytes")]);
@@ -300,15 +321,15 @@ fn show_quotas(status: &Value) {
             used(&row.text("used_entries"), row.number("quota_entries"), |count| count.to_string());
         vec![row.text("kind"), row.text("workspace"), row.text("login"), bytes, entries]
     }));
-    output::table(&["of a", "name", "user", "bytes", "entries"], quotas, "no quota is set");
+    output::table(&["kind", "name", "user", "bytes", "entries"], quotas, "no quota is set");
 }
 
-/// What is used of a quota; nothing where there is none.
+/// Formats the usage of a quota, or returns an empty string if no quota is set.
 fn used(used: &str, quota: u64, shown: impl Fn(u64) -> String) -> String {
     if quota == 0 { String::new() } else { format!("{used} of {}", shown(quota)) }
 }
 
-/// A line for each class of each datasource: how many bytes a logical byte takes.
+/// Returns a row with the storage overhead for each size class of each datasource.
 fn classes(status: &Value) -> Vec<Vec<String>> {
     const CLASSES: [(&str, &str); 3] = [
         ("inlined", "inline, in the metadata"),
@@ -318,10 +339,10 @@ fn classes(status: &Value) -> Vec<Vec<String>> {
     let datasources = status["datasources"].as_array().into_iter().flatten();
     let lines = datasources.flat_map(|datasource| {
         CLASSES.map(|(field, name)| {
-            let class = Row(&datasource[field]);
+            let class = StatusRow(&datasource[field]);
             let (logical, stored) = (class.number("logical_bytes"), class.number("stored_bytes"));
             vec![
-                Row(datasource).text("name"),
+                StatusRow(datasource).text("name"),
                 name.to_owned(),
                 output::bytes(logical),
                 output::bytes(stored),
@@ -332,8 +353,8 @@ fn classes(status: &Value) -> Vec<Vec<String>> {
     lines.collect()
 }
 
-/// How many chunks are below their profile; of long queues only a part is looked at.
-fn below_profile(whole: &Row<'_>) -> String {
+/// Formats the number of chunks below their profile. For a long repair queue it is a lower bound.
+fn below_profile(whole: &StatusRow<'_>) -> String {
     let count = whole.text("below_profile");
     if whole.flag("below_profile_at_least") { format!("at least {count}") } else { count }
 }
@@ -356,11 +377,11 @@ fn show_jobs(status: &Value) {
     output::table(
         &["id", "name", "user", "state", "node", "progress", "message"],
         jobs,
-        "no job under way",
+        "no active jobs",
     );
 }
 
-/// A quotient with two digits.
+/// Formats a ratio with two decimal places.
 fn ratio(above: u64, below: u64) -> String {
     match u128::from(above)
         .checked_mul(100)
@@ -380,9 +401,9 @@ mod tests {
 
     use super::*;
 
-    /// Every field that the tables show is one of the status.
+    /// Checks that every field that the tables read exists in the status.
     #[test]
-    fn the_tables_show_fields_that_there_are() {
+    fn tables_read_only_existing_fields() {
         let status = ClusterStatus {
             nodes: vec![NodeStatus::default()],
             devices: vec![DeviceStatus::default()],
@@ -406,7 +427,7 @@ mod tests {
             assert!(text.contains(&format!("\"{name}\":")), "the status has no field {name}");
             count += 1;
         }
-        assert!(count > 10, "the test looks at something");
+        assert!(count > 10, "the scan found too few names");
         show(&value);
     }
 
@@ -435,14 +456,14 @@ mod tests {
     }
 
     #[test]
-    fn a_count_of_a_part_says_so() {
+    fn a_partial_count_is_shown_as_a_lower_bound() {
         let shown = |at_least| {
             let status = ClusterStatus {
                 below_profile: 7,
                 below_profile_at_least: at_least,
                 ..ClusterStatus::default()
             };
-            below_profile(&Row(&serde_json::to_value(&status).unwrap()))
+            below_profile(&StatusRow(&serde_json::to_value(&status).unwrap()))
         };
         assert_eq!((shown(false), shown(true)), ("7".to_owned(), "at least 7".to_owned()));
     }
@@ -455,7 +476,7 @@ mod tests {
     }
 
     #[test]
-    fn quotients_have_two_digits() {
+    fn ratios_have_two_decimals() {
         assert_eq!(ratio(3, 2), "1.50");
         assert_eq!(ratio(1, 0), "-");
         assert_eq!(ratio(u64::MAX, 1), format!("{}.00", u64::MAX));

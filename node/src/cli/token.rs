@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::client::Target;
+use super::client::TargetNode;
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::{
@@ -10,14 +10,14 @@ use crate::admin_rpc::wire::{
 };
 
 const AFTER_HELP: &str = "\
-A token stands for its user in scripts: `curl -H \"Authorization: Bearer TOKEN\" …`.
+A token lets a script act as its user: `curl -H \"Authorization: Bearer TOKEN\" …`.
 
 Examples:
   skep token create --user alice --label backup --days 90 --config /etc/skep/skep.toml
   skep token list --user alice --config /etc/skep/skep.toml
   skep token delete 5f0c… --config /etc/skep/skep.toml";
 
-/// Lists, creates or takes back personal access tokens.
+/// Lists, creates or revokes personal access tokens.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct TokenArguments {
@@ -27,10 +27,10 @@ pub(super) struct TokenArguments {
 
 #[derive(Debug, Subcommand)]
 enum TokenCommand {
-    /// Lists the tokens of a user, without their secrets, which nobody has.
+    /// Lists a user's tokens; their secrets are not stored and cannot be shown.
     List {
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
         /// The user's login.
         #[arg(long, value_name = "LOGIN")]
         user: String,
@@ -38,25 +38,31 @@ enum TokenCommand {
     /// Creates a token; its secret is printed once.
     Create {
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
         /// The user's login.
         #[arg(long, value_name = "LOGIN")]
         user: String,
-        /// What it is for.
+        /// Description of the token's purpose.
         #[arg(long, default_value = "", value_name = "TEXT")]
         label: String,
-        /// How long it lives, days; 0: until it is taken back.
-        #[arg(long, default_value_t = 0, value_name = "DAYS", value_parser = clap::value_parser!(u64).range(0..=36_500))]
+        /// Days until the token expires; with 0 it is valid until revoked.
+        #[arg(
+            long,
+            default_value_t = 0,
+            value_name = "DAYS",
+            value_parser = clap::value_parser!(u64).range(0..=36_500)
+        )]
         days: u64,
-        /// Narrows it to entries: node:UUID:r or node:UUID:rw; may be repeated. Without it: all rights of the user.
+        /// Restricts the token to a file or folder: node:UUID:r or node:UUID:rw; can be repeated.
+        /// If omitted, the token has all of the user's permissions.
         #[arg(long, value_name = "SCOPE")]
         scope: Vec<String>,
     },
-    /// Takes a token back.
+    /// Revokes a token.
     Delete {
         #[command(flatten)]
-        target: Target,
-        /// Its id, as `skep token list` shows it.
+        target: TargetNode,
+        /// Id of the token, as shown by `skep token list`.
         id: String,
     },
 }
@@ -69,7 +75,7 @@ pub(super) fn run(arguments: &TokenArguments) -> Result<(), CliError> {
                 admin.ask(async |calls| calls.list_tokens(request).await).await
             })?;
             output::table(
-                &["id", "label", "created", "ends", "scopes"],
+                &["id", "label", "created", "expires", "scopes"],
                 reply.tokens.into_iter().map(row).collect(),
                 "no token",
             );
@@ -85,7 +91,7 @@ pub(super) fn run(arguments: &TokenArguments) -> Result<(), CliError> {
                 admin.ask(async |calls| calls.create_token(request).await).await
             })?;
             output::note(&format!(
-                "token {} of {user} ends {}; its secret is shown once:",
+                "created token {} for {user} (expires: {}); its secret is shown only once:",
                 made.id,
                 end(made.expires_at)
             ));
@@ -96,7 +102,7 @@ pub(super) fn run(arguments: &TokenArguments) -> Result<(), CliError> {
             target.with_admin(async |admin| {
                 admin.ask(async |calls| calls.delete_token(request).await).await
             })?;
-            output::line(format!("token {id} is taken back"));
+            output::line(format!("revoked token {id}"));
         }
     }
     Ok(())

@@ -1,13 +1,13 @@
-//! `skep user`: accounts, also the way back after a lost administrator's password.
+//! `skep user`: manages accounts, and resets a lost administrator password.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use zeroize::Zeroizing;
 
-use super::client::Target;
+use super::client::TargetNode;
 use super::errors::CliError;
-use super::init::secret_of;
+use super::init::read_secret;
 use super::{amount, output};
 use crate::admin_rpc::wire::{
     ChangeUserRequest, CreateUserRequest, DeleteUserRequest, ListUsersRequest, SetPasswordRequest,
@@ -15,7 +15,8 @@ use crate::admin_rpc::wire::{
 };
 
 const AFTER_HELP: &str = "\
-Whoever can read a node's files may do this: it is the way back after a lost administrator's password.
+These commands need no password, only read access to a node's files, so you can use them to
+reset a lost administrator password.
 
 Examples:
   skep user list --config /etc/skep/skep.toml
@@ -38,67 +39,69 @@ enum UserCommand {
     /// Lists all users.
     List {
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Creates a user.
     Create {
         #[command(flatten)]
-        target: Target,
-        /// Unique; also the name of the user's own folders.
+        target: TargetNode,
+        /// Login of the new user; must be unique.
         login: String,
-        /// File whose first line is the password. Without it one is drawn and printed once.
+        /// Reads the password from the first line of this file. If omitted, a password is generated
+        /// and printed once.
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
-        /// May administer the cluster.
+        /// Makes the user an administrator.
         #[arg(long)]
         admin: bool,
-        /// Name for people.
+        /// The user's display name.
         #[arg(long, default_value = "", value_name = "TEXT")]
         display_name: String,
-        /// For messages.
+        /// The user's email address.
         #[arg(long, default_value = "", value_name = "ADDRESS")]
         email: String,
     },
-    /// Sets a user's password and ends all its sessions and access tokens.
+    /// Sets a user's password and revokes all of their sessions and access tokens.
     Password {
         #[command(flatten)]
-        target: Target,
-        /// The user.
+        target: TargetNode,
+        /// The user's login.
         login: String,
-        /// File whose first line is the password. Without it one is drawn and printed once.
+        /// Reads the password from the first line of this file. If omitted, a password is generated
+        /// and printed once.
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
     },
-    /// Changes what is said of a user; what is not named stays.
+    /// Changes a user; omitted settings keep their values.
     Change {
         #[command(flatten)]
-        target: Target,
-        /// The user.
+        target: TargetNode,
+        /// The user's login.
         login: String,
-        /// May administer the cluster.
+        /// Grants (true) or removes (false) administrator rights.
         #[arg(long, value_name = "BOOL")]
         admin: Option<bool>,
-        /// Cannot sign in.
+        /// Blocks (true) or allows (false) signing in.
         #[arg(long, value_name = "BOOL")]
         disabled: Option<bool>,
-        /// Name for people.
+        /// The user's display name.
         #[arg(long, value_name = "TEXT")]
         display_name: Option<String>,
-        /// For messages.
+        /// The user's email address.
         #[arg(long, value_name = "ADDRESS")]
         email: Option<String>,
-        /// Bytes of current versions in each folder of the user's own; none: no limit.
+        /// Maximum size of current versions in each personal folder, or `none` for no limit.
         #[arg(long, value_name = "SIZE", value_parser = amount::size)]
         quota: Option<u64>,
-        /// Files and folders in each folder of the user's own; none: no limit.
+        /// Maximum number of files and folders in each personal folder, or `none` for no limit.
         #[arg(long, value_name = "COUNT", value_parser = amount::count)]
         quota_entries: Option<u64>,
     },
-    /// Deletes a user with its grants and tokens; its files stay.
+    /// Deletes a user with their grants and tokens; their files are kept.
     Delete {
         #[command(flatten)]
-        target: Target,
-        /// The user.
+        target: TargetNode,
+        /// The user's login.
         login: String,
     },
 }
@@ -118,8 +121,8 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
             target.with_admin(async |admin| {
                 admin.ask(async |calls| calls.create_user(request).await).await
             })?;
-            output::line(format!("user {login} is created"));
-            password.tell();
+            output::line(format!("created user {login}"));
+            password.print_if_generated();
             Ok(())
         }
         UserCommand::Password { target, login, password_file } => {
@@ -130,9 +133,9 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
                 admin.ask(async |calls| calls.set_password(request).await).await
             })?;
             output::line(format!(
-                "the password of {login} is set; its sessions and access tokens have ended"
+                "set the password of {login} and revoked their sessions and access tokens"
             ));
-            password.tell();
+            password.print_if_generated();
             Ok(())
         }
         UserCommand::Change {
@@ -157,7 +160,7 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
             target.with_admin(async |admin| {
                 admin.ask(async |calls| calls.change_user(request).await).await
             })?;
-            output::line(format!("user {login} is changed"));
+            output::line(format!("updated user {login}"));
             Ok(())
         }
         UserCommand::Delete { target, login } => {
@@ -165,14 +168,14 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
             target.with_admin(async |admin| {
                 admin.ask(async |calls| calls.delete_user(request).await).await
             })?;
-            output::line(format!("user {login} is deleted; its files stay"));
+            output::line(format!("deleted user {login}; their files were kept"));
             Ok(())
         }
     }
 }
 
 /// Pages through all users.
-fn list(target: &Target) -> Result<(), CliError> {
+fn list(target: &TargetNode) -> Result<(), CliError> {
     let users = target.with_admin(async |admin| {
         let mut users: Vec<User> = Vec::new();
         loop {
@@ -218,22 +221,22 @@ fn list(target: &Target) -> Result<(), CliError> {
     Ok(())
 }
 
-/// A password to set, given or drawn.
+/// A password that was read from a file or generated.
 struct Password {
     text: Zeroizing<String>,
-    drawn: bool,
+    generated: bool,
 }
 
 impl Password {
     fn of(file: &Option<PathBuf>) -> Result<Self, CliError> {
         Ok(match file {
-            Some(path) => Self { text: secret_of(path)?, drawn: false },
-            None => Self { text: crate::password::draw(), drawn: true },
+            Some(path) => Self { text: read_secret(path)?, generated: false },
+            None => Self { text: crate::password::generate(), generated: true },
         })
     }
 
-    fn tell(&self) {
-        if self.drawn {
+    fn print_if_generated(&self) {
+        if self.generated {
             output::line(format!("password: {} (shown once)", self.text.as_str()));
         }
     }

@@ -1,8 +1,8 @@
-//! `skep workspace`: named views on folders, and who may use them.
+//! `skep workspace`: manages workspaces (named views of folders) and their permissions.
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::client::Target;
+use super::client::TargetNode;
 use super::errors::CliError;
 use super::{amount, output};
 use crate::admin_rpc::wire::{
@@ -19,7 +19,7 @@ Examples:
   skep workspace grant plans --user alice --permission rw --config /etc/skep/skep.toml
   skep workspace grant plans --user alice --permission none --config /etc/skep/skep.toml";
 
-/// Lists, creates, changes or deletes workspaces, and grants rights on them.
+/// Lists, creates, changes or deletes workspaces, and grants access to them.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct WorkspaceArguments {
@@ -27,14 +27,14 @@ pub(super) struct WorkspaceArguments {
     command: WorkspaceCommand,
 }
 
-/// What a user may do.
+/// A user's access to a workspace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Permission {
-    /// Nothing.
+    /// No access.
     None,
-    /// Read.
+    /// Read-only access.
     R,
-    /// Read and write.
+    /// Read and write access.
     Rw,
 }
 
@@ -51,86 +51,89 @@ impl Permission {
 
 #[derive(Debug, Subcommand)]
 enum WorkspaceCommand {
-    /// Lists all workspaces with the rights on them.
+    /// Lists all workspaces and their permissions.
     List {
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
-    /// Creates a workspace over a folder of a datasource.
+    /// Creates a workspace that exposes a folder of a datasource.
     Create {
         #[command(flatten)]
-        target: Target,
-        /// Its name in paths.
+        target: TargetNode,
+        /// Name of the workspace as it appears in paths.
         slug: String,
-        /// Its name for people; the slug if it is left out.
+        /// Display name; defaults to the slug.
         #[arg(long, default_value = "")]
         label: String,
-        /// What it is for.
+        /// Description of the workspace.
         #[arg(long, default_value = "")]
         description: String,
-        /// The datasource that holds it.
+        /// Datasource that stores the workspace's files.
         #[arg(long, default_value = "pydiods1", value_name = "NAME")]
         datasource: String,
-        /// The folder of the datasource that it shows, made if it is missing. Left out: a new one named after the workspace. `/`: the whole datasource.
+        /// Folder of the datasource to expose, created if missing; `/` exposes the whole
+        /// datasource. Defaults to a new folder named after the workspace.
         #[arg(long, default_value = "", value_name = "PATH")]
         folder: String,
-        /// It may show files that another workspace shows, too: whoever has a right on either can open them.
+        /// Allows the workspace to share files with another one; anyone with access to either
+        /// workspace can open those files.
         #[arg(long)]
         allow_overlap: bool,
-        /// Every user gets a folder of its own in it.
+        /// Gives every user a personal folder in the workspace.
         #[arg(long)]
         folder_per_user: bool,
-        /// What every user may do without a grant.
+        /// Permission that every user has without a grant.
         #[arg(long, value_enum, default_value_t = Permission::None, value_name = "PERMISSION")]
         everybody: Permission,
     },
-    /// Changes a workspace; what is not named stays.
+    /// Changes a workspace; omitted settings keep their values.
     Set(SetArguments),
-    /// Takes a workspace away with the rights on it; its files stay in the datasource.
+    /// Deletes a workspace and its grants; its files stay in the datasource.
     Delete {
         #[command(flatten)]
-        target: Target,
-        /// The workspace.
+        target: TargetNode,
+        /// Slug of the workspace.
         slug: String,
     },
-    /// Gives a user rights on a workspace, or takes them.
+    /// Grants or revokes a user's access to a workspace.
     Grant {
         #[command(flatten)]
-        target: Target,
-        /// The workspace.
+        target: TargetNode,
+        /// Slug of the workspace.
         slug: String,
         /// The user's login.
         #[arg(long, value_name = "LOGIN")]
         user: String,
-        /// What the user may do from now on.
+        /// The user's new permission.
         #[arg(long, value_enum, value_name = "PERMISSION")]
         permission: Permission,
     },
 }
 
-/// What is set of a workspace.
+/// The arguments of `skep workspace set`.
 #[derive(Debug, Args)]
 struct SetArguments {
     #[command(flatten)]
-    target: Target,
-    /// The workspace.
+    target: TargetNode,
+    /// Slug of the workspace.
     slug: String,
-    /// Its name for people.
+    /// Display name.
     #[arg(long, value_name = "TEXT")]
     label: Option<String>,
-    /// What it is for.
+    /// Description of the workspace.
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// Bytes of current versions at most, where each user has a folder in each; none: no limit.
+    /// Maximum size of current versions, or `none` for no limit. In a workspace with a folder per
+    /// user, it applies to each folder.
     #[arg(long, value_name = "SIZE", value_parser = amount::size)]
     quota: Option<u64>,
-    /// Files and folders at most; none: no limit.
+    /// Maximum number of files and folders, or `none` for no limit.
     #[arg(long, value_name = "COUNT", value_parser = amount::count)]
     quota_entries: Option<u64>,
-    /// What is deleted is deleted for good, not into a recycle bin.
+    /// Deletes files permanently instead of moving them to a recycle bin.
     #[arg(long, value_name = "BOOL")]
     skip_recycle: Option<bool>,
-    /// What every user may do without a grant.
+    /// Permission that every user has without a grant.
     #[arg(long, value_enum, value_name = "PERMISSION")]
     everybody: Option<Permission>,
 }
@@ -148,29 +151,13 @@ fn change(set: &SetArguments) -> Result<(), CliError> {
     set.target.with_admin(async |admin| {
         admin.ask(async |calls| calls.change_workspace(request).await).await
     })?;
-    output::line(format!("workspace {} is changed", set.slug));
+    output::line(format!("updated workspace {}", set.slug));
     Ok(())
 }
 
 pub(super) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
     match &arguments.command {
-        WorkspaceCommand::List { target } => {
-            let reply = target.with_admin(async |admin| {
-                admin.ask(async |calls| calls.list_workspaces(ListWorkspacesRequest {}).await).await
-            })?;
-            let header = [
-                "slug",
-                "label",
-                "datasources",
-                "everybody",
-                "grants",
-                "quota",
-                "entries",
-                "deleted",
-                "id",
-            ];
-            output::table(&header, reply.workspaces.into_iter().map(row).collect(), "no workspace");
-        }
+        WorkspaceCommand::List { target } => list(target)?,
         WorkspaceCommand::Create {
             target,
             slug,
@@ -195,7 +182,7 @@ pub(super) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
             let reply = target.with_admin(async |admin| {
                 admin.ask(async |calls| calls.create_workspace(request).await).await
             })?;
-            output::line(format!("workspace {slug} is created with id {}", reply.id));
+            output::line(format!("created workspace {slug} with id {}", reply.id));
         }
         WorkspaceCommand::Set(set) => change(set)?,
         WorkspaceCommand::Delete { target, slug } => {
@@ -204,7 +191,7 @@ pub(super) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
                 admin.ask(async |calls| calls.delete_workspace(request).await).await
             })?;
             output::line(format!(
-                "workspace {slug} is deleted; its files are still in the datasource"
+                "deleted workspace {slug}; its files are still in the datasource"
             ));
         }
         WorkspaceCommand::Grant { target, slug, user, permission } => {
@@ -216,9 +203,31 @@ pub(super) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
             target.with_admin(async |admin| {
                 admin.ask(async |calls| calls.grant(request).await).await
             })?;
-            output::line(format!("{user} has {} on {slug}", permission.text()));
+            output::line(format!(
+                "the permission of {user} on {slug} is now {}",
+                permission.text()
+            ));
         }
     }
+    Ok(())
+}
+
+fn list(target: &TargetNode) -> Result<(), CliError> {
+    let reply = target.with_admin(async |admin| {
+        admin.ask(async |calls| calls.list_workspaces(ListWorkspacesRequest {}).await).await
+    })?;
+    let header = [
+        "slug",
+        "label",
+        "datasources",
+        "everybody",
+        "grants",
+        "quota",
+        "entries",
+        "deleted",
+        "id",
+    ];
+    output::table(&header, reply.workspaces.into_iter().map(row).collect(), "no workspace");
     Ok(())
 }
 
@@ -233,7 +242,7 @@ fn row(workspace: Workspace) -> Vec<String> {
     let limit = |number: u64, shown: String| if number == 0 { "none".to_owned() } else { shown };
     let quota = limit(workspace.quota_bytes, output::bytes(workspace.quota_bytes));
     let entries = limit(workspace.quota_entries, workspace.quota_entries.to_string());
-    let deleted = if workspace.skip_recycle { "for good" } else { "to the bin" }.to_owned();
+    let deleted = if workspace.skip_recycle { "permanently" } else { "to recycle bin" }.to_owned();
     let grants = grants.join(" ");
     let everybody = workspace.default_permission;
     vec![

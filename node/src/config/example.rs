@@ -1,17 +1,19 @@
-//! The example file with a comment for every key, made from the list of keys.
+//! Generates the commented example file from the list of keys.
 
 use std::fmt::Write;
 
 use super::keys::{SECTIONS, environment_name};
 
-/// The example configuration: what must be said stands as it is, everything else as a comment with its default.
+/// Returns the example configuration. Required keys have sample values; optional keys are commented
+/// out and show their defaults.
 pub fn example() -> String {
     let mut text = String::from(
         "# Configuration of a Skep node.\n\
          #\n\
-         # Lines that begin with `#` and a key show the default. Each key can also be said by an environment variable (its name\n\
-         # stands with it) and on the command line by `--set section.key=value`; the command line wins over the environment, the\n\
-         # environment over this file. Relative paths begin at the folder of this file. Unknown keys are refused.\n",
+         # Commented-out keys show their defaults. You can also set each key with the\n\
+         # environment variable shown above it, or with `--set section.key=value`. The command\n\
+         # line overrides the environment, which overrides this file. Relative paths are\n\
+         # resolved against the folder of this file. Unknown keys are an error.\n",
     );
     for section in SECTIONS {
         let (open, close) = if section.repeated { ("[[", "]]") } else { ("[", "]") };
@@ -20,7 +22,7 @@ pub fn example() -> String {
         if section.repeated {
             write!(
                 text,
-                "\n# {}=PATH,PATH=WEIGHT,… replaces them all.",
+                "\n# {}=PATH,PATH=WEIGHT,… replaces all devices listed here.",
                 environment_name(section.name)
             )
             .expect(STRING);

@@ -1,18 +1,18 @@
-//! Every key of the configuration with its comment: the example file is made from this list, and a value that was read under a name
-//! not in it is a fault.
+//! Every configuration key with its description. The example file is generated from this list, and
+//! any other key is an error.
 
 /// The key that environment and flags use to replace all devices.
 pub(super) const DEVICES: &str = "device";
 
 /// A section of the file.
 pub(super) struct Section {
-    /// Its name.
+    /// The name in the section's header.
     pub(super) name: &'static str,
-    /// Whether it may stand there several times (`[[name]]`).
+    /// True if the section can be repeated (`[[name]]`).
     pub(super) repeated: bool,
-    /// What it is about.
+    /// The description in the example file.
     pub(super) comment: &'static str,
-    /// Its keys.
+    /// The section's keys, in order.
     pub(super) keys: &'static [Key],
 }
 
@@ -20,11 +20,11 @@ pub(super) struct Section {
 pub(super) struct Key {
     /// Its name in the section.
     pub(super) name: &'static str,
-    /// What it means, its unit and range.
+    /// The description in the example file, including unit and range.
     pub(super) comment: &'static str,
     /// Its value in the example, as TOML.
     pub(super) example: &'static str,
-    /// Whether it must be said; others stand in the example as comments with their default.
+    /// True if the key must be set. Other keys are commented out in the example.
     pub(super) required: bool,
 }
 
@@ -36,32 +36,38 @@ const fn optional(name: &'static str, example: &'static str, comment: &'static s
     Key { name, comment, example, required: false }
 }
 
-/// The whole file in order.
+/// All sections, in the order of the example file.
 pub(super) const SECTIONS: &[Section] = &[
     Section {
         name: "node",
         repeated: false,
-        comment: "Who this node is and where its own files are.",
+        comment: "The identity of this node and the location of its files.",
         keys: &[
             required(
                 "name",
                 "\"n1\"",
-                "Name for people, unique in the cluster: letters, digits, `-`, `_` and `.`, at most 63.",
+                "Name of this node, unique in the cluster: up to 63 letters, digits, `-`, `_` \
+                 and `.`.",
             ),
             optional(
                 "zone",
                 "\"default\"",
-                "What fails together with this node, beyond the node itself: a room, a rack, a site.\nVoters of the metadata spread over zones.",
+                "The failure zone of this node, such as a rack, a room or a site.\n\
+                 Voting replicas of the metadata are spread over zones.",
             ),
             required(
                 "data_dir",
                 "\"/var/lib/skep/node\"",
-                "Folder of the metadata, the log and the node's certificate. A fast device: every write waits for a sync here.",
+                "Folder for the metadata, the Raft log and the node's certificate.\n\
+                 Use a fast disk, because every write waits for a sync here.",
             ),
             required(
                 "master_key_file",
                 "\"/etc/skep/master.key\"",
-                "File of the cluster's master key (mode 0600), written by `skep init` or `skep join`. It must lie outside all data folders,\nso that a lost disk does not carry the key to what it holds.",
+                "File with the cluster's master key (mode 0600), written by `skep init` or `skep \
+                 join`.\n\
+                 It must be outside all data folders, so that a lost disk does not include the \
+                 key to its data.",
             ),
         ],
     },
@@ -74,192 +80,229 @@ pub(super) const SECTIONS: &[Section] = &[
             optional(
                 "advertise",
                 "\"\"",
-                "host:port by which clients reach it. Empty: as it listens; must be said when it listens on all addresses.",
+                "The host:port that clients connect to. If empty, `listen` is used.\n\
+                 Required when listening on all addresses (0.0.0.0 or [::]).",
             ),
             optional(
                 "tls_certificate_file",
                 "\"\"",
-                "Certificate chain for HTTPS, a PEM file. Empty: plain HTTP.",
+                "PEM file with the certificate chain for HTTPS. If empty, the node serves plain \
+                 HTTP.",
             ),
-            optional("tls_key_file", "\"\"", "Key of that certificate, a PEM file."),
+            optional("tls_key_file", "\"\"", "PEM file with the certificate's private key."),
             optional(
                 "insecure_http",
                 "false",
-                "Allow plain HTTP on an address that others can reach. Passwords then cross the network readable, unless a proxy\nbefore this node ends TLS.",
+                "Allow plain HTTP on a non-loopback address. Passwords then cross the network \
+                 unencrypted,\n\
+                 unless a proxy in front of this node terminates TLS.",
             ),
             optional(
                 "public_url",
                 "\"\"",
-                "URL under which clients reach the cluster, of a proxy or load balancer: https://files.example.org. Empty: what each request\nwas addressed to.",
+                "Public URL of the cluster behind a proxy or load balancer, such as \
+                 https://files.example.org.\n\
+                 If empty, it is derived from each request.",
             ),
             optional(
                 "trusted_proxies",
                 "[]",
-                "Addresses or networks of proxies before this node, as \"10.0.0.5\" or \"10.0.0.0/8\". They are believed when they name a client's address in\nX-Forwarded-For. Without this, all clients of a proxy count as one address.",
+                "Proxies whose X-Forwarded-For header is trusted, such as \"10.0.0.5\" or \
+                 \"10.0.0.0/8\".\n\
+                 All clients behind a proxy that is not listed here count as one address.",
             ),
             optional(
                 "metrics_public",
                 "true",
-                "/metrics answers whoever asks. false: administrators who sign in only.",
+                "Serve /metrics without authentication. If false, only administrators can read it.",
             ),
         ],
     },
     Section {
         name: "rpc",
         repeated: false,
-        comment: "The port between nodes: mutual TLS by the cluster's own certificates.",
+        comment: "The port for traffic between nodes, secured by mutual TLS with the cluster's \
+             own certificates.",
         keys: &[
             required("listen", "\"127.0.0.1:7100\"", "Address and port to listen on."),
             optional(
                 "advertise",
                 "\"\"",
-                "host:port by which the other nodes reach it. Empty: as it listens; must be said when it listens on all addresses.",
+                "The host:port that other nodes connect to. If empty, `listen` is used.\n\
+                 Required when listening on all addresses (0.0.0.0 or [::]).",
             ),
             optional(
                 "peers",
                 "[]",
-                "RPC addresses of other nodes as \"id@host:port\", for a start at which every address in the cluster map is out of date.",
+                "RPC addresses of other nodes, as \"id@host:port\".\n\
+                 Only needed if all addresses in this node's cluster map are out of date.",
             ),
         ],
     },
     Section {
         name: "device",
         repeated: true,
-        comment: "A data directory: the smallest thing that fails alone. One for each disk; repeat the section for more.",
+        comment: "A device: a data directory on a disk that can fail independently. Repeat this \
+             section per disk.",
         keys: &[
             required(
                 "path",
                 "\"/var/lib/skep/devices/d1\"",
-                "Its folder, on a file system of its own wherever possible.",
+                "Folder of the device, ideally on its own file system.",
             ),
             optional(
                 "weight",
                 "0",
-                "Share of the data it takes, in GiB. 0: the size of its file system. Used when the device is added.",
+                "Relative share of the data that this device stores, in GiB. 0 uses the size of \
+                 its file system.\n\
+                 Only read when the device is first added.",
             ),
         ],
     },
     Section {
         name: "raft",
         repeated: false,
-        comment: "Consensus: its timing, the same on all nodes, and the size of its log.",
+        comment: "Raft timing and log size. Use the same timing on all nodes.",
         keys: &[
             optional(
                 "heartbeat_ms",
                 "250",
-                "Between a leader's heartbeats, milliseconds, 20 to 5000.",
+                "Interval between a leader's heartbeats, in milliseconds (20 to 5000).",
             ),
             optional(
                 "election_ms_min",
                 "1000",
-                "Silence of the leader after which an election begins, milliseconds, at least three heartbeats.",
+                "Minimum time without a leader before an election, in milliseconds (at least \
+                 three heartbeats).",
             ),
             optional(
                 "election_ms_max",
                 "2000",
-                "The same, at most; each election waits some time between the two.",
+                "Maximum of that time, in milliseconds. The actual timeout is random within this \
+                 range.",
             ),
             optional(
                 "silent_voter_minutes",
                 "15",
-                "Silence after which a voter is replaced by another node, minutes, 1 to 1440.",
+                "Time after which an unresponsive voter is replaced by another node, in minutes \
+                 (1 to 1440).",
             ),
             optional(
                 "prune_seconds",
                 "10",
-                "How often a datasource's leader looks for old versions, history and recycled files to drop, seconds, 1 to 3600.",
+                "Interval between checks for expired versions, history and recycled files, in \
+                 seconds (1 to 3600).",
             ),
-            optional("segment_mib", "64", "Size of a file of the log, MiB, 1 to 1024."),
+            optional("segment_mib", "64", "Size of each log segment file, in MiB (1 to 1024)."),
             optional(
                 "log_mib_max",
                 "512",
-                "Log kept at most for all groups of this node, MiB, at least four files.",
+                "Maximum size of the log for all groups on this node, in MiB (at least four \
+                 segments).",
             ),
             optional(
                 "snapshot_mib",
                 "64",
-                "A group's state is snapshot after so much log, MiB, 1 to 1024.",
+                "Take a snapshot of a group after this much log, in MiB (1 to 1024).",
             ),
             optional(
                 "snapshot_commands",
                 "100000",
-                "The same after so many commands, 100 to 10000000.",
+                "Also take a snapshot after this many commands (100 to 10000000).",
             ),
         ],
     },
     Section {
         name: "memory",
         repeated: false,
-        comment: "What memory is used for; the process takes some 200 MiB besides.",
+        comment: "Memory limits. The process needs about 200 MiB in addition to these.",
         keys: &[
             optional(
                 "budget_mib",
                 "192",
-                "For bytes of files on their way in and out, MiB, 32 to 65536. Requests wait for their turn when it is used up.",
+                "Memory for uploads and downloads in progress, in MiB (32 to 65536).\n\
+                 Requests wait when it is exhausted.",
             ),
             optional(
                 "block_cache_mib",
                 "128",
-                "For blocks of the metadata databases, MiB, 8 to 1048576.",
+                "Block cache of the metadata databases, in MiB (8 to 1048576).",
             ),
             optional(
                 "write_buffer_mib",
                 "64",
-                "For metadata that is logged but not yet in its database, MiB, 8 to 65536.",
+                "Buffer for metadata that is logged but not yet flushed to its database, in MiB \
+                 (8 to 65536).",
             ),
         ],
     },
     Section {
         name: "collection",
         repeated: false,
-        comment: "How long stored bytes are kept that nobody needs any more, the same on all nodes.",
+        comment: "Garbage collection of data that is no longer needed. Use the same values on \
+             all nodes.",
         keys: &[
             optional(
                 "grace_seconds",
                 "86400",
-                "Bytes without a version stay so long for those who are still reading them, seconds, 1 to 31536000.",
+                "How long data is kept after its last version is deleted, so that downloads in \
+                 progress can\n\
+                 finish, in seconds (1 to 31536000).",
             ),
             optional(
                 "orphan_seconds",
                 "3600",
-                "Bytes that no file ever named, as a crash leaves them, are deleted after this time, seconds, 30 to 31536000.\nA file whose parts take longer to be stored is refused.",
+                "How long to keep data that never became part of a file, for example after a \
+                 crash, in seconds\n\
+                 (30 to 31536000). An upload is rejected if its parts take longer than this to \
+                 store.",
             ),
         ],
     },
     Section {
         name: "log",
         repeated: false,
-        comment: "What the node tells on standard error.",
+        comment: "Logging to standard error.",
         keys: &[
-            optional("format", "\"text\"", "\"text\" for people, \"json\" for machines."),
+            optional("format", "\"text\"", "Log format: \"text\" or \"json\"."),
             optional(
                 "level",
                 "\"info\"",
-                "error, warn, info, debug or trace; or directives such as \"info,skep_raft=debug\".",
+                "Log level: error, warn, info, debug or trace, or directives such as \
+                 \"info,skep_raft=debug\".",
             ),
         ],
     },
     Section {
         name: "limits",
         repeated: false,
-        comment: "Upper bounds.",
+        comment: "Resource limits.",
         keys: &[
-            optional("connections_max", "4096", "Client connections at a time, 16 to 1000000."),
+            optional(
+                "connections_max",
+                "4096",
+                "Maximum number of concurrent client connections (16 to 1000000).",
+            ),
             optional(
                 "drain_seconds",
                 "20",
-                "How long requests may take to finish once the node is to stop, seconds, 1 to 3600.",
+                "How long requests in progress may take to finish at shutdown, in seconds (1 to \
+                 3600).",
             ),
             optional(
                 "device_reserve_mib",
                 "16384",
-                "Free space on a device below which it takes no more, MiB; a twentieth of the device if that is less.\nA device on the file system of node.data_dir leaves a tenth of it free, or 16 GiB if that is less, so that the metadata have room.",
+                "A device accepts no new data once its free space falls below this many MiB, or \
+                 below 5% of its\n\
+                 size if that is less. A device on the same file system as node.data_dir keeps \
+                 10% free, or 16 GiB\n\
+                 if that is less, to leave room for the metadata.",
             ),
         ],
     },
 ];
 
-/// All keys that stand once, dotted, and `device` for the list.
+/// Returns the dotted names of all keys outside repeated sections, plus `device`.
 pub(super) fn all() -> impl Iterator<Item = &'static str> {
     static DOTTED: std::sync::OnceLock<Vec<String>> = std::sync::OnceLock::new();
     let dotted = DOTTED.get_or_init(|| {
@@ -282,13 +325,13 @@ pub(super) fn environment_name(key: &str) -> String {
     format!("SKEP_{}", key.replace('.', "_").to_uppercase())
 }
 
-/// The known key that a wrong one is most like, if any is near.
+/// Returns the known key that is most similar to a misspelled one, if any is close.
 pub(super) fn nearest(wrong: &str) -> Option<&'static str> {
     let by_distance = all().map(|key| (distance(wrong, key), key));
     by_distance.min().filter(|(distance, _key)| *distance <= 3).map(|(_distance, key)| key)
 }
 
-/// Levenshtein's distance in characters.
+/// Returns the Levenshtein distance in characters.
 fn distance(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();
     let mut row: Vec<usize> = (0..=right.len()).collect();

@@ -1,4 +1,4 @@
-//! Makes a [`Config`] of the source, section by section; checks across keys come after all of them were read.
+//! Builds a [`Config`] section by section, then checks the constraints between sections.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use crate::telemetry::{LogFormat, LogOptions, check_filter};
 const MIB: u64 = 1 << 20;
 const DEVICES_MAX: usize = 64;
 
-/// Reads everything, then says everything that is wrong.
+/// Reads the whole configuration and reports all of its errors together.
 pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults> {
     let mut source = Source::gather(file, overrides);
     let unreadable = !source.faults.is_empty() && source.values.is_empty();
@@ -33,9 +33,9 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
     if let Some(node) = &node {
         check_folders(&mut source, node, &devices);
     }
-    note_unknown(&mut source);
+    report_unknown_keys(&mut source);
     if unreadable {
-        // One fault, not one for each key that an unreadable file does not say.
+        // Report only the unreadable file, not every key that is missing as a result.
         source.faults.truncate(1);
     }
     match (node, api, rpc) {
@@ -81,26 +81,27 @@ fn api(source: &mut Source) -> Option<ApiConfig> {
         [("api.tls_certificate_file", &certificate_file), ("api.tls_key_file", &key_file)]
     {
         if let Some(Err(error)) = file.as_ref().map(std::fs::File::open) {
-            source.refuse(key, format_args!("it cannot be read: {error}"));
+            source.refuse(key, format_args!("cannot read the file: {error}"));
         }
     }
     let tls = match (certificate_file, key_file) {
         (Some(certificate_file), Some(key_file)) => Some(ApiTls { certificate_file, key_file }),
         (None, None) => None,
         (Some(_), None) => {
-            source.refuse("api.tls_key_file", "it is missing, though a certificate is named");
+            source.refuse("api.tls_key_file", "required when api.tls_certificate_file is set");
             None
         }
         (None, Some(_)) => {
-            source.refuse("api.tls_certificate_file", "it is missing, though a key is named");
+            source.refuse("api.tls_certificate_file", "required when api.tls_key_file is set");
             None
         }
     };
     let listen = listen?;
     check_advertised(source, "api", listen, advertise.is_some());
     if tls.is_none() && !insecure_http && !is_loopback(listen.ip()) {
-        let reason = "plain HTTP is served on loopback only: name a certificate and its key, or set api.insecure_http = true if a proxy \
-                      before this node ends TLS";
+        let reason = "plain HTTP is only allowed on loopback: set api.tls_certificate_file and \
+             api.tls_key_file, or set api.insecure_http = true if a proxy in front of \
+             this node terminates TLS";
         source.refuse("api.listen", reason);
     }
     Some(ApiConfig { listen, advertise, tls, public_url, trusted_proxies, metrics_public })
@@ -118,14 +119,20 @@ fn rpc(source: &mut Source) -> Option<RpcConfig> {
 fn peer(text: &str) -> Result<(NodeId, String), String> {
     let (id, address) =
         text.split_once('@').ok_or_else(|| format!("`{text}` is not of the form id@host:port"))?;
-    let id = id.parse().map_err(|_no_number| format!("`{id}` in `{text}` is no node id"))?;
+    let id = id.parse().map_err(|_no_number| format!("`{id}` in `{text}` is not a node id"))?;
     Ok((id, host_port(address)?))
 }
 
-fn check_advertised(source: &mut Source, section: &str, listen: SocketAddr, said: bool) {
-    if listen.ip().is_unspecified() && !said {
+fn check_advertised(source: &mut Source, section: &str, listen: SocketAddr, is_set: bool) {
+    if listen.ip().is_unspecified() && !is_set {
         let key = format!("{section}.advertise");
-        source.refuse(&key, format_args!("it must be said, because {section}.listen = {listen} names no address that others could use"));
+        source.refuse(
+            &key,
+            format_args!(
+                "required, because {section}.listen = {listen} is not an address that \
+                 others can connect to"
+            ),
+        );
     }
 }
 
@@ -143,7 +150,7 @@ fn devices(source: &mut Source) -> Vec<DeviceConfig> {
     }
     if source.values.keys().any(|key| key.starts_with(&format!("device[{DEVICES_MAX}]."))) {
         source.values.retain(|key, _found| !key.starts_with("device["));
-        source.refuse("device", format_args!("a node has at most {DEVICES_MAX} devices"));
+        source.refuse("device", format_args!("a node can have at most {DEVICES_MAX} devices"));
     } else if devices.is_empty()
         && !source.faults.iter().any(|fault| fault.key.starts_with("device"))
     {
@@ -159,7 +166,8 @@ fn raft(source: &mut Source) -> RaftConfig {
     let silent = source.number("raft.silent_voter_minutes", 1..=1440, 15);
     if election_min < 3 * heartbeat {
         let reason = format!(
-            "{election_min} is less than three heartbeats of {heartbeat} ms: one late heartbeat would begin an election"
+            "{election_min} is less than three heartbeats of {heartbeat} ms: one late heartbeat \
+             would trigger an election"
         );
         source.refuse("raft.election_ms_min", reason);
     }
@@ -238,7 +246,7 @@ fn limits(source: &mut Source) -> LimitsConfig {
     }
 }
 
-/// Folders must not hold each other, and the master key none of them.
+/// Checks that the data folders do not overlap and that none contains the master key.
 fn check_folders(source: &mut Source, node: &NodeConfig, devices: &[DeviceConfig]) {
     let mut folders: Vec<(String, &PathBuf)> = vec![("node.data_dir".to_owned(), &node.data_dir)];
     folders.extend(
@@ -250,7 +258,7 @@ fn check_folders(source: &mut Source, node: &NodeConfig, devices: &[DeviceConfig
     for (key, folder) in &folders {
         if node.master_key_file.starts_with(folder) {
             let reason = format!(
-                "{} lies in {key} = {}: the key must not lie with the data it opens",
+                "{} is inside {key} = {}: store the key outside the data folders",
                 node.master_key_file.display(),
                 folder.display()
             );
@@ -267,7 +275,7 @@ fn check_folders(source: &mut Source, node: &NodeConfig, devices: &[DeviceConfig
                 source.refuse(
                     key,
                     format_args!(
-                        "{} is the folder of {other_key}, or holds it, or lies in it",
+                        "{} overlaps with {other_key}: use separate folders",
                         folder.display()
                     ),
                 );
@@ -276,15 +284,15 @@ fn check_folders(source: &mut Source, node: &NodeConfig, devices: &[DeviceConfig
     }
 }
 
-/// What nobody took is a key that nobody knows.
-fn note_unknown(source: &mut Source) {
+/// Reports every value that no section consumed as an unknown key.
+fn report_unknown_keys(source: &mut Source) {
     for (key, found) in std::mem::take(&mut source.values) {
         let hint =
             keys::nearest(&key).map_or_else(String::new, |near| format!("; do you mean {near}?"));
         source.faults.push(Fault {
             origin: found.origin.to_string(),
             key,
-            reason: format!("no such key{hint} (`skep config example` shows all)"),
+            reason: format!("no such key{hint} (`skep config example` lists all keys)"),
         });
     }
 }
@@ -332,18 +340,18 @@ mod tests {
     }
 
     #[test]
-    fn the_example_file_is_in_step() {
+    fn the_example_file_is_up_to_date() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/config/skep.example.toml");
         let stored =
-            std::fs::read_to_string(&path).expect("deploy/config/skep.example.toml is there");
+            std::fs::read_to_string(&path).expect("deploy/config/skep.example.toml exists");
         assert!(
             stored == example(),
-            "write it anew: skep config example > deploy/config/skep.example.toml"
+            "regenerate it: skep config example > deploy/config/skep.example.toml"
         );
     }
 
     #[test]
-    fn all_faults_are_told_at_once() {
+    fn all_errors_are_reported_together() {
         let text = "
             [node]\nname = \"a b\"\nzon = \"x\"\ndata_dir = \"/d\"\nmaster_key_file = \"/d/key\"
             [api]\nlisten = \"0.0.0.0:7000\"\ntls_key_file = \"/nowhere/key.pem\"
@@ -356,13 +364,13 @@ mod tests {
         for expected in [
             "node.name: `a b` must be",
             "node.zon: no such key; do you mean node.zone?",
-            "api.tls_key_file: it cannot be read",
-            "api.tls_certificate_file: it is missing",
-            "api.advertise: it must be said",
+            "api.tls_key_file: cannot read the file",
+            "api.tls_certificate_file: required when",
+            "api.advertise: required",
             "api.listen: plain HTTP",
-            "rpc.listen: it must be a text",
-            "rpc.peers: `host` is no host and port",
-            "device[0].weight: it must be a whole number",
+            "rpc.listen: must be a quoted string",
+            "rpc.peers: `host` is not a host and port",
+            "device[0].weight: must be a whole number",
             "raft.election_ms_min: 1000 is less than three heartbeats",
             "raft.election_ms_max: 500 must be more",
             "log.format: `xml`",
@@ -388,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_win_over_environment_and_that_over_the_file() {
+    fn flags_override_environment_which_overrides_the_file() {
         let overrides = Overrides {
             environment: pairs(&[
                 ("SKEP_NODE_NAME", "e"),
@@ -410,20 +418,29 @@ mod tests {
     }
 
     #[test]
-    fn wrong_environment_and_flags_are_told_with_their_names() {
+    fn invalid_overrides_report_their_origin() {
         let overrides = Overrides {
             environment: pairs(&[("SKEP_NODE_NAEM", "x"), ("SKEP_MEMORY_BUDGET_MIB", "lots")]),
             flags: pairs(&[("raft.heartbeats", "1")]),
         };
         let all = load_text(&example(), &overrides).unwrap_err().to_string();
-        assert!(all.contains("the configuration has 3 faults"), "{all}");
-        assert!(all.contains("environment variable SKEP_NODE_NAEM: it names no key"), "{all}");
-        assert!(all.contains("environment variable SKEP_MEMORY_BUDGET_MIB: memory.budget_mib: it must be a whole number"), "{all}");
+        assert!(all.contains("the configuration has 3 errors"), "{all}");
+        assert!(
+            all.contains("environment variable SKEP_NODE_NAEM: no such configuration key"),
+            "{all}"
+        );
+        assert!(
+            all.contains(
+                "environment variable SKEP_MEMORY_BUDGET_MIB: memory.budget_mib: must \
+                 be a whole number"
+            ),
+            "{all}"
+        );
         assert!(all.contains("command line: raft.heartbeats: no such key"), "{all}");
     }
 
     #[test]
-    fn what_clients_are_told_can_be_set() {
+    fn public_url_and_metrics_access_are_configurable() {
         let default = load_text(&example(), &Overrides::default()).unwrap().api;
         assert_eq!((default.public_url, default.metrics_public), (None, true));
         let set = |url: &str| Overrides {
@@ -452,12 +469,12 @@ mod tests {
     fn a_missing_file_and_bad_toml_are_one_fault() {
         let missing = load(Path::new("/nowhere/skep.toml"), &Overrides::default()).unwrap_err();
         assert_eq!(missing.0.len(), 1, "{missing}");
-        assert!(missing.to_string().contains("/nowhere/skep.toml: it cannot be read"));
+        assert!(missing.to_string().contains("/nowhere/skep.toml: cannot read the file"));
         assert!(
             load_text("[node", &Overrides::default())
                 .unwrap_err()
                 .to_string()
-                .contains("it is not TOML")
+                .contains("invalid TOML")
         );
     }
 

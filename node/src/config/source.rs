@@ -1,4 +1,5 @@
-//! Values with where they came from: the file's keys flattened to dotted names, environment variables and flags laid over them.
+//! Raw configuration values and their origins. The file's keys are flattened to dotted names, then
+//! overridden by environment variables and flags.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,17 +9,17 @@ use toml::{Table, Value};
 
 use super::keys;
 
-/// What is laid over the file.
+/// Settings that override the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overrides {
-    /// Environment variables, name and value; only `SKEP_…` of a known section are looked at.
+    /// Environment variables as (name, value). Only `SKEP_…` names of known sections are used.
     pub environment: Vec<(String, String)>,
-    /// Flags: key and value.
+    /// The `--set` flags as (key, value).
     pub flags: Vec<(String, String)>,
 }
 
 impl Overrides {
-    /// The process's environment and these flags.
+    /// Combines the process's environment with the given flags.
     pub fn from_process(flags: Vec<(String, String)>) -> Self {
         let text = |name: std::ffi::OsString| name.into_string().ok();
         let environment =
@@ -30,7 +31,7 @@ impl Overrides {
     }
 }
 
-/// Where a value came from.
+/// The origin of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     File(PathBuf),
@@ -48,14 +49,14 @@ impl fmt::Display for Origin {
     }
 }
 
-/// One thing that is wrong.
+/// One error in the configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The file, the environment variable or the command line.
     pub origin: String,
     /// The dotted key; empty if it is about the file itself.
     pub key: String,
-    /// Why it cannot be used.
+    /// The explanation of the error.
     pub reason: String,
 }
 
@@ -70,14 +71,14 @@ impl fmt::Display for Fault {
     }
 }
 
-/// All that is wrong with a configuration, never empty.
+/// All errors in a configuration. The list is never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Faults(pub Vec<Fault>);
 
 impl fmt::Display for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number = self.0.len();
-        let noun = if number == 1 { "fault" } else { "faults" };
+        let noun = if number == 1 { "error" } else { "errors" };
         write!(f, "the configuration has {number} {noun}:")?;
         self.0.iter().try_for_each(|fault| write!(f, "\n  {fault}"))
     }
@@ -87,7 +88,7 @@ impl std::error::Error for Faults {}
 
 /// A value and where it came from.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Found {
+pub(super) struct RawValue {
     pub(super) value: Value,
     pub(super) origin: Origin,
 }
@@ -96,12 +97,12 @@ pub(super) struct Found {
 #[derive(Debug)]
 pub(super) struct Source {
     pub(super) file: PathBuf,
-    pub(super) values: BTreeMap<String, Found>,
+    pub(super) values: BTreeMap<String, RawValue>,
     pub(super) faults: Vec<Fault>,
 }
 
 impl Source {
-    /// Reads the file and lays the overrides over it.
+    /// Reads the file and applies the overrides.
     pub(super) fn gather(file: &Path, overrides: &Overrides) -> Self {
         let absolute =
             std::path::absolute(file).unwrap_or_else(|_no_current_folder| file.to_owned());
@@ -113,7 +114,7 @@ impl Source {
                 Err(error) => source.fault(
                     &Origin::File(absolute),
                     "",
-                    format!("it is not TOML: {}", error.to_string().trim_end()),
+                    format!("invalid TOML: {}", error.to_string().trim_end()),
                 ),
             },
             Err(error) => {
@@ -121,14 +122,14 @@ impl Source {
                     &Origin::File(absolute),
                     "",
                     format!(
-                        "it cannot be read: {error}; `skep config example` prints one to begin with"
+                        "cannot read the file: {error}; `skep config example` prints a template"
                     ),
                 );
             }
         }
-        source.lay_environment(&overrides.environment);
+        source.apply_environment(&overrides.environment);
         for (key, value) in &overrides.flags {
-            source.lay(key, value, Origin::Flag);
+            source.set_override(key, value, Origin::Flag);
         }
         source
     }
@@ -155,14 +156,15 @@ impl Source {
                 }
                 value => {
                     let origin = Origin::File(self.file.clone());
-                    self.values.insert(key, Found { value, origin });
+                    self.values.insert(key, RawValue { value, origin });
                 }
             }
         }
     }
 
-    /// `SKEP_NODE_NAME` is `node.name`. Other variables of ours (`SKEP_FAILPOINTS`) begin with no section's name.
-    fn lay_environment(&mut self, environment: &[(String, String)]) {
+    /// Applies environment variables: `SKEP_NODE_NAME` sets `node.name`. Variables that match no
+    /// section, such as `SKEP_FAILPOINTS`, are ignored.
+    fn apply_environment(&mut self, environment: &[(String, String)]) {
         for (name, value) in environment {
             let key = keys::all().find(|key| keys::environment_name(key) == *name);
             let sections = keys::sections();
@@ -172,35 +174,33 @@ impl Source {
                     .any(|section| name.starts_with(&format!("SKEP_{}_", section.to_uppercase())))
             };
             match key {
-                Some(key) => self.lay(key, value, Origin::Environment(name.clone())),
-                None if ours() => self.fault(
-                    &Origin::Environment(name.clone()),
-                    "",
-                    "it names no key of the configuration",
-                ),
+                Some(key) => self.set_override(key, value, Origin::Environment(name.clone())),
+                None if ours() => {
+                    self.fault(&Origin::Environment(name.clone()), "", "no such configuration key");
+                }
                 None => {}
             }
         }
     }
 
-    fn lay(&mut self, key: &str, value: &str, origin: Origin) {
+    fn set_override(&mut self, key: &str, value: &str, origin: Origin) {
         if key == keys::DEVICES {
-            self.lay_devices(value, &origin);
+            self.override_devices(value, &origin);
             return;
         }
         self.values
-            .insert(key.to_owned(), Found { value: Value::String(value.to_owned()), origin });
+            .insert(key.to_owned(), RawValue { value: Value::String(value.to_owned()), origin });
     }
 
     /// `device=/mnt/a,/mnt/b=500` replaces all devices of the file.
-    fn lay_devices(&mut self, text: &str, origin: &Origin) {
+    fn override_devices(&mut self, text: &str, origin: &Origin) {
         self.values.retain(|key, _found| !key.starts_with("device["));
         for (place, item) in
             text.split(',').map(str::trim).filter(|item| !item.is_empty()).enumerate()
         {
             let (path, weight) =
                 item.split_once('=').map_or((item, None), |(path, weight)| (path, Some(weight)));
-            let found = |value: &str| Found {
+            let found = |value: &str| RawValue {
                 value: Value::String(value.to_owned()),
                 origin: origin.clone(),
             };

@@ -1,4 +1,5 @@
-//! Reads one value after another out of the source, with its kind and range checked; what is wrong is noted and reading goes on.
+//! Typed, range-checked access to configuration values. Errors are collected, and reading
+//! continues.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -9,11 +10,11 @@ use std::str::FromStr;
 use ipnet::IpNet;
 use toml::Value;
 
-use super::source::{Found, Origin, Source};
+use super::source::{Origin, RawValue, Source};
 
 impl Source {
-    /// Takes a value out, so that what is left at the end is unknown.
-    fn take(&mut self, key: &str) -> Option<Found> {
+    /// Removes and returns a value, so that only unknown keys remain at the end.
+    fn take(&mut self, key: &str) -> Option<RawValue> {
         self.values.remove(key)
     }
 
@@ -21,21 +22,21 @@ impl Source {
         self.fault(origin, key, reason.to_string());
     }
 
-    /// A required value that is missing.
+    /// Records that a required value is missing.
     pub(super) fn missing(&mut self, key: &str) {
         let origin = Origin::File(self.file.clone());
-        self.wrong(key, &origin, "it is missing");
+        self.wrong(key, &origin, "this key is required");
     }
 
-    /// A fault of a value that was taken before.
+    /// Records an error for a value that was already read.
     pub(super) fn refuse(&mut self, key: &str, reason: impl fmt::Display) {
         let origin = Origin::File(self.file.clone());
         self.wrong(key, &origin, reason);
     }
 
-    /// A text, empty ones counting as absent.
+    /// Reads a string. An empty string counts as absent.
     pub(super) fn text(&mut self, key: &str) -> Option<(String, Origin)> {
-        let Found { value, origin } = self.take(key)?;
+        let RawValue { value, origin } = self.take(key)?;
         match value {
             Value::String(text) if text.is_empty() => None,
             Value::String(text) => Some((text, origin)),
@@ -43,14 +44,14 @@ impl Source {
                 self.wrong(
                     key,
                     &origin,
-                    format_args!("it must be a text in quotes, not {}", kind(&other)),
+                    format_args!("must be a quoted string, not {}", kind(&other)),
                 );
                 None
             }
         }
     }
 
-    /// A text that passes a check or becomes something else.
+    /// Reads a string and converts it with `parse`.
     pub(super) fn parsed<T>(
         &mut self,
         key: &str,
@@ -66,7 +67,8 @@ impl Source {
         }
     }
 
-    /// As [`Source::parsed`], but its absence is a fault. A wrong value was told already.
+    /// Like [`Source::parsed`], but a missing value is an error. `None` means an error was
+    /// recorded.
     pub(super) fn required<T>(
         &mut self,
         key: &str,
@@ -81,9 +83,9 @@ impl Source {
         self.parsed(key, parse)
     }
 
-    /// A whole number in a range.
+    /// Reads an integer within `range`.
     pub(super) fn number(&mut self, key: &str, range: RangeInclusive<u64>, default: u64) -> u64 {
-        let Some(Found { value, origin }) = self.take(key) else {
+        let Some(RawValue { value, origin }) = self.take(key) else {
             return default;
         };
         let number = match &value {
@@ -99,7 +101,7 @@ impl Source {
                     key,
                     &origin,
                     format_args!(
-                        "it must be a whole number from {low} to {high}, not {}",
+                        "must be a whole number from {low} to {high}, not {}",
                         shown(&value)
                     ),
                 );
@@ -108,9 +110,9 @@ impl Source {
         }
     }
 
-    /// True or false.
+    /// Reads a boolean.
     pub(super) fn flag(&mut self, key: &str, default: bool) -> bool {
-        let Some(Found { value, origin }) = self.take(key) else {
+        let Some(RawValue { value, origin }) = self.take(key) else {
             return default;
         };
         match &value {
@@ -121,20 +123,20 @@ impl Source {
                 self.wrong(
                     key,
                     &origin,
-                    format_args!("it must be true or false, not {}", shown(other)),
+                    format_args!("must be true or false, not {}", shown(other)),
                 );
                 default
             }
         }
     }
 
-    /// A list of texts; from environment and flags separated by commas.
+    /// Reads a list of strings. Environment variables and flags separate the items with commas.
     pub(super) fn list<T>(
         &mut self,
         key: &str,
         parse: impl Fn(&str) -> Result<T, String>,
     ) -> Vec<T> {
-        let Some(Found { value, origin }) = self.take(key) else {
+        let Some(RawValue { value, origin }) = self.take(key) else {
             return Vec::new();
         };
         let items: Vec<String> = match value {
@@ -151,7 +153,7 @@ impl Source {
                 self.wrong(
                     key,
                     &origin,
-                    format_args!("it must be a list of texts, not {}", kind(&other)),
+                    format_args!("must be a list of strings, not {}", kind(&other)),
                 );
                 return Vec::new();
             }
@@ -166,27 +168,27 @@ impl Source {
         parsed
     }
 
-    /// A path; relative ones begin at the folder of the file.
+    /// Reads a path. A relative path is resolved against the configuration file's folder.
     pub(super) fn path(&mut self, key: &str) -> Option<PathBuf> {
         let base = self.file.parent().map(PathBuf::from).unwrap_or_default();
         self.parsed(key, |text| Ok(base.join(text)))
     }
 
-    /// As [`Source::path`], but its absence is a fault.
+    /// Like [`Source::path`], but a missing value is an error.
     pub(super) fn required_path(&mut self, key: &str) -> Option<PathBuf> {
         let base = self.file.parent().map(PathBuf::from).unwrap_or_default();
         self.required(key, |text| Ok(base.join(text)))
     }
 }
 
-/// Environment and flags are text whatever the kind of the value.
+/// Returns true for environment variables and flags, whose values are always strings.
 fn origin_is_text(origin: &Origin) -> bool {
     !matches!(origin, Origin::File(_))
 }
 
 fn kind(value: &Value) -> &'static str {
     match value {
-        Value::String(_) => "a text",
+        Value::String(_) => "a string",
         Value::Integer(_) | Value::Float(_) => "a number",
         Value::Boolean(_) => "true or false",
         Value::Datetime(_) => "a date",
@@ -202,16 +204,16 @@ fn shown(value: &Value) -> String {
     }
 }
 
-/// An address to listen on.
+/// Parses an address to listen on.
 pub(super) fn socket(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_no_address| {
-        format!("`{text}` is no address and port, like 127.0.0.1:7000 or [::1]:7000")
+        format!("`{text}` is not an IP address and port, like 127.0.0.1:7000 or [::1]:7000")
     })
 }
 
-/// host:port as others reach it.
+/// Validates a host:port that others can connect to.
 pub(super) fn host_port(text: &str) -> Result<String, String> {
-    let reason = || format!("`{text}` is no host and port, like storage-1.example.org:7000");
+    let reason = || format!("`{text}` is not a host and port, like storage-1.example.org:7000");
     let (host, port) = text.rsplit_once(':').ok_or_else(reason)?;
     let port_fits = u16::from_str(port).is_ok_and(|port| port != 0);
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
@@ -228,7 +230,8 @@ pub(super) fn host_port(text: &str) -> Result<String, String> {
     if port_fits && host_fits { Ok(text.to_owned()) } else { Err(reason()) }
 }
 
-/// The URL of a web server as clients have it: scheme, host and perhaps a port, nothing behind them. Given back without a slash at its end.
+/// Validates a URL that has only a scheme, a host and an optional port. Returns it without a
+/// trailing slash.
 pub(super) fn web_url(text: &str) -> Result<String, String> {
     let url = text.strip_suffix('/').unwrap_or(text);
     let authority = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
@@ -239,26 +242,26 @@ pub(super) fn web_url(text: &str) -> Result<String, String> {
         Ok(url.to_owned())
     } else {
         Err(format!(
-            "`{text}` is no URL like https://files.example.org or https://files.example.org:8443"
+            "`{text}` is not a URL like https://files.example.org or https://files.example.org:8443"
         ))
     }
 }
 
-/// An address, or a network as address and prefix length.
+/// Parses an IP address or a network in CIDR notation.
 pub(super) fn network(text: &str) -> Result<IpNet, String> {
     let address = text.parse::<IpAddr>().map(IpNet::from);
     text.parse().or(address).map_err(|_neither| {
-        format!("`{text}` is no address or network like 10.0.0.5 or 10.0.0.0/8")
+        format!("`{text}` is not an IP address or network like 10.0.0.5 or 10.0.0.0/8")
     })
 }
 
-/// A name for people: of a node or a zone.
+/// Validates the name of a node or a zone.
 pub(super) fn name(text: &str) -> Result<String, String> {
     let fits = text.len() <= 63
         && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
     if fits {
         Ok(text.to_owned())
     } else {
-        Err(format!("`{text}` must be letters, digits, `-`, `_` and `.`, at most 63"))
+        Err(format!("`{text}` must be at most 63 letters, digits, `-`, `_` and `.`"))
     }
 }

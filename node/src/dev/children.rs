@@ -1,4 +1,4 @@
-//! The node processes: started from this very binary, told to end with it, never restarted.
+//! The node processes. They run the same binary, exit with this process and are never restarted.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -10,29 +10,40 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
 use super::DevError;
-use super::plan::{NodePlan, Plan};
+use super::plan::{DevPlan, NodePlan};
 use crate::durable_file::{self, FileError, MODE_SECRET};
 
-/// A step of a first start takes so long at most.
-const STEP_PATIENCE: Duration = Duration::from_secs(120);
+/// Prefixes of the environment variables that would contradict the cluster's plan.
+const PLANNED_SETTINGS: [&str; 7] = [
+    "SKEP_NODE_",
+    "SKEP_API_LISTEN",
+    "SKEP_API_ADVERTISE",
+    "SKEP_API_TLS_",
+    "SKEP_RPC_",
+    "SKEP_DEVICE",
+    "SKEP_CONFIG",
+];
+
+/// The timeout for one set-up command, such as `skep init`.
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The nodes that were started.
 #[derive(Debug, Default)]
 pub(super) struct Children {
-    running: Vec<Node>,
+    running: Vec<ChildNode>,
 }
 
 #[derive(Debug)]
-struct Node {
+struct ChildNode {
     plan: NodePlan,
     pid: u32,
-    /// `None` once it has ended.
+    /// The process, or `None` once it has exited.
     child: Option<Child>,
 }
 
-/// A node that ended.
+/// A node process that has exited.
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(super) struct ExitedNode {
     name: String,
     pid: u32,
     status: Option<ExitStatus>,
@@ -40,25 +51,25 @@ pub(super) struct Ended {
     pub(super) config_file: PathBuf,
 }
 
-impl Ended {
-    pub(super) fn sentence(&self) -> String {
+impl ExitedNode {
+    pub(super) fn message(&self) -> String {
         let how = self
             .status
             .map_or_else(|| "for an unknown reason".to_owned(), |status| format!("with {status}"));
         let said = if self.last_line.is_empty() {
             String::new()
         } else {
-            format!(", its last line: {}", self.last_line)
+            format!("; last log line: {}", self.last_line)
         };
-        format!("{} (process {}) has ended {how}{said}", self.name, self.pid)
+        format!("{} (process {}) exited {how}{said}", self.name, self.pid)
     }
 }
 
-impl Node {
-    fn ended(&self, status: Option<ExitStatus>) -> Ended {
+impl ChildNode {
+    fn ended(&self, status: Option<ExitStatus>) -> ExitedNode {
         let log = std::fs::read_to_string(&self.plan.log_file).unwrap_or_default();
         let last_line = log.lines().last().unwrap_or_default().to_owned();
-        Ended {
+        ExitedNode {
             name: self.plan.name.clone(),
             pid: self.pid,
             status,
@@ -85,7 +96,7 @@ impl Children {
         })?;
         let pid = child.id().unwrap_or_default();
         self.running.retain(|other| other.plan.name != node.name);
-        self.running.push(Node { plan: node.clone(), pid, child: Some(child) });
+        self.running.push(ChildNode { plan: node.clone(), pid, child: Some(child) });
         Ok(())
     }
 
@@ -93,8 +104,8 @@ impl Children {
         self.running.iter().find(|node| node.plan.name == name).map(|node| node.pid)
     }
 
-    /// A node that has ended by now, if there is one.
-    pub(super) fn first_ended(&mut self) -> Option<Ended> {
+    /// Returns a node that has already exited, if any.
+    pub(super) fn first_ended(&mut self) -> Option<ExitedNode> {
         for node in &mut self.running {
             if let Some(Ok(Some(status))) = node.child.as_mut().map(Child::try_wait) {
                 node.child = None;
@@ -104,11 +115,11 @@ impl Children {
         None
     }
 
-    /// Waits for the next node that ends.
+    /// Waits for the next node to exit.
     ///
     /// # Cancel safety
-    /// Nothing is lost.
-    pub(super) async fn next_ended(&mut self) -> Ended {
+    /// Cancel safe: no exit is missed.
+    pub(super) async fn next_ended(&mut self) -> ExitedNode {
         let mut waits: Vec<_> = Vec::new();
         for (place, node) in self.running.iter_mut().enumerate() {
             if let Some(child) = node.child.as_mut() {
@@ -125,7 +136,7 @@ impl Children {
         self.running[place].ended(status)
     }
 
-    /// Tells all nodes to end and waits; gives the names of those that had to be killed.
+    /// Sends SIGTERM to all nodes and waits. Returns the names of those that had to be killed.
     pub(super) async fn stop(mut self, patience: Duration) -> Vec<String> {
         for node in &self.running {
             if node.child.is_some() {
@@ -147,37 +158,34 @@ impl Children {
     }
 }
 
-/// Asks a process to end. It is a child that was not waited for, so its number is nobody else's.
+/// Sends SIGTERM to a child. The child has not been reaped, so its pid cannot have been reused.
 fn end(pid: u32) {
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
     if let Some(pid) = pid
         && let Err(error) = kill_process(pid, Signal::TERM)
     {
-        tracing::warn!(%error, "a node could not be told to end");
+        tracing::warn!(%error, "cannot send SIGTERM to a node");
     }
 }
 
-/// This binary with arguments, without what the environment says of one node.
+/// Builds a command that runs this binary without node-specific environment variables.
 fn skep(arguments: &[&str]) -> Result<Command, DevError> {
     let binary = std::env::current_exe().map_err(|error| {
-        DevError::Refused(format!("the path of this program is not known: {error}"))
+        DevError::Refused(format!("cannot determine the path of this program: {error}"))
     })?;
     let mut command = Command::new(binary);
     command.args(arguments).stdin(Stdio::null());
     for (name, _value) in std::env::vars_os() {
         let name = name.to_string_lossy().into_owned();
-        if ["SKEP_NODE_", "SKEP_API_", "SKEP_RPC_", "SKEP_DEVICE", "SKEP_CONFIG"]
-            .iter()
-            .any(|prefix| name.starts_with(prefix))
-        {
+        if PLANNED_SETTINGS.iter().any(|prefix| name.starts_with(prefix)) {
             command.env_remove(name);
         }
     }
     Ok(command)
 }
 
-/// Begins the cluster on its first node.
-pub(super) async fn init(node: &NodePlan, plan: &Plan) -> Result<(), DevError> {
+/// Creates the cluster on its first node.
+pub(super) async fn init(node: &NodePlan, plan: &DevPlan) -> Result<(), DevError> {
     let password_file = node.config_file.with_file_name("admin-password");
     durable_file::write(&password_file, plan.admin_password.as_bytes(), MODE_SECRET)?;
     let mut command = skep(&["init", "--config"])?;
@@ -191,7 +199,7 @@ pub(super) async fn init(node: &NodePlan, plan: &Plan) -> Result<(), DevError> {
     done.map(|_said| ())
 }
 
-/// Lets a node enter the cluster of another.
+/// Joins `node` to the cluster of `first`.
 pub(super) async fn join(first: &NodePlan, node: &NodePlan) -> Result<(), DevError> {
     let mut make = skep(&["join-token", "--config"])?;
     make.arg(&first.config_file);
@@ -212,18 +220,18 @@ pub(super) async fn status(node: &NodePlan) -> Result<Vec<u8>, DevError> {
     finish(&node.name, command).await
 }
 
-/// Runs a short command to its end; gives what it said on standard output.
+/// Runs a short command to completion and returns its standard output.
 async fn finish(name: &str, mut command: Command) -> Result<Vec<u8>, DevError> {
     let what = format!("{:?}", command.as_std().get_args().next().unwrap_or_default());
     let running = command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).output();
-    let output = match tokio::time::timeout(STEP_PATIENCE, running).await {
+    let output = match tokio::time::timeout(STEP_TIMEOUT, running).await {
         Ok(Ok(output)) => output,
         Ok(Err(error)) => {
             return Err(DevError::Refused(format!("{what} of {name} cannot be started: {error}")));
         }
         Err(_elapsed) => {
             return Err(DevError::Refused(format!(
-                "{what} of {name} took longer than {STEP_PATIENCE:?}"
+                "{what} of {name} took longer than {STEP_TIMEOUT:?}"
             )));
         }
     };
@@ -231,12 +239,12 @@ async fn finish(name: &str, mut command: Command) -> Result<Vec<u8>, DevError> {
         return Ok(output.stdout);
     }
     let mut said = Vec::new();
-    // Both, as the reason may be in either.
+    // The reason for the failure may be in either stream.
     said.write_all(&output.stdout)
         .and_then(|()| said.write_all(&output.stderr))
         .expect("writing to a vector cannot fail");
     Err(DevError::Refused(format!(
-        "{what} of {name} ended with {}: {}",
+        "{what} of {name} failed with {}: {}",
         output.status,
         String::from_utf8_lossy(&said).trim()
     )))

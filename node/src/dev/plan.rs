@@ -1,4 +1,5 @@
-//! What a `skep dev` folder holds: made once, kept in `dev.json`, so that every start is of the same cluster.
+//! The layout of a `skep dev` cluster. It is created once and stored in `dev.json`, so that every
+//! start runs the same cluster.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -11,30 +12,30 @@ use crate::durable_file::{self, MODE_PLAIN, MODE_SECRET};
 const PLAN_FILE: &str = "dev.json";
 const FORMAT: u32 = 1;
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// RPC ports begin so far above the API ports.
+/// The distance from a node's API port to its RPC port.
 const RPC_OFFSET: u16 = 100;
-/// Many nodes share one machine and often one disk: less memory each, and no reserve that a laptop has not.
+/// The nodes share one machine and often one disk, so memory and disk reserves are laptop-sized.
 const BUDGET_MIB: u32 = 96;
 const BLOCK_CACHE_MIB: u32 = 32;
 const WRITE_BUFFER_MIB: u32 = 32;
 const DEVICE_RESERVE_MIB: u32 = 512;
-/// The shortest time after which bytes that no file names may be deleted: writers need it.
+/// The minimum age of orphaned data before it is deleted. Writers need this time to commit.
 const ORPHAN_SECONDS_MIN: u64 = 30;
 
-/// The cluster of a folder.
+/// The contents of `dev.json`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Plan {
+pub(super) struct DevPlan {
     format: u32,
-    /// Of the user admin.
+    /// The password of the user admin.
     pub(super) admin_password: String,
-    /// auto or K+M.
+    /// The profile: `auto` or `K+M`.
     pub(super) profile: String,
-    /// In the order of their ports.
+    /// The nodes, in port order.
     pub(super) nodes: Vec<NodePlan>,
 }
 
-/// One node of it.
+/// The ports and paths of one node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NodePlan {
@@ -56,11 +57,16 @@ impl NodePlan {
         format!("http://127.0.0.1:{}", self.api_port)
     }
 
-    /// Its configuration; a person may change the file afterwards, it is written once.
+    /// Returns the node's configuration file. It is written only once, so the user can edit it.
     fn config(&self) -> String {
         let quoted = |path: &Path| toml::Value::from(path.display().to_string()).to_string();
         let mut text = format!(
-            "# Written once by `skep dev`.\n[node]\nname = \"{}\"\nzone = \"{}\"\ndata_dir = {}\nmaster_key_file = {}\n\n",
+            "# Written once by `skep dev`.\n\
+             [node]\n\
+             name = \"{}\"\n\
+             zone = \"{}\"\n\
+             data_dir = {}\n\
+             master_key_file = {}\n\n",
             self.name,
             self.zone,
             quoted(&self.data_folder),
@@ -74,7 +80,10 @@ impl NodePlan {
             text += &format!("[[device]]\npath = {}\n\n", quoted(device));
         }
         text += &format!(
-            "[memory]\nbudget_mib = {BUDGET_MIB}\nblock_cache_mib = {BLOCK_CACHE_MIB}\nwrite_buffer_mib = {WRITE_BUFFER_MIB}\n\n"
+            "[memory]\n\
+             budget_mib = {BUDGET_MIB}\n\
+             block_cache_mib = {BLOCK_CACHE_MIB}\n\
+             write_buffer_mib = {WRITE_BUFFER_MIB}\n\n"
         );
         if let Some(grace) = self.collect_after_seconds {
             text += &format!(
@@ -87,15 +96,15 @@ impl NodePlan {
     }
 }
 
-impl Plan {
-    /// The plan of the folder, or a new one by the options, durable before anything is started.
+impl DevPlan {
+    /// Loads the folder's plan, or creates one from the options and stores it durably.
     pub(super) fn of(dir: &Path, options: &DevOptions) -> Result<Self, DevError> {
         let file = dir.join(PLAN_FILE);
         let plan = match durable_file::read(&file, FILE_BYTES_MAX)? {
             Some(text) => {
-                let plan: Plan = serde_json::from_slice(&text).map_err(|error| {
+                let plan: DevPlan = serde_json::from_slice(&text).map_err(|error| {
                     DevError::Refused(format!(
-                        "{} cannot be read: {error}; name another folder",
+                        "{} cannot be read: {error}; choose another folder",
                         file.display()
                     ))
                 })?;
@@ -103,7 +112,7 @@ impl Plan {
                 plan
             }
             None => {
-                let plan = Self::draw(dir, options)?;
+                let plan = Self::generate(dir, options)?;
                 let text = serde_json::to_vec_pretty(&plan)
                     .map_err(|error| DevError::Refused(error.to_string()))?;
                 durable_file::write(&file, &text, MODE_SECRET)?;
@@ -119,8 +128,8 @@ impl Plan {
         Ok(plan)
     }
 
-    fn draw(dir: &Path, options: &DevOptions) -> Result<Self, DevError> {
-        let password = options.admin_password.clone().unwrap_or_else(crate::password::draw);
+    fn generate(dir: &Path, options: &DevOptions) -> Result<Self, DevError> {
+        let password = options.admin_password.clone().unwrap_or_else(crate::password::generate);
         let mut nodes: Vec<NodePlan> = Vec::new();
         for place in 0..options.nodes {
             let name = format!("n{}", place + 1);
@@ -159,25 +168,27 @@ impl Plan {
         })
     }
 
-    /// A folder's cluster stays what it is.
+    /// Checks that the options match the existing cluster.
     fn check_against(&self, dir: &Path, options: &DevOptions) -> Result<(), DevError> {
         let dir = dir.display();
         let refused = |what: String| {
-            Err(DevError::Refused(format!("{dir} holds a cluster {what}, or name another folder")))
+            Err(DevError::Refused(format!(
+                "{dir} holds a cluster {what}, or choose another folder"
+            )))
         };
         if self.format != FORMAT {
             return refused(format!(
-                "of format {}: use the version of skep that made it",
+                "of format {}: use the version of skep that created it",
                 self.format
             ));
         }
         let port = self.nodes.first().map_or(0, |node| node.api_port);
         if port != options.port {
-            return refused(format!("at port {port}: say --port {port}"));
+            return refused(format!("at port {port}: use --port {port}"));
         }
         if self.nodes.len() != usize::from(options.nodes) {
             return refused(format!(
-                "of {} nodes: say --nodes {}",
+                "of {} nodes: use --nodes {}",
                 self.nodes.len(),
                 self.nodes.len()
             ));
@@ -188,22 +199,23 @@ impl Plan {
             .is_some_and(|password| password.as_str() != self.admin_password)
         {
             return refused(
-                "with another administrator's password: leave --admin-password out".to_owned(),
+                "with a different administrator password: omit --admin-password".to_owned(),
             );
         }
         Ok(())
     }
 
-    /// Every port must be free now: a node of an earlier start may run still.
+    /// Checks that all ports are free. A node from an earlier start may still be running.
     pub(super) fn check_ports(&self) -> Result<(), DevError> {
         for node in &self.nodes {
             for port in [node.api_port, node.rpc_port] {
                 if !is_free(port) {
-                    let sentence = format!(
-                        "port {port} of {} is taken: end the process that listens there, or choose another --port and folder",
+                    let message = format!(
+                        "port {port} of {} is in use: stop the process that listens on it, or \
+                         choose another --port and folder",
                         node.name
                     );
-                    return Err(DevError::Refused(sentence));
+                    return Err(DevError::Refused(message));
                 }
             }
         }
@@ -245,9 +257,9 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_is_kept_and_its_configurations_are_good() {
+    fn a_plan_persists_and_yields_valid_configurations() {
         let dir = tempfile::tempdir().unwrap();
-        let plan = Plan::of(dir.path(), &options(dir.path())).unwrap();
+        let plan = DevPlan::of(dir.path(), &options(dir.path())).unwrap();
         assert_eq!(
             plan.nodes.iter().map(|node| node.zone.as_str()).collect::<Vec<_>>(),
             ["z1", "z2", "z1"]
@@ -262,17 +274,17 @@ mod tests {
             assert_eq!(config.node.name, node.name);
             assert_eq!(config.collection.grace, std::time::Duration::from_secs(2));
         }
-        let again = Plan::of(dir.path(), &options(dir.path())).unwrap();
+        let again = DevPlan::of(dir.path(), &options(dir.path())).unwrap();
         assert_eq!(again.admin_password, plan.admin_password);
-        let sentence =
-            |changed: DevOptions| Plan::of(dir.path(), &changed).unwrap_err().to_string();
-        assert!(sentence(DevOptions { nodes: 4, ..options(dir.path()) }).contains("say --nodes 3"));
+        let message =
+            |changed: DevOptions| DevPlan::of(dir.path(), &changed).unwrap_err().to_string();
+        assert!(message(DevOptions { nodes: 4, ..options(dir.path()) }).contains("use --nodes 3"));
         assert!(
-            sentence(DevOptions { port: 9, ..options(dir.path()) }).contains("say --port 17650")
+            message(DevOptions { port: 9, ..options(dir.path()) }).contains("use --port 17650")
         );
         let other = Some("other password".to_owned().into());
         assert!(
-            sentence(DevOptions { admin_password: other, ..options(dir.path()) })
+            message(DevOptions { admin_password: other, ..options(dir.path()) })
                 .contains("password")
         );
     }

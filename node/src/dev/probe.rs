@@ -1,4 +1,4 @@
-//! Asks a node on loopback whether it is ready: one plain HTTP request, no client library.
+//! A readiness probe for a local node: one plain HTTP request, without a client library.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 const TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_BYTES_MAX: u64 = 64 * 1024;
 
-/// Whether `/readyz` answers 200; else why not.
+/// Succeeds if `/readyz` responds with 200, and returns the reason otherwise.
 pub(super) async fn ready(port: u16) -> Result<(), String> {
     let asked = async {
         let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
@@ -23,7 +23,7 @@ pub(super) async fn ready(port: u16) -> Result<(), String> {
     let answer = match tokio::time::timeout(TIMEOUT, asked).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) => return Err(format!("port {port} does not answer: {error}")),
-        Err(_elapsed) => return Err(format!("port {port} does not answer within {TIMEOUT:?}")),
+        Err(_elapsed) => return Err(format!("port {port} did not answer within {TIMEOUT:?}")),
     };
     let text = String::from_utf8_lossy(&answer);
     if text.lines().next().and_then(|line| line.split(' ').nth(1)) == Some("200") {

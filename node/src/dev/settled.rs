@@ -1,24 +1,28 @@
-//! Whether a new cluster has come to rest: its groups' voters and its automatic pools follow the number of nodes.
+//! Checks whether a new cluster has settled: its voters and automatic pools match its size.
 
 use serde_json::Value;
 use skep_placement::profile::Profile;
 
-/// Voters that a group has at least, once it is what it is to be.
+/// The minimum number of voters in a settled group, given enough nodes.
 const VOTERS: usize = 3;
 
-/// What is not yet as it is to be with so many nodes and devices a node, a clause for people; `None` once all is.
-pub(super) fn what_is_missing(status: &[u8], nodes: usize, devices: usize) -> Option<String> {
+/// Describes the first thing that has not settled in a cluster of `nodes` nodes with `devices`
+/// devices each. Returns `None` once everything has.
+pub(super) fn first_unsettled(status: &[u8], nodes: usize, devices: usize) -> Option<String> {
     let Ok(status) = serde_json::from_slice::<Value>(status) else {
         return Some("its state cannot be read".to_owned());
     };
     let rows = |name: &str| status[name].as_array().into_iter().flatten();
     if let Some(node) = rows("nodes").find(|node| node["alive"] != true) {
-        return Some(format!("{} is not seen yet", shown(&node["name"])));
+        return Some(format!("{} is not reachable yet", shown(&node["name"])));
     }
     if let Some(group) = rows("groups")
         .find(|group| group["voters"].as_array().map_or(0, Vec::len) < nodes.min(VOTERS))
     {
-        return Some(format!("group {} has not all of its voters", shown(&group["name"])));
+        return Some(format!(
+            "group {} does not have all of its voters yet",
+            shown(&group["name"])
+        ));
     }
     let wanted = Profile::auto(nodes, devices);
     let follows = |pool: &Value| {
@@ -55,20 +59,23 @@ mod tests {
             ..PoolStatus::default()
         };
         let missing =
-            |status: &ClusterStatus| what_is_missing(&serde_json::to_vec(status).unwrap(), 3, 1);
+            |status: &ClusterStatus| first_unsettled(&serde_json::to_vec(status).unwrap(), 3, 1);
         let mut status = ClusterStatus {
             nodes: vec![node(1, true), node(2, false)],
             groups: vec![group(&[1])],
             pools: vec![pool("1+0", "device")],
             ..ClusterStatus::default()
         };
-        assert_eq!(missing(&status).as_deref(), Some("n2 is not seen yet"));
+        assert_eq!(missing(&status).as_deref(), Some("n2 is not reachable yet"));
         status.nodes = vec![node(1, true)];
-        assert_eq!(missing(&status).as_deref(), Some("group system has not all of its voters"));
+        assert_eq!(
+            missing(&status).as_deref(),
+            Some("group system does not have all of its voters yet")
+        );
         status.groups = vec![group(&[1, 2, 3])];
         assert_eq!(missing(&status).as_deref(), Some("pool 1 is not at 2+1/node yet"));
         status.pools = vec![pool("2+1", "node"), PoolStatus::default()];
         assert_eq!(missing(&status), None);
-        assert!(what_is_missing(b"no json", 1, 1).is_some());
+        assert!(first_unsettled(b"no json", 1, 1).is_some());
     }
 }

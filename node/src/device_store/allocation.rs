@@ -1,4 +1,4 @@
-//! What the files of a device take on the disk, and how much of that compaction can give back.
+//! Measures a device's disk usage and the space that compaction can reclaim.
 
 use std::collections::BTreeMap;
 use std::fs::Metadata;
@@ -8,25 +8,25 @@ use std::path::Path;
 
 use super::index::SegmentLive;
 use super::segment::{SegmentClass, parse_segment_name};
-use super::shared::Shared;
+use super::shared::DeviceContext;
 
-/// Bytes of a block as `st_blocks` counts them.
+/// The unit of `st_blocks`.
 const STAT_BLOCK_BYTES: u64 = 512;
 
-/// What the files of a device take, measured a moment ago.
+/// A recent measurement of a device's disk usage.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Allocation {
-    /// What `du` says of the device's folder.
+    /// The size of the device folder as `du` reports it.
     pub(super) total_bytes: u64,
-    /// What each segment takes, without what the file system allocated ahead of its end.
+    /// The bytes allocated to each segment, excluding preallocation past its end.
     pub(super) segments: BTreeMap<u64, u64>,
-    /// What segments take beside their live records.
+    /// The segment space that live records do not use.
     pub(super) reclaimable_bytes: u64,
 }
 
 impl Allocation {
-    /// Looks at every file of the device.
-    pub(super) fn measure(shared: &Shared) -> io::Result<Self> {
+    /// Measures every file in the device folder.
+    pub(super) fn measure(shared: &DeviceContext) -> io::Result<Self> {
         let mut found = Self::default();
         found.add_folder(&shared.folder)?;
         for (number, bytes) in &found.segments {
@@ -42,14 +42,14 @@ impl Allocation {
             let file = file?;
             let metadata = match file.metadata() {
                 Ok(metadata) => metadata,
-                // It was removed since the folder was read.
+                // The file was removed after the folder was listed.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 Err(error) => return Err(error),
             };
             self.total_bytes += allocated_bytes(&metadata);
             if metadata.is_dir() {
                 match self.add_folder(&file.path()) {
-                    // `lost+found` is the system's.
+                    // `lost+found` is usually readable only by root.
                     Err(error)
                         if matches!(
                             error.kind(),
@@ -72,7 +72,7 @@ fn allocated_bytes(metadata: &Metadata) -> u64 {
 }
 
 impl SegmentLive {
-    /// About what the records take in a segment: payload, header, checksums and the gap to the next one.
+    /// Estimates the space that the live records use, including headers, checksums and padding.
     pub(super) fn stored_bytes(self, class: SegmentClass) -> u64 {
         let beside_payload = match class {
             SegmentClass::Large => 6 * 1024,

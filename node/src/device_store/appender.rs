@@ -1,35 +1,36 @@
-//! Appends records to the active segment of each class, and makes them durable.
+//! Appends records to the active segment of each class and syncs them.
 //!
-//! A segment is synced before the next of its class is created: only the newest of each class can have a torn tail.
+//! A segment is synced before the next one of its class is created, so only the newest segment of
+//! each class can have a torn tail.
 
 use std::io;
 use std::sync::Arc;
 
 use skep_placement::ids::DeviceId;
 
-use super::index::{IndexEntry, Position};
+use super::index::{IndexEntry, IndexedPosition};
 use super::limits::LARGE_BYTES_MIN;
 use super::record::{HEADER_LENGTH, Location, RecordHeader, RecordKind, encode_table};
 use super::segment::{DATA_START, Segment, SegmentClass};
 use super::segment_set::SegmentSet;
 use super::shard::{ShardHeader, ShardRecord};
 
-/// Why a record wasn't appended.
+/// An error from appending a record.
 #[derive(Debug)]
 pub(super) enum AppendError {
-    /// No space; the segment is as it was before.
+    /// The disk is full. The segment is unchanged.
     Full,
-    /// The device can't be relied on any more.
+    /// An I/O error after which the device can no longer be trusted.
     Io(io::Error),
 }
 
-/// The segment of a class that is appended to.
+/// The segment that receives the appends of its class.
 #[derive(Debug)]
-pub(super) struct Active {
+pub(super) struct ActiveSegment {
     pub(super) segment: Arc<Segment>,
-    /// Where the next record begins.
+    /// The offset of the next record.
     pub(super) end: u64,
-    /// Everything before this is durable.
+    /// Every byte before this offset is durable.
     pub(super) synced: u64,
 }
 
@@ -38,15 +39,15 @@ pub(super) struct Appender {
     pub(super) segments: Arc<SegmentSet>,
     pub(super) device: DeviceId,
     pub(super) segment_bytes: u64,
-    pub(super) large: Option<Active>,
-    pub(super) small: Option<Active>,
-    /// Calls of fdatasync.
+    pub(super) large: Option<ActiveSegment>,
+    pub(super) small: Option<ActiveSegment>,
+    /// The number of fdatasync calls.
     pub(super) syncs: u64,
     /// Record bytes written.
     pub(super) bytes_written: u64,
 }
 
-/// Whether an error means that there is no space.
+/// Returns whether an error means that the disk or the quota is full.
 pub(super) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
@@ -57,15 +58,22 @@ impl From<io::Error> for AppendError {
     }
 }
 
-/// Makes a segment's bytes durable. Tests of power cuts leave it out to see that they would notice.
+/// Syncs a segment. Power-loss tests skip the sync to prove that they detect its absence.
 fn sync(segment: &Segment) -> io::Result<()> {
     fail::fail_point!(super::failpoints::SKIP_SYNC, |_left_out| Ok(()));
     segment.file.sync_data()
 }
 
 impl Appender {
-    /// Appends a shard; returns where it is.
+    /// Appends a shard and returns its index entry.
     pub(super) fn append_shard(&mut self, record: &ShardRecord) -> Result<IndexEntry, AppendError> {
+        // The writer has validated puts, and compaction reads exactly the lengths in the header.
+        // A mismatch would make this record overlap the next one.
+        assert_eq!(
+            (record.payload.len(), record.checksums.len()),
+            (record.header.payload_length as usize, record.header.blocks() as usize),
+            "a shard's payload and checksums must match its header"
+        );
         let class = if record.header.payload_length >= LARGE_BYTES_MIN {
             SegmentClass::Large
         } else {
@@ -84,7 +92,7 @@ impl Appender {
         Ok(IndexEntry { header: record.header, location, table_checksum })
     }
 
-    /// Appends the word that a record is deleted.
+    /// Appends a tombstone for a record.
     pub(super) fn append_tombstone(&mut self, deleted: &IndexEntry) -> Result<(), AppendError> {
         let shard = ShardHeader { plaintext_length: 0, payload_length: 0, ..deleted.header };
         let kind = RecordKind::Tombstone(deleted.location);
@@ -93,7 +101,7 @@ impl Appender {
         self.append(SegmentClass::Small, header, &[], &[]).map(|_location| ())
     }
 
-    /// Makes all that was appended durable.
+    /// Makes all appended records durable.
     pub(super) fn sync(&mut self) -> io::Result<()> {
         for active in [&mut self.large, &mut self.small].into_iter().flatten() {
             if active.synced < active.end {
@@ -105,8 +113,13 @@ impl Appender {
         Ok(())
     }
 
-    /// The end of what was appended, a class.
-    pub(super) fn positions(&self) -> [Position; 2] {
+    /// Returns whether every appended record is durable.
+    pub(super) fn is_synced(&self) -> bool {
+        [&self.large, &self.small].into_iter().flatten().all(|active| active.synced >= active.end)
+    }
+
+    /// Returns the ends of the active large and small segments.
+    pub(super) fn positions(&self) -> [IndexedPosition; 2] {
         [&self.large, &self.small].map(|active| {
             active.as_ref().map(|active| Location {
                 segment: active.segment.header.number,
@@ -141,7 +154,7 @@ impl Appender {
             }
         });
         if let Err(error) = written {
-            // What was written of the record goes, so that nothing stands behind the end.
+            // Truncate the partial record, so that no garbage follows the last record.
             file.set_length(offset).map_err(AppendError::Io)?;
             return Err(error.into());
         }
@@ -151,18 +164,23 @@ impl Appender {
         Ok(location)
     }
 
-    /// The active segment of a class with room for a record, a new one if need be.
-    fn active_for(&mut self, class: SegmentClass, length: u64) -> Result<&mut Active, AppendError> {
+    /// Returns the active segment of a class, starting a new one if the record does not fit.
+    fn active_for(
+        &mut self,
+        class: SegmentClass,
+        length: u64,
+    ) -> Result<&mut ActiveSegment, AppendError> {
         let segment_bytes = self.segment_bytes;
-        let has_room =
-            |active: &Active| active.end == DATA_START || active.end + length <= segment_bytes;
+        let has_room = |active: &ActiveSegment| {
+            active.end == DATA_START || active.end + length <= segment_bytes
+        };
         if !self.slot(class).as_ref().is_some_and(has_room) {
             self.begin_segment(class)?;
         }
-        Ok(self.slot(class).as_mut().expect("just begun"))
+        Ok(self.slot(class).as_mut().expect("the segment was just created"))
     }
 
-    /// Seals the active segment of a class and begins the next.
+    /// Seals the active segment of a class and starts a new one.
     pub(super) fn begin_segment(&mut self, class: SegmentClass) -> Result<(), AppendError> {
         if let Some(full) = self.slot(class).as_mut().filter(|active| active.synced < active.end) {
             full.segment.file.sync_data().map_err(AppendError::Io)?;
@@ -170,11 +188,11 @@ impl Appender {
             self.syncs += 1;
         }
         let segment = self.segments.create(class)?;
-        *self.slot(class) = Some(Active { segment, end: DATA_START, synced: DATA_START });
+        *self.slot(class) = Some(ActiveSegment { segment, end: DATA_START, synced: DATA_START });
         Ok(())
     }
 
-    fn slot(&mut self, class: SegmentClass) -> &mut Option<Active> {
+    fn slot(&mut self, class: SegmentClass) -> &mut Option<ActiveSegment> {
         match class {
             SegmentClass::Large => &mut self.large,
             SegmentClass::Small => &mut self.small,

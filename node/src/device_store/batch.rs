@@ -1,59 +1,76 @@
-//! Requests that share one fdatasync: what is to be indexed, freed and answered once it is done.
+//! A batch of requests that share one fdatasync, and the work to do after that sync.
 
 use skep_placement::ids::Epoch;
 
 use super::errors::{ChangeError, PutError};
 use super::index::{IndexChange, IndexEntry};
-use super::requests::Answer;
+use super::requests::ReplySender;
 
-/// An answer that waits for durability.
+/// A reply that is held back until the batch is durable.
 #[derive(Debug)]
-pub(super) enum Waiting {
-    Put(Answer<Result<(), PutError>>),
-    Delete(Answer<Result<bool, ChangeError>>, bool),
-    Fence(Answer<Result<Epoch, ChangeError>>, Epoch),
-    Compact(Answer<Result<bool, ChangeError>>, bool),
-    Close(Answer<Result<(), ChangeError>>),
+pub(super) enum PendingReply {
+    Put(ReplySender<Result<(), PutError>>),
+    Delete(ReplySender<Result<bool, ChangeError>>, bool),
+    Fence(ReplySender<Result<Epoch, ChangeError>>, Epoch),
+    Compact(ReplySender<Result<bool, ChangeError>>, bool),
+    Close(ReplySender<Result<(), ChangeError>>),
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Batch {
+pub(super) struct WriterBatch {
     pub(super) changes: Vec<IndexChange>,
-    /// Records whose payload is freed once the index no longer names them.
+    /// Records whose payloads are freed after their removal from the index.
     pub(super) freed: Vec<IndexEntry>,
-    pub(super) waiting: Vec<Waiting>,
+    pub(super) waiting: Vec<PendingReply>,
     /// Shards written.
     pub(super) written: u64,
     /// Shards deleted.
     pub(super) deleted: u64,
-    /// Whether a fence was raised.
+    /// True if the batch raised a fence.
     pub(super) is_fenced: bool,
-    /// Whether the store closes after this.
+    /// True if the store closes after this batch.
     pub(super) is_last: bool,
 }
 
-impl Waiting {
-    /// Says that it is done. Whoever asked may have gone away; the answer is dropped then.
+impl WriterBatch {
+    /// Returns whether the batch removes every record in `freed` from the index.
+    pub(super) fn frees_only_removed(&self) -> bool {
+        // Both lists are in staging order, so one pass is enough.
+        let mut changes = self.changes.iter();
+        self.freed.iter().all(|freed| {
+            changes.any(|change| {
+                matches!(
+    change,
+    IndexChange::Remove(entry) if entry == freed)
+            })
+        })
+    }
+}
+
+impl PendingReply {
+    /// Replies with success. The reply is dropped if the caller is gone.
     pub(super) fn acknowledge(self) {
         match self {
-            Waiting::Put(answer) => drop(answer.send(Ok(()))),
-            Waiting::Delete(answer, was_there) => drop(answer.send(Ok(was_there))),
-            Waiting::Compact(answer, is_done) => drop(answer.send(Ok(is_done))),
-            Waiting::Fence(answer, epoch) => drop(answer.send(Ok(epoch))),
-            Waiting::Close(answer) => drop(answer.send(Ok(()))),
+            PendingReply::Put(answer) => drop(answer.send(Ok(()))),
+            PendingReply::Delete(answer, was_there) => drop(answer.send(Ok(was_there))),
+            PendingReply::Compact(answer, is_done) => drop(answer.send(Ok(is_done))),
+            PendingReply::Fence(answer, epoch) => drop(answer.send(Ok(epoch))),
+            PendingReply::Close(answer) => drop(answer.send(Ok(()))),
         }
     }
 
-    /// Says that the device is out; whether it is done is unknown.
+    /// Replies that the device has failed. The request may or may not have taken effect.
     pub(super) fn fail(self, reason: &str) {
         let reason = reason.to_owned();
         match self {
-            Waiting::Put(answer) => drop(answer.send(Err(PutError::Failed { reason }))),
-            Waiting::Delete(answer, _) | Waiting::Compact(answer, _) => {
-                drop(answer.send(Err(ChangeError::Failed { reason })))
+            PendingReply::Put(answer) => drop(answer.send(Err(PutError::Failed { reason }))),
+            PendingReply::Delete(answer, _) | PendingReply::Compact(answer, _) => {
+                drop(answer.send(Err(ChangeError::Failed { reason })));
             }
-            Waiting::Fence(answer, _) => drop(answer.send(Err(ChangeError::Failed { reason }))),
-            Waiting::Close(answer) => drop(answer.send(Err(ChangeError::Failed { reason }))),
+            PendingReply::Fence(answer, _) => {
+                drop(answer.send(Err(ChangeError::Failed { reason })));
+            }
+            PendingReply::Close(answer) => drop(answer.send(Err(ChangeError::Failed { reason }))),
         }
     }
 }

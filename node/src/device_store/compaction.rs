@@ -1,21 +1,27 @@
-//! Compaction: gives the space of deleted records back by copying what lives beside them and removing their segment.
+//! Compaction reclaims the space of deleted records by copying the live records out of a segment
+//! and removing the segment.
 //!
-//! **A live record can be reached through the index and is durable, whatever step the process dies at.** A segment is
-//! emptied in this order:
+//! **A live record stays durable and reachable through the index after a crash at any step.** The
+//! steps are:
 //!
-//! 1. It is sealed, and a mark beside it says that it is being emptied.
-//! 2. Its live records are appended again. The index names a copy once the copy is durable.
-//! 3. When nothing in it lives, the index forgets it and is flushed. Only then the file is removed, and after it the mark.
+//! 1. Seal the segment and create a marker file showing that it is being emptied.
+//! 2. Append copies of its live records. The index switches to a copy once the copy is durable.
+//! 3. When no live record remains, drop the segment from the index and flush the index. Only then
+//!    remove the segment file, and finally the marker.
 //!
-//! A crash may take the newest changes of the index, or all of it. What it lacks is then read from the segments, where the
-//! last record of a shard counts unless a tombstone names its place. That gives the same index because of three rules:
+//! A crash may lose recent index changes or the whole index. Recovery then replays the segments,
+//! where the last record of a shard wins unless a tombstone points to it. Three rules ensure that
+//! this yields the same index:
 //!
-//! - *A tombstone outlives the record that it deletes*: it is dropped only when the segment of that record is gone.
-//! - *A copy outlives its original*: while a segment is being emptied, also over a start, no other segment is removed.
-//!   Otherwise a shard that was copied and then deleted could lose its copy and tombstone, and its original would count.
-//! - *A copy that a power failure tore is completed from its original* (see `recovery`): it would count as the last record.
+//! - *A tombstone outlives its target.* It is dropped only after the target's segment is removed.
+//! - *A copy outlives its original.* While a segment is being emptied, no other segment is removed,
+//!   even across restarts. Otherwise a shard that was copied and then deleted could lose both its
+//!   copy and its tombstone, and the original would reappear.
+//! - *A copy torn by a power failure is completed from its original* (see `recovery`), because the
+//!   copy is the shard's last record.
 //!
-//! One thread reads and decides; the writing thread appends, a piece at a time, with pauses in between for other writes.
+//! The compaction thread reads and plans. The writer thread appends the copies in small batches,
+//! with pauses for other writes.
 
 mod choice;
 mod plan;
@@ -31,39 +37,39 @@ use super::errors::{ChangeError, IndexError};
 use super::index::IndexEntry;
 use super::limits::{COMPACTION_BYTES_PER_SECOND, MOVED_BYTES_MAX};
 use super::record::{HEADER_LENGTH, Location, RecordKind};
-use super::requests::WriteRequest;
+use super::requests::WriterRequest;
 use super::segment::{RecordBlocks, RecordFault, Segment};
 use super::shard::ShardRecord;
-use super::shared::Shared;
-use choice::Choice;
-use plan::Plan;
+use super::shared::DeviceContext;
+use choice::SegmentPicker;
+use plan::CompactionPlan;
 
 /// A record of a segment that is being emptied.
 #[derive(Debug)]
 pub(super) enum MovedRecord {
-    /// A shard with its bytes, and where it was.
+    /// A shard and its old index entry.
     Shard { from: IndexEntry, record: ShardRecord },
-    /// The word that the record at the entry's place is deleted.
+    /// A tombstone for the record at the entry's location.
     Tombstone(IndexEntry),
-    /// A shard of which nothing can be read any more.
+    /// A shard that is too damaged to copy.
     Lost(IndexEntry),
 }
 
-/// What the writing thread does for a compaction.
+/// A compaction step that runs on the writer thread.
 #[derive(Debug)]
 pub(super) enum CompactionStep {
-    /// Nothing is appended to this segment any more.
+    /// Stops appending to this segment.
     Seal(u64),
-    /// These records are appended again.
+    /// Appends copies of these records.
     Move(Vec<MovedRecord>),
-    /// The index forgets the segment, if nothing in it lives.
+    /// Drops the segment from the index if it has no live records.
     Forget(u64),
 }
 
-/// Why a segment isn't emptied now.
+/// An error that interrupts the compaction of a segment.
 #[derive(Debug, thiserror::Error)]
-enum Stop {
-    #[error("the device closes")]
+enum CompactionError {
+    #[error("the device is closing")]
     Closed,
     #[error(transparent)]
     Device(#[from] ChangeError),
@@ -71,37 +77,41 @@ enum Stop {
     Index(#[from] IndexError),
     #[error("a record can't be read now: {0}")]
     Record(#[from] RecordFault),
-    #[error("the file system refuses: {0}")]
+    #[error("file system error: {0}")]
     Io(#[from] std::io::Error),
-    #[error("a part of it can't be read")]
+    #[error("part of the segment is unreadable")]
     Unreadable,
-    #[error("something in it still lives")]
+    #[error("the segment still has live records")]
     InUse,
 }
 
 /// The thread that empties segments.
 pub(super) struct Compactor {
-    pub(super) shared: Arc<Shared>,
-    /// Doesn't keep the store open.
-    pub(super) writes: mpsc::WeakSender<WriteRequest>,
-    /// Closes when the store does.
+    pub(super) shared: Arc<DeviceContext>,
+    /// A weak sender, so that compaction does not keep the store open.
+    pub(super) writes: mpsc::WeakSender<WriterRequest>,
+    /// Disconnects when the store closes.
     pub(super) open: Receiver<Infallible>,
     pub(super) interval: Duration,
     pub(super) segment_bytes: u64,
 }
 
 impl Compactor {
-    /// Looks for something to free now and then, until the store closes.
+    /// Periodically compacts segments until the store closes.
     pub(super) fn run(self) {
-        let mut choice = Choice::new(self.segment_bytes);
+        let mut choice = SegmentPicker::new(self.segment_bytes);
         while self.wait(self.interval).is_ok() {
             while self.shared.failure().is_none() {
                 match self.work(&mut choice) {
                     Ok(true) => {}
                     Ok(false) => break,
-                    Err(Stop::Closed) => return,
+                    Err(CompactionError::Closed) => return,
                     Err(stop) => {
-                        tracing::warn!(folder = %self.shared.folder.display(), error = %stop, "a segment can't be compacted now");
+                        tracing::warn!(
+                            folder = %self.shared.folder.display(),
+                            error = %stop,
+                            "failed to compact a segment; will retry"
+                        );
                         break;
                     }
                 }
@@ -109,42 +119,50 @@ impl Compactor {
         }
     }
 
-    /// Empties one segment, if there is one worth it.
-    fn work(&self, choice: &mut Choice) -> Result<bool, Stop> {
+    /// Compacts one segment. Returns `false` if none is worth compacting.
+    fn work(&self, choice: &mut SegmentPicker) -> Result<bool, CompactionError> {
         self.shared.measure_allocation()?;
         let Some(number) = choice.next(&self.shared)? else { return Ok(false) };
         self.compact(number, choice).inspect_err(|_stop| choice.postpone(number))?;
         Ok(true)
     }
 
-    fn compact(&self, number: u64, choice: &mut Choice) -> Result<(), Stop> {
-        self.ask(CompactionStep::Seal(number))?;
+    fn compact(&self, number: u64, choice: &mut SegmentPicker) -> Result<(), CompactionError> {
+        self.run_step(CompactionStep::Seal(number))?;
         let segment = self.shared.segments.get(number)?;
         let plan = self.plan(&segment)?;
         if choice.is_futile(number, &plan, &self.shared) {
             return Ok(());
         }
         self.empty(&segment, plan)?;
-        tracing::debug!(folder = %self.shared.folder.display(), segment = number, "a segment was compacted");
+        tracing::debug!(
+            folder = %self.shared.folder.display(),
+            segment = number,
+            "a segment was compacted"
+        );
         Ok(self.shared.measure_allocation()?)
     }
 
-    /// Finds what has to survive of a segment.
-    fn plan<'a>(&self, segment: &'a Segment) -> Result<Plan<'a>, Stop> {
-        let mut plan = Plan::new(segment)?;
+    /// Finds the records of a segment that must be kept.
+    fn plan<'a>(&self, segment: &'a Segment) -> Result<CompactionPlan<'a>, CompactionError> {
+        let mut plan = CompactionPlan::new(segment)?;
         loop {
             let started = Instant::now();
-            let read = plan.go_on(&self.shared)?;
+            let read = plan.scan_more(&self.shared)?;
             if read == 0 {
-                return if plan.is_complete() { Ok(plan) } else { Err(Stop::Unreadable) };
+                return if plan.is_complete() {
+                    Ok(plan)
+                } else {
+                    Err(CompactionError::Unreadable)
+                };
             }
             self.pause(read, started)?;
         }
     }
 
-    fn empty(&self, segment: &Segment, plan: Plan<'_>) -> Result<(), Stop> {
+    fn empty(&self, segment: &Segment, plan: CompactionPlan<'_>) -> Result<(), CompactionError> {
         let number = segment.header.number;
-        // The scan may have missed a live record; `give_up_lost` copies it if it can be read after all.
+        // The scan may have missed a live record. `resolve_missed` copies it if it is readable.
         if !plan.survivors.is_empty() || self.shared.index.live_in(number).records > 0 {
             self.shared.segments.begin_emptying(number)?;
         }
@@ -155,19 +173,24 @@ impl Compactor {
             moved.push(record);
             bytes += length;
             if bytes >= MOVED_BYTES_MAX {
-                self.ask(CompactionStep::Move(std::mem::take(&mut moved)))?;
+                self.run_step(CompactionStep::Move(std::mem::take(&mut moved)))?;
                 self.pause(std::mem::take(&mut bytes), started)?;
                 started = Instant::now();
             }
         }
-        self.ask(CompactionStep::Move(moved))?;
-        self.give_up_lost(segment)?;
+        self.run_step(CompactionStep::Move(moved))?;
+        self.resolve_missed(segment)?;
         self.remove(number)
     }
 
-    /// Reads a record that is to be copied, and says how long it is. A damaged one is copied as it is, because some of its
-    /// blocks may be good, and reported. `None` if nothing of it can be read.
-    fn read(&self, segment: &Segment, offset: u64) -> Result<Option<(MovedRecord, u64)>, Stop> {
+    /// Reads a record for copying and returns it with its length, or `None` if it is unusable.
+    ///
+    /// A damaged payload is reported and copied unchanged, because some blocks may be intact.
+    fn read(
+        &self,
+        segment: &Segment,
+        offset: u64,
+    ) -> Result<Option<(MovedRecord, u64)>, CompactionError> {
         let Some(header) = or_damaged(segment.read_header(offset))? else { return Ok(None) };
         if let RecordKind::Tombstone(target) = header.kind {
             let deleted = IndexEntry { header: header.shard, location: target, table_checksum: 0 };
@@ -181,7 +204,7 @@ impl Compactor {
             None => {
                 let known = self.shared.index.get(header.shard.key())?;
                 if known.is_none_or(|known| known.location != location) {
-                    // It was deleted meanwhile, and its payload with it.
+                    // The shard has since been deleted and its payload punched out.
                     return Ok(None);
                 }
                 self.shared.report_corrupt(header.shard.key(), location);
@@ -204,8 +227,9 @@ impl Compactor {
         }))
     }
 
-    /// Takes shards out of the index whose headers are damaged, so that neither readers nor the copying can find them.
-    fn give_up_lost(&self, segment: &Segment) -> Result<(), Stop> {
+    /// Handles indexed shards that the scan missed. Copies those that are readable, and reports the
+    /// others and removes them from the index.
+    fn resolve_missed(&self, segment: &Segment) -> Result<(), CompactionError> {
         let number = segment.header.number;
         if self.shared.index.live_in(number).records == 0 {
             return Ok(());
@@ -215,52 +239,54 @@ impl Compactor {
             if found.is_none() {
                 self.shared.report_corrupt(entry.header.key(), entry.location);
             }
-            self.ask(CompactionStep::Move(vec![found.unwrap_or(MovedRecord::Lost(entry))]))?;
+            self.run_step(CompactionStep::Move(vec![found.unwrap_or(MovedRecord::Lost(entry))]))?;
         }
         Ok(())
     }
 
-    /// Removes a segment in which nothing lives.
-    fn remove(&self, number: u64) -> Result<(), Stop> {
-        self.ask(CompactionStep::Forget(number))?;
-        // If this is left out on a full disk, a start after a crash misses the segment and makes the index anew, which is slow
-        // and gives the same. A full disk must not keep a segment from being removed.
+    /// Removes a segment that has no live records.
+    fn remove(&self, number: u64) -> Result<(), CompactionError> {
+        self.run_step(CompactionStep::Forget(number))?;
+        // The flush is skipped on a full disk, which must not block the removal. After a crash,
+        // recovery then finds the segment missing and rebuilds the index: slow, but correct.
         self.shared.flush_index()?;
         if self.shared.failure().is_some() {
-            return Err(Stop::Closed);
+            return Err(CompactionError::Closed);
         }
+        let live = self.shared.index.live_in(number).records;
+        assert_eq!(live, 0, "cannot remove segment {number}: it has live records");
         Ok(self.shared.segments.remove(number)?)
     }
 
-    /// Has the writing thread do a step.
-    fn ask(&self, step: CompactionStep) -> Result<(), Stop> {
-        let writes = self.writes.upgrade().ok_or(Stop::Closed)?;
+    /// Runs a step on the writer thread and waits for it.
+    fn run_step(&self, step: CompactionStep) -> Result<(), CompactionError> {
+        let writes = self.writes.upgrade().ok_or(CompactionError::Closed)?;
         let (answer, answered) = oneshot::channel();
         writes
-            .blocking_send(WriteRequest::Compact { step, answer })
-            .map_err(|_closed| Stop::Closed)?;
+            .blocking_send(WriterRequest::Compact { step, answer })
+            .map_err(|_closed| CompactionError::Closed)?;
         drop(writes);
-        let is_done = answered.blocking_recv().map_err(|_ended| Stop::Closed)??;
-        if is_done { Ok(()) } else { Err(Stop::InUse) }
+        let is_done = answered.blocking_recv().map_err(|_ended| CompactionError::Closed)??;
+        if is_done { Ok(()) } else { Err(CompactionError::InUse) }
     }
 
-    /// Waits for as long as the work took, and so long that no more than the rate is read.
-    fn pause(&self, bytes: u64, started: Instant) -> Result<(), Stop> {
+    /// Sleeps as long as the work took, or longer if the rate limit requires it.
+    fn pause(&self, bytes: u64, started: Instant) -> Result<(), CompactionError> {
         let by_rate = Duration::from_micros(bytes * 1_000_000 / COMPACTION_BYTES_PER_SECOND);
         self.wait(by_rate.max(started.elapsed()))
     }
 
-    fn wait(&self, time: Duration) -> Result<(), Stop> {
+    fn wait(&self, time: Duration) -> Result<(), CompactionError> {
         match self.open.recv_timeout(time) {
             Err(RecvTimeoutError::Timeout) => Ok(()),
-            Err(RecvTimeoutError::Disconnected) => Err(Stop::Closed),
+            Err(RecvTimeoutError::Disconnected) => Err(CompactionError::Closed),
             Ok(nothing) => match nothing {},
         }
     }
 }
 
-/// `None` for what was read and is damaged. What the disk didn't give may be sound and come back: a failure to read keeps
-/// the segment, because removing it would destroy the only copy.
+/// Maps corruption to `None` but passes I/O errors on. An I/O error may be transient, so it must
+/// keep the segment: removing it could destroy the only copy of an intact record.
 fn or_damaged<T>(read: Result<T, RecordFault>) -> Result<Option<T>, RecordFault> {
     match read {
         Ok(found) => Ok(Some(found)),

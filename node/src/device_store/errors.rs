@@ -1,4 +1,4 @@
-//! What can go wrong with a device, one enum an operation.
+//! The errors of the device store, with one enum per kind of operation.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,97 +11,126 @@ use super::segment::RecordFault;
 use super::shard::HeaderFault;
 use crate::folder_format::refusal;
 
-/// Why a device isn't opened; each says which folder and what to do.
+/// An error from opening a device. Messages include the folder and a remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The options contradict themselves.
-    #[error("the device's options are wrong: {}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    /// The options are invalid.
+    #[error(
+        "the device's options are invalid: {}",
+        .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+    )]
     Options(Vec<OptionFault>),
-    /// The folder isn't there.
-    #[error("the device folder {} does not exist: create it or mount its disk, then start again", .folder.display())]
+    /// The folder does not exist.
+    #[error(
+        "the device folder {} does not exist: create it or mount its disk, then start again",
+        .folder.display()
+    )]
     Missing {
         /// The folder.
         folder: PathBuf,
     },
-    /// The folder has no identity and may not get one.
+    /// The folder has no identity file, and initialization was not requested.
     #[error(
-        "the folder {} is not a device of Skep ({IDENTITY_FILE} is missing): mount the disk that belongs there, or add the folder as a new device",
+        "the folder {} is not a device of Skep ({IDENTITY_FILE} is missing): mount the disk that \
+         belongs there, or add the folder as a new device",
         .folder.display()
     )]
     NotADevice {
         /// The folder.
         folder: PathBuf,
     },
-    /// A new device in a folder that has something in it.
-    #[error("the folder {} is not empty: a new device needs an empty one; empty it or name another", .folder.display())]
+    /// The folder for a new device is not empty.
+    #[error(
+        "the folder {} is not empty: a new device needs an empty one; empty it or choose \
+         another",
+        .folder.display()
+    )]
     NotEmpty {
         /// The folder.
         folder: PathBuf,
     },
-    /// Another process has it.
-    #[error("the device folder {} is in use by another process: stop the other skep, or give this one a folder of its own", .folder.display())]
+    /// Another process has locked the folder.
+    #[error(
+        "the device folder {} is in use by another process: stop the other skep, or give this \
+         one a folder of its own",
+        .folder.display()
+    )]
     Locked {
         /// The folder.
         folder: PathBuf,
     },
-    /// It is another device.
-    #[error("the folder {} is {found}, but {expected} belongs there: correct the configuration or mount the right disk", .folder.display())]
+    /// The folder belongs to a different device.
+    #[error(
+        "the folder {} is {found}, but {expected} belongs there: correct the configuration or \
+         mount the right disk",
+        .folder.display()
+    )]
     Foreign {
         /// The folder.
         folder: PathBuf,
-        /// Whose it is.
+        /// The identity stored in the folder.
         found: DeviceIdentity,
-        /// Whose it should be.
+        /// The identity that the node expects.
         expected: DeviceIdentity,
     },
-    /// It is a copy.
+    /// The folder is a copy of the original device folder.
     #[error(
-        "the folder {} is a copy of {identity}: start with the original; if the original is gone for good, accept the copy once (accept-moved)",
+        "the folder {} is a copy of {identity}: start with the original; if the original is gone \
+         for good, accept the copy once (accept-moved)",
         .folder.display()
     )]
     Cloned {
         /// The folder.
         folder: PathBuf,
-        /// Whose copy it is.
+        /// The device that was copied.
         identity: DeviceIdentity,
     },
-    /// Written by another release.
+    /// The folder has a format that this release cannot read.
     #[error("{}", refusal("device", folder, *found))]
     Format {
         /// The folder.
         folder: PathBuf,
-        /// The format it has.
+        /// The stored format version.
         found: u32,
     },
-    /// The identity can't be believed.
-    #[error("{IDENTITY_FILE} in {} is damaged: declare the device lost and add an emptied folder as a new device", .folder.display())]
+    /// The identity file is corrupt.
+    #[error(
+        "{IDENTITY_FILE} in {} is damaged: declare the device lost and add an emptied folder as \
+         a new device",
+        .folder.display()
+    )]
     IdentityDamaged {
         /// The folder.
         folder: PathBuf,
     },
-    /// The fences can't be believed.
+    /// The fence file is missing or corrupt.
     #[error(
-        "the fences of the device in {} are missing or damaged, so it no longer knows which writes it promised to refuse: declare the device lost and add an emptied folder as a new device",
+        "the fences of the device in {} are missing or damaged, so it no longer knows which \
+         writes it promised to refuse: declare the device lost and add an emptied folder as a new \
+         device",
         .folder.display()
     )]
     FencesDamaged {
         /// The folder.
         folder: PathBuf,
     },
-    /// The index can't be made.
-    #[error("the index of the device in {} can't be opened or rebuilt: {source}", .folder.display())]
+    /// The index can be neither opened nor rebuilt.
+    #[error(
+        "the index of the device in {} can't be opened or rebuilt: {source}",
+        .folder.display()
+    )]
     Index {
         /// The folder.
         folder: PathBuf,
-        /// What failed.
+        /// The underlying index error.
         source: IndexError,
     },
-    /// The file system refuses.
+    /// A file system operation failed.
     #[error("{} can't be used: {source}", .path.display())]
     Io {
         /// The file or folder.
         path: PathBuf,
-        /// What the file system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }
@@ -112,51 +141,51 @@ impl OpenError {
     }
 }
 
-/// What the index couldn't do.
+/// An error from the shard index.
 #[derive(Debug, thiserror::Error)]
 pub enum IndexError {
-    /// The store below failed.
-    #[error("the index's store failed: {detail}")]
+    /// The key-value backend failed.
+    #[error("the index backend failed: {detail}")]
     Backend {
-        /// Its words.
+        /// The backend's error message.
         detail: String,
     },
-    /// A key or value that this build can't have written.
+    /// A key or value cannot be decoded.
     #[error("the index holds an entry that is damaged or of another format")]
     Damaged,
 }
 
-/// Why a shard wasn't stored.
+/// An error from storing a shard.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PutError {
-    /// The header describes no shard.
+    /// The header is invalid.
     #[error("the shard is refused: {0}")]
     Header(HeaderFault),
-    /// Payload or checksums aren't as long as the header says.
-    #[error("the shard's payload or checksums are not as long as its header says")]
+    /// The payload length or the number of checksums does not match the header.
+    #[error("the shard's payload or checksums do not match the length in its header")]
     Length,
-    /// A block changed on its way here: send it again.
-    #[error("block {block} of the shard does not have its checksum")]
+    /// A block was corrupted in transit. Send the shard again.
+    #[error("block {block} of the shard fails its checksum")]
     Checksum {
-        /// The first such block.
+        /// The index of the first corrupt block.
         block: u32,
     },
-    /// The writer's view of the placement group is old: refresh it.
+    /// The writer's view of the placement group is stale. Refresh it and retry.
     #[error("the placement group is at epoch {current}")]
     StaleEpoch {
-        /// The lowest epoch taken.
+        /// The lowest epoch that the device accepts.
         current: Epoch,
     },
-    /// The same shard of the same instance is stored with other bytes; nothing is overwritten.
-    #[error("the shard is stored already, with another content")]
+    /// A shard with the same key but different content exists. It is left unchanged.
+    #[error("the shard is already stored with different content")]
     Conflict,
-    /// No space but the reserve.
+    /// Only the reserved space is left.
     #[error("the device is full")]
     Full,
-    /// The device is out; whether the shard is stored is unknown if it was being written.
-    #[error("the device takes no writes: {reason}")]
+    /// The device has failed. A write in flight may or may not have been stored.
+    #[error("the device no longer accepts writes: {reason}")]
     Failed {
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
     /// The store was closed.
@@ -164,16 +193,16 @@ pub enum PutError {
     Closed,
 }
 
-/// Why a fence or a deletion isn't durable.
+/// An error from raising a fence or deleting a shard.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// Not even the reserve has space.
+    /// Even the reserved space is used up.
     #[error("the device is full")]
     Full,
-    /// The device is out; whether the change is durable is unknown.
-    #[error("the device takes no writes: {reason}")]
+    /// The device has failed. The change may or may not be durable.
+    #[error("the device no longer accepts writes: {reason}")]
     Failed {
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
     /// The store was closed.
@@ -181,25 +210,25 @@ pub enum ChangeError {
     Closed,
 }
 
-/// Why a shard can't be read.
+/// An error from reading a shard.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// It isn't on this device.
+    /// The shard is not on this device.
     #[error("the shard is not on this device")]
     NotFound,
-    /// The shard has fewer blocks.
+    /// The block range is empty or starts past the end of the shard.
     #[error("the shard has {blocks} blocks")]
     OutOfRange {
-        /// How many it has.
+        /// The number of blocks in the shard.
         blocks: u32,
     },
-    /// What is stored is damaged; an event was sent.
+    /// The stored record is damaged. The device has sent an event about it.
     #[error("the stored shard is damaged: {0}")]
     Corrupt(RecordFault),
-    /// The node couldn't read it, though it may be sound: try another shard, and this one later.
+    /// The read failed, but the shard may be intact. Use another shard or retry later.
     #[error("the shard can't be read now: {0}")]
     Unreadable(RecordFault),
-    /// The index failed and the device is out; the next start makes the index anew.
+    /// The index failed, which fails the device. The index is rebuilt at the next start.
     #[error("{0}")]
     Index(IndexError),
     /// The store was closed.

@@ -1,4 +1,4 @@
-//! What a device tells the node without being asked.
+//! Notifications from a device to its node.
 
 use skep_placement::ids::DeviceId;
 use tokio::sync::mpsc;
@@ -7,35 +7,35 @@ use super::metrics;
 use super::record::Location;
 use super::shard::ShardKey;
 
-/// Something on a device that someone should act on.
+/// An event on a device that may require action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeviceEvent {
-    /// A record is damaged: repair the shard from the others.
+    /// A record is damaged. Its shard should be rebuilt from the other shards.
     Corrupt {
-        /// Where.
+        /// The device that holds the record.
         device: DeviceId,
-        /// Which shard, where it is known.
+        /// The affected shard, if known.
         shard: Option<ShardKey>,
-        /// Where on the device.
+        /// The record's location on the device.
         location: Location,
     },
-    /// The device takes no more writes.
+    /// The device no longer accepts writes.
     Failed {
-        /// Which.
+        /// The failed device.
         device: DeviceId,
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
-    /// The index was made anew from the segments.
+    /// The index was rebuilt from the segments.
     IndexRebuilt {
-        /// Which device.
+        /// The device that the index belongs to.
         device: DeviceId,
-        /// Shards found.
+        /// The number of shards found.
         shards: u64,
     },
 }
 
-/// Sends events without ever waiting: one that nobody takes in time is counted and dropped.
+/// Sends events without blocking. If the channel is full, the event is counted and dropped.
 #[derive(Clone, Debug)]
 pub(super) struct Events {
     pub(super) device: DeviceId,
@@ -47,13 +47,19 @@ impl Events {
         match &event {
             DeviceEvent::Corrupt { device, shard, location } => {
                 let shard = shard.map(|key| key.to_string());
-                tracing::warn!(%device, shard, segment = location.segment, offset = location.offset, "a stored record is damaged");
+                tracing::warn!(
+                    %device,
+                    shard,
+                    segment = location.segment,
+                    offset = location.offset,
+                    "a stored record is damaged"
+                );
             }
             DeviceEvent::Failed { device, reason } => {
-                tracing::error!(%device, reason, "the device takes no more writes")
+                tracing::error!(%device, reason, "the device no longer accepts writes");
             }
             DeviceEvent::IndexRebuilt { device, shards } => {
-                tracing::info!(%device, shards, "the device's index was rebuilt")
+                tracing::info!(%device, shards, "the device's index was rebuilt");
             }
         }
         if let Some(sender) = &self.sender

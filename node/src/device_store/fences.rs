@@ -1,8 +1,8 @@
-//! Which epochs this device refuses: for each fenced placement group the lowest epoch it still takes writes for.
+//! Epoch fences: the lowest epoch at which the device accepts writes, per placement group.
 //!
-//! Kept whole in memory and in one small file that is replaced atomically and synced before a fence is acknowledged.
-//! The file exists from the device's first day: a missing or damaged one means that promises are forgotten, and the
-//! device isn't opened.
+//! All fences are kept in memory and in one small file, which is atomically replaced and synced
+//! before a fence is acknowledged. The file is created with the device. If it is missing or
+//! damaged, acknowledged fences may be lost, so the device refuses to open.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -31,12 +31,13 @@ impl Fences {
         Self { device, lowest: BTreeMap::new() }
     }
 
-    /// The lowest epoch that writes for the group may have.
+    /// Returns the lowest epoch accepted for writes to the group.
     pub(super) fn lowest(&self, pg: PgId) -> Epoch {
         self.lowest.get(&pg).copied().unwrap_or_default()
     }
 
-    /// Raises the group's fence; a lower epoch changes nothing. Returns the fence in force and whether it changed.
+    /// Raises the group's fence to at least `epoch`. Returns the resulting fence and whether it
+    /// changed.
     pub(super) fn raise(&mut self, pg: PgId, epoch: Epoch) -> (Epoch, bool) {
         let before = self.lowest(pg);
         if epoch <= before {
@@ -61,7 +62,7 @@ impl Fences {
         bytes
     }
 
-    /// Reads the file's bytes; `None` if they are damaged, of another version or another device's.
+    /// Decodes the file. Returns `None` if it is damaged or has the wrong version or device id.
     pub(super) fn decode(bytes: &[u8], device: DeviceId) -> Option<Self> {
         let (body, checksum) = bytes.split_last_chunk::<4>()?;
         let mut fields = Fields::new(body);

@@ -1,11 +1,11 @@
-//! Reading and writing of fixed little-endian fields.
+//! Encodes and decodes fixed-size little-endian fields.
 
 /// Appends the bytes of one field.
 pub(super) fn put<const LENGTH: usize>(bytes: &mut Vec<u8>, field: [u8; LENGTH]) {
     bytes.extend_from_slice(&field);
 }
 
-/// Reads fields one after the other; `None` when the bytes end early.
+/// Reads consecutive fields. A read returns `None` if too few bytes remain.
 pub(super) struct Fields<'a> {
     rest: &'a [u8],
 }

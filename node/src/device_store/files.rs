@@ -1,4 +1,4 @@
-//! The store's view of its file system, as traits: so that tests inject what disks do.
+//! File system access behind traits, so that tests can inject disk faults.
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
@@ -9,57 +9,57 @@ use std::sync::Arc;
 
 use rustix::fs::{Advice, FallocateFlags};
 
-/// One segment file. Reads and writes name their offset; nothing here keeps a position.
+/// A segment file. It has no cursor; every read and write takes an offset.
 pub trait SegmentFile: Send + Sync + fmt::Debug {
-    /// Reads exactly as many bytes as `bytes` is long.
+    /// Fills `bytes` from `offset`.
     ///
     /// # Errors
-    /// `UnexpectedEof` past the end, else what the file system says.
+    /// `UnexpectedEof` if the file is too short, or any file system error.
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
 
-    /// Writes all bytes; after an error any part of them may be written.
+    /// Writes all of `bytes`. After an error, any part of them may have been written.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
     /// Makes everything written so far durable.
     ///
     /// # Errors
-    /// What the file system says; nothing written since the last success can be relied on then.
+    /// Any file system error. Data written since the last successful sync may then be lost.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// Gives the bytes back to the file system; they read as zero afterwards.
+    /// Punches a hole: the range is deallocated and reads as zeros afterwards.
     ///
     /// # Errors
-    /// What the file system says, also that it can't do this.
+    /// Any file system error, including lack of support for holes.
     fn punch(&self, offset: u64, length: u64) -> io::Result<()>;
 
-    /// Length in bytes.
+    /// Returns the file length in bytes.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn length(&self) -> io::Result<u64>;
 
-    /// Cuts or extends the file.
+    /// Truncates or extends the file.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn set_length(&self, length: u64) -> io::Result<()>;
 
-    /// Drops clean pages from the cache, so that the next read is the disk's answer.
+    /// Drops clean pages from the page cache, so that the next read comes from the disk.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn forget_cached(&self) -> io::Result<()>;
 }
 
 /// Total and free bytes of a file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Space {
-    /// Its size.
+    /// The size of the file system.
     pub total_bytes: u64,
-    /// What an unprivileged process may still write.
+    /// The space available to an unprivileged process.
     pub free_bytes: u64,
 }
 
@@ -68,25 +68,25 @@ pub trait DeviceFiles: Send + Sync + fmt::Debug {
     /// Opens an existing file for reading and writing.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn SegmentFile>>;
 
-    /// Creates a file that must not exist.
+    /// Creates a file that must not exist yet.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn create(&self, path: &Path) -> io::Result<Arc<dyn SegmentFile>>;
 
-    /// Removes a file, durably.
+    /// Removes a file durably.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// The space of the file system that holds the folder.
+    /// Returns the space of the file system that holds `folder`.
     ///
     /// # Errors
-    /// What the file system says.
+    /// Any file system error.
     fn space(&self, folder: &Path) -> io::Result<Space>;
 }
 
@@ -153,12 +153,12 @@ impl SegmentFile for SystemFile {
     }
 }
 
-/// Makes what was created, renamed or removed in a folder durable.
+/// Makes file creations, renames and removals in a folder durable.
 pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-/// Puts a file in place at once and durably: under a temporary name, synced, renamed, the folder synced.
+/// Replaces a file atomically and durably by renaming a synced temporary file over it.
 pub(super) fn replace_file(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = folder.join(format!("{name}.tmp"));
     let file = OpenOptions::new().write(true).create(true).truncate(true).open(&temporary)?;

@@ -1,7 +1,8 @@
-//! Whose folder a device folder is: `skep-device.json`, and the lock that keeps a second process out.
+//! The identity file of a device folder, and the lock that keeps a second process out.
 //!
-//! The file names cluster, node and device, and the inode it was created as: a copied folder has another inode and is
-//! refused, because two copies of one device would both acknowledge and each lack what the other has.
+//! `skep-device.json` records the cluster, node and device ids, and its own inode number. In a
+//! copied folder the inode differs, so the copy is rejected. Otherwise two copies of one device
+//! could both acknowledge writes, and each would lack the other's data.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -44,7 +45,7 @@ impl std::fmt::Display for DeviceIdentity {
 /// The identity file of format 2.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Stored {
+struct IdentityFile {
     format: u32,
     cluster: String,
     node: u64,
@@ -53,13 +54,13 @@ struct Stored {
     crc32c: String,
 }
 
-/// Read before all else, so that a newer format is named as such.
+/// The format field alone. It is parsed first, so that a newer format is not reported as damage.
 #[derive(Deserialize)]
 struct StoredFormat {
     format: u32,
 }
 
-impl Stored {
+impl IdentityFile {
     fn new(identity: DeviceIdentity, inode: u64) -> Self {
         let DeviceIdentity { cluster, node, device } = identity;
         let mut stored = Self {
@@ -83,7 +84,7 @@ impl Stored {
     }
 }
 
-/// Locks the folder for this process; the lock ends with the file.
+/// Locks the folder for this process until the returned file is closed.
 pub(super) fn lock(folder: &Path) -> Result<File, OpenError> {
     let path = folder.join(LOCK_FILE);
     let opened = OpenOptions::new().write(true).create(true).truncate(false).open(&path);
@@ -95,7 +96,7 @@ pub(super) fn lock(folder: &Path) -> Result<File, OpenError> {
     }
 }
 
-/// Whether the folder has nothing that someone may miss. What an unfinished initialization left is no such thing.
+/// Returns whether the folder is empty, ignoring leftovers of an interrupted initialization.
 pub(super) fn is_vacant(folder: &Path) -> io::Result<bool> {
     let fences_unfinished = format!("{FENCE_FILE}.tmp");
     // A new file system has `lost+found`.
@@ -112,13 +113,13 @@ pub(super) fn is_vacant(folder: &Path) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Writes the identity of a folder that has none.
+/// Writes the identity file atomically and durably.
 pub(super) fn write(folder: &Path, identity: DeviceIdentity) -> Result<(), OpenError> {
     let temporary = folder.join(TEMPORARY);
     let written = || -> io::Result<()> {
         let mut file =
             OpenOptions::new().write(true).create(true).truncate(true).open(&temporary)?;
-        let stored = Stored::new(identity, file.metadata()?.ino());
+        let stored = IdentityFile::new(identity, file.metadata()?.ino());
         let text = serde_json::to_string_pretty(&stored).map_err(io::Error::other)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
@@ -128,10 +129,10 @@ pub(super) fn write(folder: &Path, identity: DeviceIdentity) -> Result<(), OpenE
     written().map_err(|source| OpenError::io(&temporary, source))
 }
 
-/// Reads whose folder it is; `None` for a folder without an identity file.
+/// Reads a folder's identity. Returns `None` if it has no identity file.
 ///
 /// # Errors
-/// [`OpenError`] if the file can't be read or believed.
+/// [`OpenError`] if the file is unreadable, corrupt, or has an unsupported format.
 pub fn identity_of(folder: &Path) -> Result<Option<DeviceIdentity>, OpenError> {
     match exists(folder) {
         Ok(true) => read(folder).map(|(found, _inode)| Some(found)),
@@ -140,7 +141,7 @@ pub fn identity_of(folder: &Path) -> Result<Option<DeviceIdentity>, OpenError> {
     }
 }
 
-/// Reads the identity file: whose folder it is, and the inode it was written as.
+/// Returns the identity and the inode number recorded in the identity file.
 fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
     let path = folder.join(IDENTITY_FILE);
     let text = std::fs::read_to_string(&path).map_err(|source| OpenError::io(&path, source))?;
@@ -149,7 +150,7 @@ fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
     if format != FORMAT {
         return Err(OpenError::Format { folder: folder.to_owned(), found: format });
     }
-    let stored: Stored = serde_json::from_str(&text).map_err(|_not_format_2| damaged())?;
+    let stored: IdentityFile = serde_json::from_str(&text).map_err(|_not_format_2| damaged())?;
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }
@@ -160,8 +161,8 @@ fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
     ))
 }
 
-/// Reads the identity file and compares it with what the configuration says this folder is. Writes nothing. Returns the
-/// inode that the file was written as.
+/// Checks that the folder has the expected identity, without writing anything. Returns the recorded
+/// inode number.
 pub(super) fn check_owner(folder: &Path, expected: DeviceIdentity) -> Result<u64, OpenError> {
     let (found, written_as) = read(folder)?;
     if found != expected {
@@ -170,7 +171,7 @@ pub(super) fn check_owner(folder: &Path, expected: DeviceIdentity) -> Result<u64
     Ok(written_as)
 }
 
-/// Checks whose folder it is, and that it is no copy.
+/// Checks that the folder has the expected identity and is not a copy.
 pub(super) fn check(
     folder: &Path,
     expected: DeviceIdentity,
@@ -188,7 +189,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Whether the folder has an identity file.
+/// Returns whether the folder has an identity file.
 pub(super) fn exists(folder: &Path) -> io::Result<bool> {
     std::fs::exists(folder.join(IDENTITY_FILE))
 }

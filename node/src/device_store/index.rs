@@ -1,8 +1,9 @@
-//! The index: which shards are on the device and where, and up to where in the segments it is complete.
+//! The index maps each shard on the device to its location in the segments.
 //!
-//! It holds nothing that the segments don't, and is never synced on the way to an acknowledgement. Each batch writes the
-//! positions reached in the same step as the entries; a backend keeps a prefix of the batches over a crash, so the
-//! positions are true whenever the index opens. What lies behind them is scanned at start.
+//! It can be rebuilt from the segments, so acknowledgements do not depend on syncing it. Each batch
+//! atomically writes its entries and the segment positions up to which the index is complete. A
+//! backend keeps a prefix of the batches in a crash, so the positions are always accurate. Recovery
+//! scans the records after them.
 
 mod entry;
 mod ledger;
@@ -22,16 +23,16 @@ use super::identity::DeviceIdentity;
 use super::shard::{ShardHeader, ShardKey};
 
 pub(super) use entry::IndexEntry;
-pub(super) use ledger::{Ledger, Position, SegmentLive};
+pub(super) use ledger::{IndexedPosition, Ledger, SegmentLive};
 pub use memory::MemoryIndexes;
 pub use rocks::RocksIndexes;
 
 /// Opens the index of a device.
 pub trait IndexProvider: Send + Sync + fmt::Debug {
-    /// Opens the index in a folder, an empty one if there is none.
+    /// Opens the index in a folder, creating an empty one if none exists.
     ///
     /// # Errors
-    /// [`IndexError`] if what is there is damaged; it can be destroyed and made anew.
+    /// [`IndexError`] if the index is damaged. The caller can destroy and rebuild it.
     fn open(&self, folder: &Path) -> Result<Box<dyn IndexBackend>, IndexError>;
 
     /// Removes the index in a folder, whatever its state.
@@ -44,24 +45,25 @@ pub trait IndexProvider: Send + Sync + fmt::Debug {
 /// One change of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// The key has this value from now on.
+    /// Sets a key to a value.
     Set(Vec<u8>, Vec<u8>),
-    /// The key is gone.
+    /// Removes a key.
     Remove(Vec<u8>),
 }
 
 /// A key and its value.
 pub type KeyValue = (Vec<u8>, Vec<u8>);
 
-/// An ordered map of bytes. After a crash it holds a prefix of the batches written, at least up to the last flush.
+/// An ordered map of bytes. After a crash it holds a prefix of the batches written, at least up to
+/// the last flush.
 pub trait IndexBackend: Send + Sync + fmt::Debug {
-    /// The value of a key.
+    /// Returns the value of a key.
     ///
     /// # Errors
     /// [`IndexError::Backend`].
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError>;
 
-    /// At most `limit` keys from `from` up to, not including, `to`, in order.
+    /// Returns up to `limit` pairs in key order, from `from` to `to` (exclusive).
     ///
     /// # Errors
     /// [`IndexError::Backend`].
@@ -72,7 +74,7 @@ pub trait IndexBackend: Send + Sync + fmt::Debug {
         limit: usize,
     ) -> Result<Vec<KeyValue>, IndexError>;
 
-    /// Writes a batch at once.
+    /// Writes a batch atomically.
     ///
     /// # Errors
     /// [`IndexError::Backend`].
@@ -85,7 +87,7 @@ pub trait IndexBackend: Send + Sync + fmt::Debug {
     fn flush(&self) -> Result<(), IndexError>;
 }
 
-/// What a batch does to the index.
+/// The insertion or removal of one shard.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum IndexChange {
     Insert(IndexEntry),
@@ -101,7 +103,7 @@ pub(super) struct ShardIndex {
 }
 
 impl ShardIndex {
-    /// Reads what the index says of itself. `Ok(None)` if it is another device's or of another format.
+    /// Loads the ledger. Returns `None` if the index belongs to another device or format.
     pub(super) fn open(
         backend: Box<dyn IndexBackend>,
         identity: DeviceIdentity,
@@ -125,17 +127,17 @@ impl ShardIndex {
     }
 
     pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        // Each change of the ledger is complete when a panic could happen.
+        // A panic cannot leave the ledger half updated, so poisoning can be ignored.
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Where a shard is.
+    /// Looks up a shard.
     pub(super) fn get(&self, key: ShardKey) -> Result<Option<IndexEntry>, IndexError> {
         let Some(value) = self.backend.get(&entry::shard_key(key))? else { return Ok(None) };
         IndexEntry::decode(key, &value).map(Some).ok_or(IndexError::Damaged)
     }
 
-    /// Every shard of an instance.
+    /// Returns up to `limit` shards of an instance.
     pub(super) fn find(
         &self,
         instance: InstanceId,
@@ -149,7 +151,7 @@ impl ShardIndex {
             .collect()
     }
 
-    /// Shards of a placement group after the one named, in the order instance, shard.
+    /// Lists the shards of a placement group that follow `after`, in key order.
     pub(super) fn list(
         &self,
         pg: PgId,
@@ -169,11 +171,12 @@ impl ShardIndex {
         Ok(found)
     }
 
-    /// Writes the changes, and the positions up to which the index is complete then, in one batch.
+    /// Atomically writes the changes and, if given, the positions up to which the index is
+    /// complete.
     pub(super) fn commit(
         &self,
         changes: &[IndexChange],
-        positions: Option<[Position; 2]>,
+        positions: Option<[IndexedPosition; 2]>,
     ) -> Result<(), IndexError> {
         let mut ledger = self.ledger();
         let mut batch = Vec::with_capacity(2 * changes.len() + 4);
@@ -205,16 +208,17 @@ impl ShardIndex {
             batch.push(Change::Set(key, value));
         }
         drop(ledger);
-        // After an error the ledger is ahead of the backend: the caller takes the device out and the index is made anew.
+        // After an error the ledger is ahead of the backend. The caller then fails the device, and
+        // the index is rebuilt.
         self.backend.write(batch)
     }
 
-    /// What lives in a segment.
+    /// Returns the number and size of a segment's live records.
     pub(super) fn live_in(&self, segment: u64) -> SegmentLive {
         self.ledger().segments.get(&segment).copied().unwrap_or_default()
     }
 
-    /// Every shard that the index finds in a segment. Reads the whole index.
+    /// Returns all entries that point into a segment. This scans the whole index.
     pub(super) fn in_segment(&self, segment: u64) -> Result<Vec<IndexEntry>, IndexError> {
         let (mut from, end) = entry::shard_range();
         let mut found = Vec::new();
@@ -229,7 +233,8 @@ impl ShardIndex {
         }
     }
 
-    /// Forgets a segment that is about to be removed. False if something in it lives, or if it is written to.
+    /// Drops a segment that is about to be removed. Returns `false` if it has live records or is
+    /// still active.
     pub(super) fn forget(&self, segment: u64) -> Result<bool, IndexError> {
         let is_forgotten = self.ledger().forget(segment);
         if is_forgotten {

@@ -1,4 +1,4 @@
-//! Reads a segment file without its device, for people who look for what went wrong. Nothing is changed.
+//! Read-only inspection of a single segment file, for troubleshooting.
 
 use std::fs::File;
 use std::io;
@@ -11,34 +11,36 @@ use super::record::RecordHeader;
 use super::scan::{ScanItem, ScanTail, SegmentScan};
 use super::segment::{DATA_START, RecordFault, Segment, SegmentHeader};
 
-/// What stands at a place of a segment.
+/// A record or a corrupt region in a segment.
 #[derive(Debug)]
 pub struct InspectedRecord {
-    /// Where it begins in the file.
+    /// The offset in the file.
     pub offset: u64,
-    /// The record; `None` where bytes are no record although one follows.
+    /// The record's header, or `None` for a corrupt region before the next record.
     pub header: Option<RecordHeader>,
-    /// What is wrong with it. A deleted record's payload may be freed: its blocks are wrong then, as they should be.
+    /// The damage found, if any. Block faults are expected in a deleted record, whose payload may
+    /// have been punched out.
     pub fault: Option<RecordFault>,
 }
 
-/// A segment file and what is in it.
+/// The contents of a segment file.
 #[derive(Debug)]
 pub struct SegmentInspection {
-    /// What stands at its beginning.
+    /// The segment's header.
     pub header: SegmentHeader,
     /// Its records in order.
     pub records: Vec<InspectedRecord>,
-    /// Whether bytes other than zero stand behind the last record.
+    /// True if non-zero bytes follow the last record.
     pub has_torn_tail: bool,
-    /// Whether a part couldn't be read.
+    /// True if part of the file could not be read.
     pub has_unreadable_part: bool,
 }
 
 /// Reads a segment file and checks every byte of it.
 ///
 /// # Errors
-/// [`RecordFault::Io`] if the file can't be opened, [`RecordFault::Segment`] if both of its headers are damaged.
+/// [`RecordFault::Io`] if the file can't be opened, [`RecordFault::Segment`] if both of its headers
+/// are damaged.
 pub fn inspect_segment(path: &Path) -> Result<SegmentInspection, RecordFault> {
     let segment = Segment::open(&ReadOnlyFiles, path)?;
     let mut scan = SegmentScan::new(&segment, DATA_START, segment.file.length()?);

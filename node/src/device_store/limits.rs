@@ -1,4 +1,4 @@
-//! Every maximum of the device store, and the sizes that are part of its format.
+//! The limits of the device store, and the sizes that are part of its format.
 
 use std::time::Duration;
 
@@ -7,50 +7,52 @@ pub use skep_frames::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 /// Shards with a payload of at least this length go into the large class.
 pub const LARGE_BYTES_MIN: u32 = 64 * 1024;
 
-/// Where large records begin and where their payloads begin: a multiple of this.
+/// The alignment of large records and of their payloads.
 pub const LARGE_ALIGNMENT: u64 = 4096;
 
-/// Where small records begin: a multiple of this.
+/// The alignment of small records.
 pub const SMALL_ALIGNMENT: u64 = 8;
 
 /// The length at which a segment is sealed and the next one begins.
 pub const SEGMENT_BYTES: u64 = 1 << 30;
 
-/// Shards that one page of a listing holds at most.
+/// The maximum number of shards in one page of a listing.
 pub const LIST_LIMIT_MAX: usize = 10_000;
 
-/// Requests that one batch, and so one fdatasync, holds at most.
+/// The maximum number of requests in a batch, which shares one fdatasync.
 pub const BATCH_REQUESTS_MAX: usize = 256;
 
-/// Payload bytes that one batch holds at most, unless its first request alone is longer.
+/// The payload size at which a batch stops taking further requests.
 pub const BATCH_BYTES_MAX: u64 = 32 * 1024 * 1024;
 
-/// Bytes written after which the index is flushed, so that a start after a crash scans no more than about this.
+/// The bytes written between index flushes. This roughly bounds the scan after a crash.
 pub const INDEX_FLUSH_BYTES: u64 = 1 << 30;
 
-/// Records that recovery takes into the index in one batch.
+/// The maximum number of index changes per batch during recovery.
 pub const RECOVERY_BATCH_MAX: usize = 4096;
 
-/// Between two looks for space that compaction can free.
+/// The interval between checks for segments to compact.
 pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a segment is left alone after its compaction has failed.
 pub const COMPACTION_RETRY_PAUSE: Duration = Duration::from_secs(60);
 
-/// Bytes that compaction reads in a second at most.
+/// The maximum read rate of compaction.
 pub const COMPACTION_BYTES_PER_SECOND: u64 = 32 * 1024 * 1024;
 
-/// Bytes of records that are copied before other writes have their turn, and one record more.
+/// The bytes that compaction copies before it yields to other writes. The last record may exceed
+/// this limit.
 pub const MOVED_BYTES_MAX: u64 = 1024 * 1024;
 
-/// Bytes that the compaction of a segment frees at least, unless nothing in the segment lives. An eighth of a segment if
-/// that is less.
+/// The least space that compacting a segment with live records must reclaim. It is capped at an
+/// eighth of the segment size.
 pub const RECLAIMED_BYTES_MIN: u64 = 4 * 1024 * 1024;
 
-/// Free bytes of the disk that a flush of the index needs at most.
+/// The free disk space required to flush the index.
 pub const FLUSH_BYTES_FREE: u64 = 32 * 1024 * 1024;
 
-/// On a disk smaller than so many segments, segments are shorter, so that copying what lives in one needs little room.
+/// The number of segments that should fit on a disk. Small disks use shorter segments, so that
+/// compacting one needs little free space.
 pub const SEGMENTS_MIN: u64 = 64;
 
 /// The length at which a segment is sealed on the smallest disks.

@@ -1,4 +1,4 @@
-//! How a device is opened.
+//! The configuration of a device store.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,63 +15,65 @@ use super::limits::{
 };
 use super::segment::DATA_START;
 
-/// How a device is opened.
+/// The options for opening a device.
 #[derive(Clone, Debug)]
 pub struct DeviceOptions {
     /// The data directory.
     pub folder: PathBuf,
-    /// Whose folder this must be.
+    /// The identity that the folder must have.
     pub identity: DeviceIdentity,
-    /// Whether an empty folder becomes this device; set when the device is added, never at an ordinary start.
+    /// Allows initializing an empty folder. Set only when the device is added, never on a normal
+    /// start.
     pub initialize: bool,
-    /// Whether a copied folder is taken for the original from now on; set for one start, by an operator.
+    /// Accepts a copied folder as the new original. An operator sets this for a single start.
     pub accept_moved: bool,
-    /// Where the index is kept.
+    /// The storage backend of the index.
     pub index: Arc<dyn IndexProvider>,
-    /// Where events go; the node runs on if nobody listens.
+    /// The channel for events. The device also works without a receiver.
     pub events: Option<mpsc::Sender<DeviceEvent>>,
     /// The length in bytes at which a segment is sealed; on small disks it is shorter.
     pub segment_bytes: u64,
     /// Free bytes below which writes are refused.
     pub reserve_bytes: u64,
-    /// Thousandths of the file system's size below which writes are refused; the lower of the two reserves counts.
+    /// The reserve in thousandths of the file system's size. The smaller of this and
+    /// `reserve_bytes` applies.
     pub reserve_thousandths: u64,
-    /// Threads that read, at least 1.
+    /// The number of reader threads, at least 1.
     pub readers: usize,
-    /// Requests that wait in each of the two queues at most, at least 1.
+    /// The capacity of the read queue and of the write queue, at least 1.
     pub queue_max: usize,
-    /// Segment files held open at most, at least 2.
+    /// The maximum number of open segment files, at least 2.
     pub open_files_max: usize,
-    /// Bytes written after which the index is flushed.
+    /// The bytes written between index flushes.
     pub index_flush_bytes: u64,
-    /// Between two looks for space that compaction can free.
+    /// The interval between checks for segments to compact.
     pub compaction_interval: Duration,
     /// The file system.
     pub files: Arc<dyn DeviceFiles>,
 }
 
-/// What is wrong with the options of a device.
+/// An invalid value in [`DeviceOptions`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OptionFault {
-    /// Segments without room for a record.
+    /// `segment_bytes` is out of range.
     #[error("segments must be between {} bytes and 4 GiB", DATA_START * 2)]
     SegmentBytes,
-    /// No reader.
+    /// `readers` is out of range.
     #[error("a device needs between 1 and 64 reader threads")]
     Readers,
-    /// No queue.
+    /// `queue_max` is out of range.
     #[error("a device's queues must hold between 1 and 65536 requests")]
     Queue,
-    /// Too few files.
+    /// `open_files_max` is too small.
     #[error("a device must be allowed at least 2 open segment files")]
     OpenFiles,
-    /// More than everything.
+    /// `reserve_thousandths` would reserve the whole file system.
     #[error("a device's reserve must be below 1000 thousandths")]
     Reserve,
 }
 
 impl DeviceOptions {
-    /// The defaults for a folder.
+    /// Returns the default options for a folder.
     pub fn new(
         folder: impl Into<PathBuf>,
         identity: DeviceIdentity,
@@ -96,12 +98,12 @@ impl DeviceOptions {
         }
     }
 
-    /// The length at which a segment is sealed on a disk of this size.
+    /// Returns the length at which a segment is sealed on a disk of this size.
     pub(super) fn segment_bytes_on(&self, space: Space) -> u64 {
         self.segment_bytes.min((space.total_bytes / SEGMENTS_MIN).max(SEGMENT_BYTES_SMALLEST))
     }
 
-    /// All that is wrong with the options.
+    /// Returns all faults in the options.
     pub fn validate(&self) -> Vec<OptionFault> {
         let checks = [
             ((2 * DATA_START..=1 << 32).contains(&self.segment_bytes), OptionFault::SegmentBytes),

@@ -1,4 +1,4 @@
-//! The threads that read. They go on when the device takes no more writes.
+//! The reader threads. They keep working after the device stops accepting writes.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,16 +11,16 @@ use super::index::IndexEntry;
 use super::limits::LIST_LIMIT_MAX;
 use super::metrics;
 use super::record::RecordKind;
-use super::requests::ReadRequest;
+use super::requests::ReaderRequest;
 use super::segment::{RecordBlocks, RecordFault};
 use super::shard::{ShardBlocks, ShardKey};
-use super::shared::Shared;
+use super::shared::DeviceContext;
 
-/// Requests that wait, for all readers.
-pub(super) type ReadQueue = Arc<Mutex<mpsc::Receiver<ReadRequest>>>;
+/// The request queue shared by all reader threads.
+pub(super) type ReadQueue = Arc<Mutex<mpsc::Receiver<ReaderRequest>>>;
 
-/// Answers requests until nobody can send any.
-pub(super) fn run(shared: &Shared, queue: &ReadQueue) {
+/// Serves requests until all senders are dropped.
+pub(super) fn run(shared: &DeviceContext, queue: &ReadQueue) {
     loop {
         let next = queue.lock().unwrap_or_else(PoisonError::into_inner).blocking_recv();
         let Some(request) = next else { return };
@@ -28,30 +28,34 @@ pub(super) fn run(shared: &Shared, queue: &ReadQueue) {
     }
 }
 
-/// Whoever asked may have gone away; the answer is dropped then.
-fn answer(shared: &Shared, request: ReadRequest) {
+/// Serves one request. The reply is dropped if the caller is gone.
+fn answer(shared: &DeviceContext, request: ReaderRequest) {
     match request {
-        ReadRequest::Read { key, blocks, answer } => {
+        ReaderRequest::Read { key, blocks, answer } => {
             if !answer.is_closed() {
                 let _gone = answer.send(read(shared, key, &blocks));
             }
         }
-        ReadRequest::Stat { key, answer } => {
+        ReaderRequest::Stat { key, answer } => {
             let found = shared.index.get(key).map(|entry| entry.map(|entry| entry.header));
             let _gone = answer.send(found.map_err(|error| index_failed(shared, error)));
         }
-        ReadRequest::Find { instance, answer } => {
+        ReaderRequest::Find { instance, answer } => {
             let found = shared.index.find(instance, LIST_LIMIT_MAX);
             let _gone = answer.send(found.map_err(|error| index_failed(shared, error)));
         }
-        ReadRequest::List { pg, after, limit, answer } => {
+        ReaderRequest::List { pg, after, limit, answer } => {
             let found = shared.index.list(pg, after, limit.min(LIST_LIMIT_MAX));
             let _gone = answer.send(found.map_err(|error| index_failed(shared, error)));
         }
     }
 }
 
-fn read(shared: &Shared, key: ShardKey, blocks: &Range<u32>) -> Result<ShardBlocks, ReadError> {
+fn read(
+    shared: &DeviceContext,
+    key: ShardKey,
+    blocks: &Range<u32>,
+) -> Result<ShardBlocks, ReadError> {
     let mut entry = look_up(shared, key)?.ok_or(ReadError::NotFound)?;
     loop {
         let count = entry.header.blocks();
@@ -76,7 +80,8 @@ fn read(shared: &Shared, key: ShardKey, blocks: &Range<u32>) -> Result<ShardBloc
             }
             Err(fault) => fault,
         };
-        // A deletion may have punched the payload meanwhile, or a repair replaced the record: then it isn't damaged.
+        // A concurrent deletion or repair may have punched out the payload. Report damage only if
+        // the index entry is unchanged.
         let now = look_up(shared, key)?.ok_or(ReadError::NotFound)?;
         if now == entry {
             if !fault.is_damage() {
@@ -89,19 +94,19 @@ fn read(shared: &Shared, key: ShardKey, blocks: &Range<u32>) -> Result<ShardBloc
     }
 }
 
-fn look_up(shared: &Shared, key: ShardKey) -> Result<Option<IndexEntry>, ReadError> {
+fn look_up(shared: &DeviceContext, key: ShardKey) -> Result<Option<IndexEntry>, ReadError> {
     shared.index.get(key).map_err(|error| index_failed(shared, error))
 }
 
-/// An index that can't be read can't say what is stored either: the device is out until the index is made anew.
-fn index_failed(shared: &Shared, error: IndexError) -> ReadError {
+/// Fails the device until its index is rebuilt, since it no longer knows what it stores.
+fn index_failed(shared: &DeviceContext, error: IndexError) -> ReadError {
     shared.fail_index(&error.to_string());
     ReadError::Index(error)
 }
 
-/// Reads blocks of the record an entry points to, and checks that it is the shard the entry says.
+/// Reads blocks of the record that `entry` points to, and checks that the record matches `entry`.
 pub(super) fn read_entry(
-    shared: &Shared,
+    shared: &DeviceContext,
     entry: &IndexEntry,
     blocks: &Range<u32>,
 ) -> Result<RecordBlocks, RecordFault> {

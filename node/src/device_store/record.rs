@@ -1,11 +1,12 @@
 //! The header of a record in a segment: 160 bytes, little-endian, version 2.
 //!
-//! A record is its header, a table with one CRC32C for each 64 KiB block of the payload, and the payload. The header's own
-//! CRC32C is seeded with the segment's salt and number and the record's offset: a header that was misdirected, is left
-//! from another file, or was put into a payload by a user passes for nothing.
+//! A record consists of the header, a table with one CRC32C per 64 KiB block, and the payload. The
+//! header's own CRC32C is seeded with the segment's salt and number and the record's offset. A
+//! header therefore fails its checksum if it comes from a misdirected write, is left over from
+//! another file, or was embedded in a payload by a user.
 //!
-//! `synced` says: when this record was written, every byte of the segment before that offset was durable. Recovery
-//! verifies payloads only from the highest such mark on.
+//! Every byte of the segment before the offset `synced` was durable when the record was written.
+//! Recovery verifies only the payloads after the highest such offset.
 
 use skep_placement::ids::{
     BootNumber, ChunkId, DatasourceId, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId, Stamp,
@@ -28,7 +29,7 @@ const KIND_SHARD: u8 = 1;
 const KIND_TOMBSTONE: u8 = 2;
 const FLAG_ENCRYPTED: u8 = 1;
 
-/// Where a record begins.
+/// The position of a record on a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Location {
     /// Number of the segment.
@@ -37,23 +38,23 @@ pub struct Location {
     pub offset: u64,
 }
 
-/// What a record says.
+/// The type of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordKind {
-    /// Here is a shard.
+    /// The record stores a shard.
     Shard,
-    /// The record at that place is deleted.
+    /// The record deletes the record at this location.
     Tombstone(Location),
 }
 
 /// The header of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordHeader {
-    /// What the record says.
+    /// The record's type.
     pub kind: RecordKind,
     /// The device it was written on.
     pub device: DeviceId,
-    /// The shard it is about; a tombstone has lengths of 0.
+    /// The shard that is stored or deleted. In a tombstone, both lengths are 0.
     pub shard: ShardHeader,
     /// CRC32C of the checksum table.
     pub table_checksum: u32,
@@ -61,7 +62,7 @@ pub struct RecordHeader {
     pub synced: u64,
 }
 
-/// Where a header's checksum is seeded from.
+/// The seed of a header's checksum.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Seed {
     pub(super) salt: u64,
@@ -114,7 +115,7 @@ impl RecordHeader {
         bytes.try_into().expect("the fields above are 160 bytes")
     }
 
-    /// Reads a header; `None` if the bytes are none, or one of a version this build doesn't know.
+    /// Decodes a header. Returns `None` if it is invalid or has an unknown version.
     pub(super) fn decode(bytes: &[u8], seed: Seed) -> Option<RecordHeader> {
         let bytes = bytes.get(..HEADER_LENGTH)?;
         if bytes[..4] != MAGIC || seed.checksum(&bytes[..CRC_AT]).to_le_bytes() != bytes[CRC_AT..] {
@@ -167,12 +168,12 @@ impl RecordHeader {
         Some(RecordHeader { kind, device, shard, table_checksum, synced })
     }
 
-    /// Length of the checksum table in bytes.
+    /// Returns the length of the checksum table in bytes.
     pub(super) fn table_length(&self) -> usize {
         4 * self.shard.blocks() as usize
     }
 
-    /// Where the payload begins, counted from the record's first byte.
+    /// Returns the payload's offset from the start of the record.
     pub(super) fn payload_at(&self, class: SegmentClass) -> u64 {
         let front = (HEADER_LENGTH + self.table_length()) as u64;
         match class {
@@ -181,7 +182,7 @@ impl RecordHeader {
         }
     }
 
-    /// Length of the whole record; the next one begins there.
+    /// Returns the length of the whole record, including padding.
     pub(super) fn length(&self, class: SegmentClass) -> u64 {
         (self.payload_at(class) + u64::from(self.shard.payload_length))
             .next_multiple_of(class.alignment())
@@ -189,7 +190,7 @@ impl RecordHeader {
 }
 
 impl SegmentClass {
-    /// What the offsets of records are multiples of.
+    /// Returns the alignment of records in this class.
     pub(super) fn alignment(self) -> u64 {
         match self {
             SegmentClass::Large => LARGE_ALIGNMENT,
@@ -198,12 +199,12 @@ impl SegmentClass {
     }
 }
 
-/// The checksum table as it is stored.
+/// Encodes a checksum table.
 pub(super) fn encode_table(checksums: &[u32]) -> Vec<u8> {
     checksums.iter().flat_map(|checksum| checksum.to_le_bytes()).collect()
 }
 
-/// The checksums of a stored table.
+/// Decodes a checksum table.
 pub(super) fn decode_table(table: &[u8]) -> Vec<u32> {
     let words = table.chunks_exact(4);
     words.map(|word| u32::from_le_bytes(word.try_into().expect("chunks of four bytes"))).collect()

@@ -1,7 +1,8 @@
-//! What happens when a device opens: the index is opened or made anew, and what it lacks is read from the segments.
+//! Recovery at startup: opens or rebuilds the index and replays the records that it lacks.
 //!
-//! Everything found valid is durable afterwards: the newest segments are synced, dropped from the cache and read again
-//! before anyone is answered. Only they can have a torn tail, which is cut off. Anything else that is bad is reported.
+//! Every record that recovery accepts is durable, because the newest segments are synced, dropped
+//! from the page cache and reread before any request is served. Only they can have a torn tail,
+//! which is truncated. All other damage is reported.
 
 mod intake;
 mod tail;
@@ -9,10 +10,10 @@ mod tail;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::appender::{Active, AppendError, Appender};
+use super::appender::{ActiveSegment, AppendError, Appender};
 use super::errors::{IndexError, OpenError};
 use super::events::{DeviceEvent, Events};
-use super::index::{Position, ShardIndex};
+use super::index::{IndexedPosition, ShardIndex};
 use super::limits::FLUSH_BYTES_FREE;
 use super::options::DeviceOptions;
 use super::record::Location;
@@ -23,21 +24,21 @@ use intake::Intake;
 const INDEX_FOLDER: &str = "index";
 const REBUILD_MARK: &str = "skep-index-rebuild";
 
-/// What a device needs to run.
+/// The state of a device after recovery.
 #[derive(Debug)]
 pub(super) struct Recovered {
     pub(super) index: ShardIndex,
     pub(super) appender: Appender,
-    /// Bad records that were found.
+    /// The number of corrupt records found.
     pub(super) corrupt: u64,
 }
 
-/// Makes the next start build the index anew, because it failed.
+/// Marks a failed index to be rebuilt at the next start.
 pub(super) fn mark_for_rebuild(folder: &Path) -> std::io::Result<()> {
     std::fs::write(folder.join(REBUILD_MARK), b"")
 }
 
-/// Brings the index up to the end of the segments.
+/// Brings the index up to date with the segments.
 pub(super) fn recover(
     options: &DeviceOptions,
     segments: &Arc<SegmentSet>,
@@ -57,8 +58,9 @@ pub(super) fn recover(
         bytes_written: 0,
     };
     let mut intake = Intake::new(&index, segments, events);
-    // Large segments before small ones: a tombstone, which is small, then finds what it deletes. Only the newest large one
-    // comes last, because a payload that is punched there must not be taken for one that was never written.
+    // Tombstones are stored in small segments, so replay large segments first to let tombstones
+    // find their targets. The newest large segment comes last, though, so that a punched payload in
+    // it is not mistaken for a torn write.
     let [large, small] = positions;
     let newest_large = read_class(SegmentClass::Large, large, segments, &mut intake, folder)?;
     let newest_small = read_class(SegmentClass::Small, small, segments, &mut intake, folder)?;
@@ -70,19 +72,20 @@ pub(super) fn recover(
         [(SegmentClass::Large, large_read.is_torn), (SegmentClass::Small, small_read.is_torn)]
     {
         if is_torn {
-            // What was cut off is never written again under the same location.
-            or_full(appender.begin_segment(class), folder)?;
+            // Start a new segment, so that truncated locations are never reused.
+            ignore_full(appender.begin_segment(class), folder)?;
         }
     }
     intake.commit().map_err(index_failed)?;
     let Intake { quarantined, corrupt, .. } = intake;
     for entry in &quarantined {
-        // Without this word a later scan, which reads no payloads of older segments, would take the record for a good one.
-        or_full(appender.append_tombstone(entry), folder)?;
+        // A later scan skips the payloads of older segments. Without a tombstone, it would accept
+        // this record as valid.
+        ignore_full(appender.append_tombstone(entry), folder)?;
     }
     appender.sync().map_err(|source| OpenError::io(folder, source))?;
-    // Also where there is no segment to go on with: what was read once must not be read again without the tombstones
-    // that came after it.
+    // Advance the position even for a class without an active segment. Otherwise its records could
+    // be replayed again without their later tombstones.
     let [large, small] = appender.positions();
     let positions = [large.or(read_to[0]), small.or(read_to[1])];
     index.commit(&[], Some(positions)).map_err(index_failed)?;
@@ -99,15 +102,16 @@ pub(super) fn recover(
     Ok(Recovered { index, appender, corrupt })
 }
 
-/// A full device opens all the same, to be read and to be emptied.
-fn or_full(appended: Result<(), AppendError>, folder: &Path) -> Result<(), OpenError> {
+/// Ignores a full disk: the device must still open to serve reads and deletions.
+fn ignore_full(appended: Result<(), AppendError>, folder: &Path) -> Result<(), OpenError> {
     match appended {
         Ok(()) | Err(AppendError::Full) => Ok(()),
         Err(AppendError::Io(source)) => Err(OpenError::io(folder, source)),
     }
 }
 
-/// Opens the index, an empty one if there is none that fits the segments.
+/// Opens the index, or creates an empty one if it does not match the segments. Also returns whether
+/// the index has to be rebuilt.
 fn open_index(
     options: &DeviceOptions,
     segments: &SegmentSet,
@@ -126,10 +130,17 @@ fn open_index(
                 return Ok((index, is_empty && segments.count() > 0));
             }
             Ok(_) => {
-                tracing::warn!(folder = %folder.display(), "the device's index does not fit its segments")
+                tracing::warn!(
+                    folder = %folder.display(),
+                    "the device's index does not match its segments; rebuilding it"
+                );
             }
             Err(error) => {
-                tracing::warn!(folder = %folder.display(), %error, "the device's index can't be opened")
+                tracing::warn!(
+                    folder = %folder.display(),
+                    %error,
+                    "the device's index can't be opened"
+                );
             }
         }
     }
@@ -144,7 +155,7 @@ fn open_index(
     Ok((index, true))
 }
 
-/// Whether every segment that the index knows is there, as long as the index says.
+/// Returns whether every segment known to the index exists and reaches the indexed position.
 fn fits(index: &ShardIndex, segments: &SegmentSet, events: &Events) -> bool {
     let ledger = index.ledger();
     let mut fits = true;
@@ -167,19 +178,19 @@ fn fits(index: &ShardIndex, segments: &SegmentSet, events: &Events) -> bool {
     fits && !ledger.positions.iter().flatten().any(is_short)
 }
 
-/// What is left to read of a class when all but its newest segment is read.
+/// The part of a class that remains after its sealed segments are replayed.
 #[derive(Debug)]
 enum Newest {
-    /// This segment from this offset on; the offset is where the index ends if the class has nothing new.
+    /// The newest segment, and the offset from which it is not yet indexed.
     Segment(Arc<Segment>, u64),
-    /// Nothing: there is no segment, or it can't be opened.
-    Nothing(Position),
+    /// The class has no segment, or its newest one is damaged. Holds the position reached.
+    Nothing(IndexedPosition),
 }
 
-/// Reads what the index lacks of a class, except for the newest segment.
+/// Replays the unindexed records of a class, except those in its newest segment.
 fn read_class(
     class: SegmentClass,
-    position: Position,
+    position: IndexedPosition,
     segments: &SegmentSet,
     intake: &mut Intake<'_>,
     folder: &Path,
@@ -207,15 +218,15 @@ fn read_class(
     Ok(Newest::Nothing(reached))
 }
 
-/// The newest segment of a class when it is read.
+/// The result of replaying the newest segment of a class.
 #[derive(Debug)]
 struct NewestRead {
-    /// To be appended to, if its end is whole.
-    active: Option<Active>,
-    /// Whether its end isn't.
+    /// The segment to continue appending to, if its tail is clean.
+    active: Option<ActiveSegment>,
+    /// True if the tail was torn or unreadable.
     is_torn: bool,
-    /// Up to where it is read.
-    to: Position,
+    /// The position that the replay reached.
+    to: IndexedPosition,
 }
 
 fn read_newest(
@@ -229,7 +240,8 @@ fn read_newest(
             let read = tail::read_newest(&segment, from, intake)
                 .map_err(|error| error.into_open_error(folder))?;
             let to = Location { segment: segment.header.number, offset: read.end };
-            let active = read.is_whole.then(|| Active { segment, end: read.end, synced: read.end });
+            let active =
+                read.is_whole.then(|| ActiveSegment { segment, end: read.end, synced: read.end });
             Ok(NewestRead { active, is_torn: !read.is_whole, to: Some(to) })
         }
     }

@@ -1,4 +1,4 @@
-//! What callers ask of a device's threads; each request carries where its answer goes.
+//! Requests to a device's threads. Each request carries its reply channel.
 
 use std::ops::Range;
 
@@ -9,84 +9,85 @@ use super::compaction::CompactionStep;
 use super::errors::{ChangeError, PutError, ReadError};
 use super::shard::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
-/// Where an answer goes; nobody may be waiting any more.
-pub(super) type Answer<T> = oneshot::Sender<T>;
+/// A reply channel. The receiver may already be gone.
+pub(super) type ReplySender<T> = oneshot::Sender<T>;
 
-/// For the one thread that writes.
+/// A request to the writer thread.
 #[derive(Debug)]
-pub(super) enum WriteRequest {
+pub(super) enum WriterRequest {
     Put {
         record: ShardRecord,
-        answer: Answer<Result<(), PutError>>,
+        answer: ReplySender<Result<(), PutError>>,
     },
     Delete {
         key: ShardKey,
-        answer: Answer<Result<bool, ChangeError>>,
+        answer: ReplySender<Result<bool, ChangeError>>,
     },
     Fence {
         pg: PgId,
         epoch: Epoch,
-        answer: Answer<Result<Epoch, ChangeError>>,
+        answer: ReplySender<Result<Epoch, ChangeError>>,
     },
-    /// Answered with whether the step was done.
+    /// Runs a compaction step. The reply is `true` if the step was performed.
     Compact {
         step: CompactionStep,
-        answer: Answer<Result<bool, ChangeError>>,
+        answer: ReplySender<Result<bool, ChangeError>>,
     },
     Close {
-        answer: Answer<Result<(), ChangeError>>,
+        answer: ReplySender<Result<(), ChangeError>>,
     },
 }
 
-impl WriteRequest {
-    /// The shard it is about.
+impl WriterRequest {
+    /// Returns the key of the shard that is put or deleted.
     pub(super) fn key(&self) -> Option<ShardKey> {
         match self {
-            WriteRequest::Put { record, .. } => Some(record.header.key()),
-            WriteRequest::Delete { key, .. } => Some(*key),
-            WriteRequest::Fence { .. }
-            | WriteRequest::Compact { .. }
-            | WriteRequest::Close { .. } => None,
+            WriterRequest::Put { record, .. } => Some(record.header.key()),
+            WriterRequest::Delete { key, .. } => Some(*key),
+            WriterRequest::Fence { .. }
+            | WriterRequest::Compact { .. }
+            | WriterRequest::Close { .. } => None,
         }
     }
 
-    /// Whether it needs a batch of its own, because it is about shards that others of the batch may change.
-    pub(super) fn is_alone(&self) -> bool {
-        matches!(self, WriteRequest::Compact { .. })
+    /// Returns whether the request needs its own batch, because other requests could change the
+    /// same shards.
+    pub(super) fn needs_own_batch(&self) -> bool {
+        matches!(self, WriterRequest::Compact { .. })
     }
 
-    /// Bytes it writes, about.
+    /// Returns the approximate number of bytes that the request writes.
     pub(super) fn bytes(&self) -> u64 {
         match self {
-            WriteRequest::Put { record, .. } => record.payload.len() as u64,
-            WriteRequest::Delete { .. }
-            | WriteRequest::Fence { .. }
-            | WriteRequest::Compact { .. }
-            | WriteRequest::Close { .. } => 0,
+            WriterRequest::Put { record, .. } => record.payload.len() as u64,
+            WriterRequest::Delete { .. }
+            | WriterRequest::Fence { .. }
+            | WriterRequest::Compact { .. }
+            | WriterRequest::Close { .. } => 0,
         }
     }
 }
 
-/// For any of the threads that read.
+/// A request to any of the reader threads.
 #[derive(Debug)]
-pub(super) enum ReadRequest {
+pub(super) enum ReaderRequest {
     Read {
         key: ShardKey,
         blocks: Range<u32>,
-        answer: Answer<Result<ShardBlocks, ReadError>>,
+        answer: ReplySender<Result<ShardBlocks, ReadError>>,
     },
     Stat {
         key: ShardKey,
-        answer: Answer<Result<Option<ShardHeader>, ReadError>>,
+        answer: ReplySender<Result<Option<ShardHeader>, ReadError>>,
     },
     Find {
         instance: InstanceId,
-        answer: Answer<Result<Vec<ShardHeader>, ReadError>>,
+        answer: ReplySender<Result<Vec<ShardHeader>, ReadError>>,
     },
     List {
         pg: PgId,
         after: Option<ShardKey>,
         limit: usize,
-        answer: Answer<Result<Vec<ShardHeader>, ReadError>>,
+        answer: ReplySender<Result<Vec<ShardHeader>, ReadError>>,
     },
 }

@@ -1,12 +1,12 @@
-//! How much of its file system a device leaves free, and so when it is full.
+//! The space that a device leaves free on its file system, which determines when it is full.
 //!
-//! **Whether a device is full follows from its free space at the moment of the question.** A remembered answer would
-//! outlive its cause: nobody writes to a device that calls itself full, so nothing would ever correct it.
+//! **Fullness is always computed from the current free space.** A cached flag would never be
+//! cleared, because a device that reports itself as full receives no more writes.
 
 use super::files::Space;
 use super::limits::PAYLOAD_BYTES_MAX;
 
-/// What shards leave free on a file system. The lower of the two values counts.
+/// The space that shard writes must leave free. The smaller of the two values applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Reserve {
     pub(super) bytes: u64,
@@ -20,7 +20,8 @@ impl Reserve {
         space.free_bytes.saturating_sub(self.size(space))
     }
 
-    /// Returns whether compaction may copy so many bytes. It frees more than that, so half of the reserve is for it.
+    /// Returns whether compaction may copy `bytes`. It may use half of the reserve, since it frees
+    /// more than it copies.
     pub(super) fn admits_copies(self, space: Space, bytes: u64) -> bool {
         bytes == 0 || space.free_bytes >= bytes + self.size(space) / 2
     }
@@ -29,7 +30,7 @@ impl Reserve {
         self.bytes.min(space.total_bytes / 1000 * self.thousandths)
     }
 
-    /// Returns whether writers should pass the device over, because it may refuse their next shard.
+    /// Returns whether writers should skip the device because the next shard may not fit.
     pub(super) fn is_reached(self, space: Space) -> bool {
         self.available(space) < u64::from(PAYLOAD_BYTES_MAX)
     }

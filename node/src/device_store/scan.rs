@@ -1,8 +1,8 @@
-//! Walks the records of a segment from an offset on.
+//! Scans the records of a segment from a given offset.
 //!
-//! A record counts if its header and table are right and its payload lies within the file; payloads are not read here.
-//! Behind something bad the next record is searched at every place one may begin. What can't be read is taken for zeros
-//! and remembered.
+//! A record is valid if its header and table pass their checksums and its payload is within the
+//! file. Payloads are not verified. After a corrupt region, the scan tries every aligned offset
+//! until it finds a record. Unreadable bytes are treated as zeros and flagged in [`ScanTail`].
 
 use super::limits::PAYLOAD_BYTES_MAX;
 use super::record::{HEADER_LENGTH, MAGIC, RecordHeader};
@@ -12,21 +12,21 @@ const FRONT_MAX: usize = HEADER_LENGTH + 4 * (PAYLOAD_BYTES_MAX as usize).div_ce
 const SEARCH_BYTES: usize = 1 << 20;
 const PIECE_BYTES: usize = 4096;
 
-/// What stands at a place of a segment.
+/// A record or a corrupt region in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ScanItem {
     /// A record; the next one may begin at `end`.
     Record { offset: u64, header: RecordHeader, end: u64 },
-    /// Bytes that are no record, although a record follows.
+    /// A corrupt region that is followed by a valid record.
     Bad { offset: u64 },
 }
 
-/// What stands behind the last record.
+/// The problems known at the end of a scan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ScanTail {
-    /// Bytes other than zero.
+    /// True if non-zero bytes follow the last record.
     pub(super) garbage: bool,
-    /// Bytes that couldn't be read, anywhere in what was scanned.
+    /// True if any part of the scanned range could not be read.
     pub(super) unreadable: bool,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct SegmentScan<'a> {
 }
 
 impl<'a> SegmentScan<'a> {
-    /// Begins at an offset where a record may begin; `length` is the file's.
+    /// Starts a scan at the record boundary `from`. `length` is the file length.
     pub(super) fn new(segment: &'a Segment, from: u64, length: u64) -> Self {
         Self {
             segment,
@@ -56,7 +56,7 @@ impl<'a> SegmentScan<'a> {
         }
     }
 
-    /// What stands behind the last record; true once the iteration has ended.
+    /// Returns the state of the tail. It is valid only after the iteration has finished.
     pub(super) fn tail(&self) -> ScanTail {
         self.tail
     }
@@ -73,7 +73,8 @@ impl<'a> SegmentScan<'a> {
         is_whole.then(|| ScanItem::Record { offset, header, end: offset + header.length(class) })
     }
 
-    /// The bytes from an offset on that hold the longest header and table; fewer at the end of the file.
+    /// Returns enough bytes at `offset` for the largest header and table, or fewer at the end of
+    /// the file.
     fn front(&mut self, offset: u64) -> &[u8] {
         let window_end = self.window_at + self.window.len() as u64;
         let wanted_end = (offset + FRONT_MAX as u64).min(self.length);
@@ -107,7 +108,7 @@ impl<'a> SegmentScan<'a> {
         bytes
     }
 
-    /// The next record from an offset on, where one may begin.
+    /// Finds the first valid record at or after the aligned offset `from`.
     fn search(&mut self, from: u64) -> Option<ScanItem> {
         let step =
             usize::try_from(self.segment.header.class.alignment()).expect("an alignment is small");
@@ -144,7 +145,7 @@ impl Iterator for SegmentScan<'_> {
             self.at = end;
             return item;
         }
-        // From the bad place itself on, so that a tail counts all its bytes.
+        // Search from the bad offset itself, so that the garbage check covers the whole tail.
         self.found = self.search(offset);
         if self.found.is_none() {
             self.at = self.length;

@@ -1,7 +1,7 @@
-//! One segment file: its name, its two headers, and reading records out of it.
+//! A segment file: its name, its header, and reads of its records.
 //!
-//! The header stands twice in the first 8 KiB, a sector each: the salt in it is needed to believe any record. A segment
-//! appears under its final name only with both headers durable.
+//! The header is stored twice, in separate sectors of the first 8 KiB, because no record can be
+//! verified without its salt. A segment gets its final name only after both copies are durable.
 
 use std::io;
 use std::path::Path;
@@ -16,7 +16,7 @@ use super::files::{DeviceFiles, SegmentFile, sync_folder};
 use super::limits::BLOCK_BYTES;
 use super::record::{HEADER_LENGTH, Location, RecordHeader, Seed, decode_table};
 
-/// Where the first record begins.
+/// The offset of the first record.
 pub(super) const DATA_START: u64 = 8192;
 
 const MAGIC: [u8; 8] = *b"SKEPSEG\n";
@@ -24,7 +24,7 @@ const VERSION: u16 = 1;
 const LENGTH: usize = 68;
 const COPIES_AT: [u64; 2] = [0, 4096];
 
-/// What kind of records a segment holds.
+/// The size class of the records in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SegmentClass {
     /// Payloads of 64 KiB and more, aligned to 4 KiB, freed by punching.
@@ -53,12 +53,12 @@ impl SegmentClass {
     }
 }
 
-/// The file name of a segment.
+/// Returns the file name of a segment.
 pub(super) fn segment_name(class: SegmentClass, number: u64) -> String {
     format!("{}-{number:016x}.seg", class.prefix())
 }
 
-/// The class and number in a file name; `None` if it is no segment's.
+/// Parses the class and number from a segment's file name. Returns `None` for other names.
 pub(super) fn parse_segment_name(name: &str) -> Option<(SegmentClass, u64)> {
     let (prefix, rest) = name.split_once('-')?;
     let class = [SegmentClass::Large, SegmentClass::Small]
@@ -68,12 +68,12 @@ pub(super) fn parse_segment_name(name: &str) -> Option<(SegmentClass, u64)> {
     (segment_name(class, number) == name).then_some((class, number))
 }
 
-/// What stands at the beginning of a segment.
+/// The header at the start of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentHeader {
-    /// What kind of records it holds.
+    /// The size class of the segment's records.
     pub class: SegmentClass,
-    /// Its number on the device, never used again.
+    /// The segment's number on the device. Numbers are never reused.
     pub number: u64,
     /// The cluster of the device.
     pub cluster: ClusterId,
@@ -129,16 +129,16 @@ pub(super) struct Segment {
     pub(super) file: Arc<dyn SegmentFile>,
 }
 
-/// What is wrong with a stored record.
+/// An error from reading a stored record.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordFault {
-    /// The file system couldn't read it.
+    /// The file system returned an error.
     #[error("the file system can't read it: {0}")]
     Io(#[from] io::Error),
-    /// Neither header of the segment is right.
+    /// Both copies of the segment header are invalid.
     #[error("both headers of its segment are damaged")]
     Segment,
-    /// The record's header is damaged or another record's.
+    /// The header is damaged or belongs to a different record.
     #[error("its header is damaged")]
     Header,
     /// The table of checksums is damaged.
@@ -150,7 +150,8 @@ pub enum RecordFault {
 }
 
 impl RecordFault {
-    /// Whether the record is lost here, so that repairing it helps; else the failure is the process's, and may pass.
+    /// Returns whether the stored data is lost and needs repair. Other failures, such as running
+    /// out of file descriptors, may be transient.
     pub fn is_damage(&self) -> bool {
         match self {
             RecordFault::Io(error) => is_damage(error),
@@ -162,13 +163,13 @@ impl RecordFault {
     }
 }
 
-/// Whether an error of the file system means that what was stored is lost.
+/// Returns whether a file system error indicates that stored data is lost.
 pub(super) fn is_damage(error: &io::Error) -> bool {
     let lost = [Errno::IO, Errno::NODATA, Errno::BADMSG, Errno::UCLEAN, Errno::NOENT];
     lost.iter().any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
 }
 
-/// A record's header, and the blocks of it that were asked for, all checked.
+/// A record's header and the requested blocks.
 #[derive(Debug)]
 pub(super) struct RecordBlocks {
     pub(super) header: RecordHeader,
@@ -205,7 +206,7 @@ impl Segment {
         let synced =
             written.and_then(|()| file.set_length(DATA_START)).and_then(|()| file.sync_data());
         if let Err(error) = synced {
-            // The next attempt creates the same name; what can't be removed is removed at the next start.
+            // The next attempt uses the same name. If this removal fails, the next start cleans up.
             let _left_for_the_next_start = std::fs::remove_file(&temporary);
             return Err(error);
         }
@@ -219,8 +220,8 @@ impl Segment {
         Seed { salt: self.header.salt, location: Location { segment: self.header.number, offset } }
     }
 
-    /// Reads a record's header and its blocks from `first` up to, not including, `end`; an `end` past the last block
-    /// means all. Everything returned is checked against its checksums.
+    /// Reads and verifies a record's header and the blocks `first..end`. The range is clamped to
+    /// the record's length.
     pub(super) fn read_record(
         &self,
         offset: u64,
@@ -248,7 +249,7 @@ impl Segment {
         }
     }
 
-    /// Reads a record whose payload is damaged, as it is.
+    /// Reads a whole record without verifying its payload.
     pub(super) fn read_unverified(&self, offset: u64) -> Result<RecordBlocks, RecordFault> {
         let header = self.read_header(offset)?;
         let checksums = decode_table(&self.read_table(offset, &header)?);
@@ -279,7 +280,7 @@ impl Segment {
     }
 }
 
-/// A file that ends early lacks the part being read; anything else is the file system's error.
+/// Maps an unexpected end of file to the fault `part`, and other errors to [`RecordFault::Io`].
 fn missing_is(part: RecordFault) -> impl FnOnce(io::Error) -> RecordFault {
     |error| if error.kind() == io::ErrorKind::UnexpectedEof { part } else { RecordFault::Io(error) }
 }

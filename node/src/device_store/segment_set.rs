@@ -1,6 +1,6 @@
-//! All segments of a device: which exist, and a bounded number of open files.
+//! Tracks a device's segments and caches a bounded number of open files.
 //!
-//! Numbers grow and are never used again, so a location names one record for ever.
+//! Segment numbers increase and are never reused, so a location always identifies the same record.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,11 +15,11 @@ use super::segment::{
     RecordFault, Segment, SegmentClass, SegmentHeader, parse_segment_name, segment_name,
 };
 
-/// What the name of a segment ends with, and the name of the mark that it is being emptied.
+/// The file name suffixes of a segment and of the marker showing that it is being emptied.
 const SUFFIX: &str = ".seg";
 const MARK_SUFFIX: &str = ".emptying";
 
-/// The folder of the segments inside a device's.
+/// The subfolder of a device that holds the segments.
 pub(super) const SEGMENT_FOLDER: &str = "segments";
 
 #[derive(Debug)]
@@ -28,19 +28,19 @@ pub(super) struct SegmentSet {
     identity: DeviceIdentity,
     files: Arc<dyn DeviceFiles>,
     open_max: usize,
-    state: Mutex<State>,
+    state: Mutex<SegmentSetState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct SegmentSetState {
     known: BTreeMap<u64, SegmentClass>,
     open: BTreeMap<u64, OpenSegment>,
     uses: u64,
-    /// Numbers up to this one were used by segments that may be gone.
+    /// Numbers up to this one may have belonged to segments that no longer exist.
     used_before: u64,
-    /// The segment that is being emptied. Its mark in the folder is older than the first copy.
+    /// The segment being emptied. Its marker file is created before any record is copied.
     emptying: Option<u64>,
-    /// How many segments were removed.
+    /// The number of segments removed since the device was opened.
     removed: u64,
 }
 
@@ -50,7 +50,7 @@ struct OpenSegment {
     last_use: u64,
 }
 
-impl State {
+impl SegmentSetState {
     fn next_number(&self) -> u64 {
         let newest = self.known.last_key_value().map_or(0, |(number, _class)| *number);
         newest.max(self.used_before) + 1
@@ -58,7 +58,7 @@ impl State {
 }
 
 impl SegmentSet {
-    /// Lists the segments of a device folder and removes what a creation left unfinished.
+    /// Lists the segments of a device folder, and removes temporary files and stale markers.
     pub(super) fn list(
         device_folder: &Path,
         identity: DeviceIdentity,
@@ -92,16 +92,16 @@ impl SegmentSet {
                 std::fs::remove_file(mark)?;
             }
         }
-        let state = Mutex::new(State { known, emptying, ..State::default() });
+        let state = Mutex::new(SegmentSetState { known, emptying, ..SegmentSetState::default() });
         Ok(Self { folder, identity, files, open_max, state })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        // Each change of the state is complete when a panic could happen.
+    fn state(&self) -> MutexGuard<'_, SegmentSetState> {
+        // A panic cannot leave the state half updated, so poisoning can be ignored.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Numbers of the class's segments, oldest first.
+    /// Returns the segment numbers of a class, oldest first.
     pub(super) fn numbers(&self, class: SegmentClass) -> Vec<u64> {
         self.state()
             .known
@@ -111,17 +111,17 @@ impl SegmentSet {
             .collect()
     }
 
-    /// The class of a segment; `None` if there is none of that number.
+    /// Returns the class of a segment, or `None` if the segment does not exist.
     pub(super) fn class(&self, number: u64) -> Option<SegmentClass> {
         self.state().known.get(&number).copied()
     }
 
-    /// How many segments there are.
+    /// Returns the number of segments.
     pub(super) fn count(&self) -> u64 {
         self.state().known.len() as u64
     }
 
-    /// The segment of that number, opened if it isn't.
+    /// Returns a segment, opening its file if necessary.
     pub(super) fn get(&self, number: u64) -> Result<Arc<Segment>, RecordFault> {
         let mut state = self.state();
         state.uses += 1;
@@ -151,6 +151,7 @@ impl SegmentSet {
     /// Creates the next segment of a class, durably.
     pub(super) fn create(&self, class: SegmentClass) -> io::Result<Arc<Segment>> {
         let number = self.state().next_number();
+        assert!(!self.exists(number), "creating segment {number} would overwrite an existing one");
         let salt = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
         let DeviceIdentity { cluster, node, device } = self.identity;
         let header = SegmentHeader { class, number, cluster, node, device, salt };
@@ -159,19 +160,23 @@ impl SegmentSet {
         Ok(self.keep(Arc::new(segment)))
     }
 
-    /// The segment that is being emptied; it must be gone before any other is removed.
+    /// Returns the segment being emptied. It must be removed before any other.
     pub(super) fn emptying(&self) -> Option<u64> {
         self.state().emptying
     }
 
-    /// How many segments were removed since the device was opened.
+    /// Returns the number of segments removed since the device was opened.
     pub(super) fn removed(&self) -> u64 {
         self.state().removed
     }
 
-    /// Notes durably that records of a segment are about to be copied into others. Call it again after an error, and after
-    /// a start.
+    /// Durably marks a segment before its records are copied. Call this again after an error or a
+    /// restart.
     pub(super) fn begin_emptying(&self, number: u64) -> io::Result<()> {
+        assert!(
+            self.emptying().is_none_or(|emptying| emptying == number),
+            "only one segment may be emptied at a time"
+        );
         let Some(mark) = self.path(number).map(|path| path.with_extension(&MARK_SUFFIX[1..]))
         else {
             return Ok(());
@@ -180,19 +185,19 @@ impl SegmentSet {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             _created_now_or_before => {}
         }
-        // Before the sync, which may fail: no other segment may get a mark while this one has one, because a start goes by
-        // only one of them.
+        // Set this before the sync, which may fail. No other segment may get a marker while this
+        // one exists, because startup honors only one marker.
         self.state().emptying = Some(number);
         sync_folder(&self.folder)
     }
 
-    /// Removes a segment that the index doesn't name. Who holds it open can read on.
+    /// Removes a segment that the index no longer references. Open handles stay readable.
     pub(super) fn remove(&self, number: u64) -> io::Result<()> {
         let Some(path) = self.path(number) else { return Ok(()) };
         let emptying = self.emptying();
         assert!(
             emptying.is_none_or(|emptying| emptying == number),
-            "a copy may lie in any segment while another is emptied"
+            "cannot remove a segment while another is being emptied: it may hold copies"
         );
         self.files.remove(&path)?;
         let mut state = self.state();
@@ -203,25 +208,26 @@ impl SegmentSet {
         state.emptying = None;
         drop(state);
         if emptying.is_some() {
-            // Only after the segment is gone for good: the mark is what a start after a crash goes by.
+            // Crash recovery relies on the marker, so remove it only after the segment is durably
+            // gone.
             self.files.remove(&path.with_extension(&MARK_SUFFIX[1..]))?;
         }
         Ok(())
     }
 
-    /// The file of a segment.
+    /// Returns the path of a segment's file.
     fn path(&self, number: u64) -> Option<PathBuf> {
         let class = self.class(number)?;
         Some(self.folder.join(segment_name(class, number)))
     }
 
-    /// Whether there is a segment of that number.
+    /// Returns whether a segment exists.
     pub(super) fn exists(&self, number: u64) -> bool {
         self.state().known.contains_key(&number)
     }
 
-    /// Gives the payload of a deleted record back to the file system, if it is a large one. Whether that succeeds is no
-    /// matter of correctness; false if the file system refused.
+    /// Punches out the payload of a deleted large record. Returns `false` if the file system
+    /// refuses, which does not affect correctness.
     pub(super) fn punch(&self, location: Location) -> bool {
         let Ok(segment) = self.get(location.segment) else { return true };
         if segment.header.class != SegmentClass::Large {
@@ -251,7 +257,7 @@ impl SegmentSet {
             }
         }
         if !state.known.contains_key(&segment.header.number) {
-            // It was removed meanwhile: kept open, it would take space for nothing.
+            // The segment was just removed. Caching its handle would keep the space allocated.
             return segment;
         }
         state.uses += 1;

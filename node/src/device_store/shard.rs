@@ -1,4 +1,4 @@
-//! A shard with its bytes: as it comes to be stored, and as it was read.
+//! Shard data as passed to and returned by the store.
 
 use bytes::Bytes;
 
@@ -7,23 +7,23 @@ pub use skep_frames::shard::{HeaderFault, ShardHeader, ShardKey};
 /// A shard to store.
 #[derive(Clone, Debug)]
 pub struct ShardRecord {
-    /// What it is.
+    /// The shard's metadata.
     pub header: ShardHeader,
-    /// One for each block, seeded with its address; made at ingress.
+    /// One checksum per block, seeded with the shard's address and computed by the gateway.
     pub checksums: Vec<u32>,
-    /// Its bytes, `header.payload_length` of them.
+    /// The payload, which is `header.payload_length` bytes long.
     pub payload: Bytes,
 }
 
-/// Blocks of a stored shard that were read and whose checksums are right.
+/// Verified blocks read from a stored shard.
 #[derive(Clone, Debug)]
 pub struct ShardBlocks {
-    /// What is stored of the shard.
+    /// The shard's metadata.
     pub header: ShardHeader,
     /// The number of the first block.
     pub first_block: u32,
     /// The bytes of the blocks; the last block of a shard may be shorter.
     pub payload: Bytes,
-    /// One for each block in `payload`, for the reader to check again.
+    /// One checksum per block in `payload`, so that the receiver can verify them again.
     pub checksums: Vec<u32>,
 }

@@ -1,4 +1,4 @@
-//! What the threads of a device share: segments, index, state and counts.
+//! The state shared by a device's threads: segments, index, failure state and counters.
 
 use std::fs::File;
 use std::io;
@@ -21,7 +21,7 @@ use super::segment_set::SegmentSet;
 use super::shard::ShardKey;
 
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct DeviceContext {
     pub(super) folder: PathBuf,
     pub(super) identity: DeviceIdentity,
     pub(super) files: Arc<dyn DeviceFiles>,
@@ -29,16 +29,16 @@ pub(super) struct Shared {
     pub(super) segments: Arc<SegmentSet>,
     pub(super) index: ShardIndex,
     pub(super) events: Events,
-    pub(super) counts: Counts,
-    /// Why the device takes no more writes; set once.
+    pub(super) counts: DeviceCounters,
+    /// The reason why the device no longer accepts writes.
     failed: OnceLock<String>,
     allocation: Mutex<Allocation>,
     pub(super) lock: Mutex<Option<File>>,
 }
 
-/// What happened since the device was opened.
+/// Counters since the device was opened.
 #[derive(Debug, Default)]
-pub(super) struct Counts {
+pub(super) struct DeviceCounters {
     pub(super) writes: AtomicU64,
     pub(super) deletions: AtomicU64,
     pub(super) bytes_written: AtomicU64,
@@ -47,9 +47,9 @@ pub(super) struct Counts {
     pub(super) corrupt: AtomicU64,
 }
 
-/// The parts of [`Shared`] that differ from device to device.
+/// The arguments of [`DeviceContext::new`].
 #[derive(Debug)]
-pub(super) struct Parts {
+pub(super) struct DeviceParts {
     pub(super) folder: PathBuf,
     pub(super) identity: DeviceIdentity,
     pub(super) files: Arc<dyn DeviceFiles>,
@@ -60,9 +60,9 @@ pub(super) struct Parts {
     pub(super) lock: File,
 }
 
-impl Shared {
-    pub(super) fn new(parts: Parts) -> Self {
-        let Parts { folder, identity, files, reserve, segments, index, events, lock } = parts;
+impl DeviceContext {
+    pub(super) fn new(parts: DeviceParts) -> Self {
+        let DeviceParts { folder, identity, files, reserve, segments, index, events, lock } = parts;
         Self {
             folder,
             identity,
@@ -71,14 +71,14 @@ impl Shared {
             segments,
             index,
             events,
-            counts: Counts::default(),
+            counts: DeviceCounters::default(),
             failed: OnceLock::new(),
             allocation: Mutex::default(),
             lock: Mutex::new(Some(lock)),
         }
     }
 
-    /// Adds to a count and to the metric of the same meaning.
+    /// Increments a counter and its corresponding metric.
     pub(super) fn count(&self, count: &AtomicU64, metric: &'static str, amount: u64) {
         if amount > 0 {
             count.fetch_add(amount, Ordering::Relaxed);
@@ -86,20 +86,22 @@ impl Shared {
         }
     }
 
-    /// What the device's files took when it was last measured.
+    /// Returns the latest measurement of disk usage.
     pub(super) fn allocation(&self) -> MutexGuard<'_, Allocation> {
         self.allocation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Measures what the device's files take.
+    /// Updates the measurement of disk usage.
     pub(super) fn measure_allocation(&self) -> io::Result<()> {
         let measured = Allocation::measure(self)?;
         *self.allocation() = measured;
         Ok(())
     }
 
-    /// Makes the index durable, unless the disk is so full that it could fail: then the next start reads more of the
-    /// segments. A flush that fails would take the device out, though it can be read and emptied.
+    /// Flushes the index, unless the disk is nearly full.
+    ///
+    /// Skipping the flush only lengthens the scan at the next start, whereas a failed flush would
+    /// fail a device that can still serve reads and deletions.
     pub(super) fn flush_index(&self) -> Result<(), IndexError> {
         let has_room =
             self.files.space(&self.folder).is_ok_and(|space| space.free_bytes >= FLUSH_BYTES_FREE);
@@ -116,12 +118,12 @@ impl Shared {
         });
     }
 
-    /// Why the device takes no more writes, if it doesn't.
+    /// Returns the reason why the device has failed, if it has.
     pub(super) fn failure(&self) -> Option<&str> {
         self.failed.get().map(String::as_str)
     }
 
-    /// Takes the device out. Only the first reason counts.
+    /// Marks the device as failed. Only the first reason is kept.
     pub(super) fn fail(&self, reason: &str) {
         if self.failed.set(reason.to_owned()).is_ok() {
             self.events.send(DeviceEvent::Failed {
@@ -131,15 +133,19 @@ impl Shared {
         }
     }
 
-    /// Takes the device out because its index failed; the next start makes it anew.
+    /// Marks the device as failed, and its index to be rebuilt at the next start.
     pub(super) fn fail_index(&self, reason: &str) {
         if let Err(error) = recovery::mark_for_rebuild(&self.folder) {
-            tracing::warn!(folder = %self.folder.display(), %error, "the index can't be marked for rebuilding");
+            tracing::warn!(
+                folder = %self.folder.display(),
+                %error,
+                "the index can't be marked for rebuilding"
+            );
         }
         self.fail(reason);
     }
 
-    /// Lets another process have the folder.
+    /// Releases the folder lock.
     pub(super) fn unlock(&self) {
         self.lock.lock().unwrap_or_else(PoisonError::into_inner).take();
     }

@@ -1,4 +1,4 @@
-//! Tests of the device store as a whole, on real files, with faults put in below it.
+//! Tests of the whole device store, on real files with injected faults.
 
 mod compaction;
 mod device;
@@ -25,14 +25,14 @@ use tokio::sync::mpsc;
 use super::*;
 use faults::FaultyFiles;
 
-/// A device in a folder that goes with the test.
-struct Bench {
+/// A device in a temporary folder.
+struct TestDevice {
     folder: tempfile::TempDir,
     files: FaultyFiles,
     indexes: MemoryIndexes,
     events: mpsc::Receiver<DeviceEvent>,
     event_sender: mpsc::Sender<DeviceEvent>,
-    /// Long in most tests, so that segments stay where a test looks for them.
+    /// Long by default, so that compaction does not move records during a test.
     compaction_interval: Duration,
 }
 
@@ -40,7 +40,7 @@ fn identity() -> DeviceIdentity {
     DeviceIdentity { cluster: ClusterId([7; 16]), node: NodeId(1), device: DeviceId(12) }
 }
 
-impl Bench {
+impl TestDevice {
     fn new() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let (event_sender, events) = mpsc::channel(10_000);
@@ -87,7 +87,7 @@ impl Bench {
         paths
     }
 
-    /// The only segment of a class.
+    /// Returns the path of the only segment of a class.
     fn segment_path(&self, class: &str) -> PathBuf {
         let is_class = |path: &PathBuf| {
             path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(class))
@@ -103,7 +103,7 @@ impl Bench {
 }
 
 impl DeviceStore {
-    /// Ends the threads without a last word to the index, as a crash does.
+    /// Simulates a crash by stopping the threads without flushing the index.
     async fn crash(self) {
         self.end().await;
     }
@@ -113,7 +113,7 @@ fn pg(index: u32) -> PgId {
     PgId { pool: PoolId(3), index }
 }
 
-/// The key of the test's shard of that number.
+/// Returns the key of test shard `number`.
 fn key(number: u64) -> ShardKey {
     let [low, ..] = number.to_le_bytes();
     ShardKey {
@@ -122,7 +122,7 @@ fn key(number: u64) -> ShardKey {
     }
 }
 
-/// The test's shard of that number; its bytes follow from number and length.
+/// Returns test shard `number` with a deterministic payload.
 fn shard(number: u64, length: u32) -> ShardRecord {
     let header = ShardHeader {
         datasource: DatasourceId(5),

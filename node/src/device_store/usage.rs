@@ -1,40 +1,40 @@
-//! How a device is and what it did.
+//! The state and statistics of a device.
 
 use std::io;
 use std::sync::atomic::Ordering;
 
-use super::shared::Shared;
+use super::shared::DeviceContext;
 
-/// What a device takes.
+/// The operations that a device accepts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeviceState {
-    /// Reads and writes.
+    /// The device accepts reads and writes.
     Running,
-    /// Reads and deletions: only the reserve is left.
+    /// Only the reserve is left. The device accepts reads and deletions.
     Full,
-    /// Reads only, for this reason, until the process starts again.
+    /// The device failed for this reason and is read-only until the process restarts.
     Failed(String),
 }
 
-/// How a device is. Counts are since it was opened.
+/// The state and statistics of a device. Operation counters start at zero when it is opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceUsage {
-    /// What it takes.
+    /// The operations that the device currently accepts.
     pub state: DeviceState,
     /// Size of its file system.
     pub total_bytes: u64,
     /// Free bytes of its file system, the reserve included.
     pub free_bytes: u64,
-    /// What the device's files take, as `du` says; measured every few seconds.
+    /// The disk usage as `du` reports it, measured every few seconds.
     pub allocated_bytes: u64,
     /// Payload bytes of the shards it holds.
     pub live_bytes: u64,
-    /// What deleted shards still take: the part of `allocated_bytes` that compaction can free. The rest of it, beyond
-    /// `live_bytes`, is headers and the index.
+    /// The part of `allocated_bytes` that deleted shards use and compaction can free. The remainder
+    /// consists of `live_bytes`, headers and the index.
     pub reclaimable_bytes: u64,
-    /// Shards it holds.
+    /// The number of stored shards.
     pub records: u64,
-    /// Segment files.
+    /// The number of segment files.
     pub segments: u64,
     /// Shards written.
     pub writes: u64,
@@ -42,16 +42,16 @@ pub struct DeviceUsage {
     pub deletions: u64,
     /// Record bytes written.
     pub bytes_written: u64,
-    /// Calls of fdatasync.
+    /// The number of fdatasync calls.
     pub fsyncs: u64,
-    /// Blocks read whose checksum was right.
+    /// Blocks that were read and passed their checksum.
     pub blocks_read: u64,
-    /// Records found bad.
+    /// Corrupt records found.
     pub corrupt: u64,
 }
 
-/// Reads how the device is now.
-pub(super) fn measure(shared: &Shared) -> io::Result<DeviceUsage> {
+/// Returns the device's current state and statistics.
+pub(super) fn measure(shared: &DeviceContext) -> io::Result<DeviceUsage> {
     let space = shared.files.space(&shared.folder)?;
     let state = match shared.failure() {
         Some(reason) => DeviceState::Failed(reason.to_owned()),

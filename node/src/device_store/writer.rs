@@ -1,7 +1,8 @@
-//! The one thread that writes: takes what waits, writes it, one fdatasync, index, answers.
+//! The writer thread. It collects queued requests into a batch, writes and syncs the batch, updates
+//! the index, and replies.
 //!
-//! **Nothing is acknowledged before it is durable, and nothing after a write or sync that failed.** A failure takes the
-//! device out; what was in flight then is unknown, and so are its answers.
+//! **Nothing is acknowledged before it is durable, or after a write or sync has failed.** Such an
+//! error fails the device, and the outcome of the requests in flight is unknown.
 
 mod relocation;
 
@@ -13,7 +14,7 @@ use skep_placement::ids::{Epoch, PgId};
 use tokio::sync::mpsc;
 
 use super::appender::{AppendError, Appender, is_full};
-use super::batch::{Batch, Waiting};
+use super::batch::{PendingReply, WriterBatch};
 use super::errors::{ChangeError, PutError};
 use super::fences::Fences;
 use super::index::{IndexChange, IndexEntry};
@@ -22,65 +23,65 @@ use super::metrics;
 use super::options::DeviceOptions;
 use super::reader::read_entry;
 use super::record::encode_table;
-use super::requests::WriteRequest;
+use super::requests::WriterRequest;
 use super::shard::{ShardHeader, ShardKey, ShardRecord};
-use super::shared::Shared;
+use super::shared::DeviceContext;
 
-/// Ends the writing on this device.
+/// An error that stops all writes to this device.
 enum Fatal {
     Device(String),
     Index(String),
 }
 
-/// Why a put wasn't staged.
-enum PutStop {
+/// An error from staging a put.
+enum StagePutError {
     Refused(PutError),
     Fatal(Fatal),
 }
 
-/// Why a tombstone or a copy wasn't staged.
-enum DeleteStop {
+/// An error from staging a tombstone or a compaction step.
+enum StageChangeError {
     Full,
     Fatal(Fatal),
 }
 
-impl From<AppendError> for PutStop {
+impl From<AppendError> for StagePutError {
     fn from(error: AppendError) -> Self {
         match error {
-            AppendError::Full => PutStop::Refused(PutError::Full),
+            AppendError::Full => StagePutError::Refused(PutError::Full),
             AppendError::Io(error) => {
-                PutStop::Fatal(Fatal::Device(format!("a write failed: {error}")))
+                StagePutError::Fatal(Fatal::Device(format!("a write failed: {error}")))
             }
         }
     }
 }
 
-impl From<AppendError> for DeleteStop {
+impl From<AppendError> for StageChangeError {
     fn from(error: AppendError) -> Self {
         match error {
-            AppendError::Full => DeleteStop::Full,
+            AppendError::Full => StageChangeError::Full,
             AppendError::Io(error) => {
-                DeleteStop::Fatal(Fatal::Device(format!("a write failed: {error}")))
+                StageChangeError::Fatal(Fatal::Device(format!("a write failed: {error}")))
             }
         }
     }
 }
 
 pub(super) struct Writer {
-    shared: Arc<Shared>,
+    shared: Arc<DeviceContext>,
     appender: Appender,
     fences: Fences,
     index_flush_bytes: u64,
     unflushed_bytes: u64,
-    /// A request about a shard of the batch before it.
-    carried: Option<WriteRequest>,
+    /// A request that conflicted with the previous batch and starts the next one.
+    carried: Option<WriterRequest>,
     /// Bytes that the batch may still write.
     available: u64,
 }
 
 impl Writer {
     pub(super) fn new(
-        shared: Arc<Shared>,
+        shared: Arc<DeviceContext>,
         appender: Appender,
         fences: Fences,
         options: &DeviceOptions,
@@ -96,14 +97,15 @@ impl Writer {
         }
     }
 
-    /// Works until the store is closed, or dropped: then what waits is lost, as it would be in a crash.
-    pub(super) fn run(mut self, mut queue: mpsc::Receiver<WriteRequest>) {
+    /// Runs until the store is closed or dropped. Dropping skips the final index flush, like a
+    /// crash.
+    pub(super) fn run(mut self, mut queue: mpsc::Receiver<WriterRequest>) {
         loop {
             let Some(first) = self.carried.take().or_else(|| queue.blocking_recv()) else { return };
             let requests = self.collect(first, &mut queue);
-            let mut batch = Batch::default();
+            let mut batch = WriterBatch::default();
             if let Err(fatal) = self.work(requests, &mut batch) {
-                self.take_out(&fatal);
+                self.fail_device(&fatal);
                 let reason = self.shared.failure().unwrap_or_default().to_owned();
                 batch.waiting.drain(..).for_each(|waiting| waiting.fail(&reason));
             }
@@ -113,19 +115,19 @@ impl Writer {
         }
     }
 
-    /// What waits now, up to the limits of a batch, and at most one request a shard.
+    /// Collects queued requests up to the batch limits, with at most one request per shard.
     fn collect(
         &mut self,
-        first: WriteRequest,
-        queue: &mut mpsc::Receiver<WriteRequest>,
-    ) -> Vec<WriteRequest> {
+        first: WriterRequest,
+        queue: &mut mpsc::Receiver<WriterRequest>,
+    ) -> Vec<WriterRequest> {
         let mut touched: BTreeSet<ShardKey> = first.key().into_iter().collect();
         let mut bytes = first.bytes();
-        let is_alone = first.is_alone();
+        let needs_own_batch = first.needs_own_batch();
         let mut requests = vec![first];
-        while !is_alone && requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX {
+        while !needs_own_batch && requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX {
             let Ok(request) = queue.try_recv() else { break };
-            if request.is_alone() || request.key().is_some_and(|key| !touched.insert(key)) {
+            if request.needs_own_batch() || request.key().is_some_and(|key| !touched.insert(key)) {
                 self.carried = Some(request);
                 break;
             }
@@ -135,9 +137,9 @@ impl Writer {
         requests
     }
 
-    fn work(&mut self, requests: Vec<WriteRequest>, batch: &mut Batch) -> Result<(), Fatal> {
+    fn work(&mut self, requests: Vec<WriterRequest>, batch: &mut WriterBatch) -> Result<(), Fatal> {
         let has_fence =
-            requests.iter().any(|request| matches!(request, WriteRequest::Fence { .. }));
+            requests.iter().any(|request| matches!(request, WriterRequest::Fence { .. }));
         let fences_before = has_fence.then(|| self.fences.clone());
         self.measure_space()?;
         let mut stopped = None;
@@ -145,8 +147,9 @@ impl Writer {
             if let Some(reason) = self.shared.failure() {
                 refuse(request, reason, batch);
             } else if let Err(fatal) = self.stage(request, batch) {
-                // The requests behind it are refused with this reason.
-                self.take_out(&fatal);
+                // Fail the device now, so that the remaining requests are rejected with this
+                // reason.
+                self.fail_device(&fatal);
                 stopped = Some(fatal);
             }
         }
@@ -167,11 +170,11 @@ impl Writer {
         fail::fail_point!(super::failpoints::BEFORE_ACKNOWLEDGE);
         self.shared.count(&self.shared.counts.writes, metrics::SHARDS_WRITTEN, batch.written);
         self.shared.count(&self.shared.counts.deletions, metrics::SHARDS_DELETED, batch.deleted);
-        batch.waiting.drain(..).for_each(Waiting::acknowledge);
+        batch.waiting.drain(..).for_each(PendingReply::acknowledge);
         Ok(())
     }
 
-    /// How much may be written before only the reserve is left.
+    /// Updates the number of bytes that can be written without using the reserve.
     fn measure_space(&mut self) -> Result<(), Fatal> {
         if self.shared.failure().is_some() {
             return Ok(());
@@ -183,65 +186,69 @@ impl Writer {
         Ok(())
     }
 
-    fn stage(&mut self, request: WriteRequest, batch: &mut Batch) -> Result<(), Fatal> {
+    fn stage(&mut self, request: WriterRequest, batch: &mut WriterBatch) -> Result<(), Fatal> {
         match request {
-            WriteRequest::Put { record, answer } => match self.stage_put(&record, batch) {
-                Ok(()) => batch.waiting.push(Waiting::Put(answer)),
-                Err(PutStop::Refused(error)) => drop(answer.send(Err(error))),
-                Err(PutStop::Fatal(fatal)) => {
-                    batch.waiting.push(Waiting::Put(answer));
+            WriterRequest::Put { record, answer } => match self.stage_put(&record, batch) {
+                Ok(()) => batch.waiting.push(PendingReply::Put(answer)),
+                Err(StagePutError::Refused(error)) => drop(answer.send(Err(error))),
+                Err(StagePutError::Fatal(fatal)) => {
+                    batch.waiting.push(PendingReply::Put(answer));
                     return Err(fatal);
                 }
             },
-            WriteRequest::Delete { key, answer } => match self.stage_delete(key, batch) {
-                Ok(was_there) => batch.waiting.push(Waiting::Delete(answer, was_there)),
-                Err(DeleteStop::Full) => drop(answer.send(Err(ChangeError::Full))),
-                Err(DeleteStop::Fatal(fatal)) => {
-                    batch.waiting.push(Waiting::Delete(answer, false));
+            WriterRequest::Delete { key, answer } => match self.stage_delete(key, batch) {
+                Ok(was_there) => batch.waiting.push(PendingReply::Delete(answer, was_there)),
+                Err(StageChangeError::Full) => drop(answer.send(Err(ChangeError::Full))),
+                Err(StageChangeError::Fatal(fatal)) => {
+                    batch.waiting.push(PendingReply::Delete(answer, false));
                     return Err(fatal);
                 }
             },
-            WriteRequest::Fence { pg, epoch, answer } => {
+            WriterRequest::Fence { pg, epoch, answer } => {
                 let in_force = self.stage_fence(pg, epoch, batch);
-                batch.waiting.push(Waiting::Fence(answer, in_force));
+                batch.waiting.push(PendingReply::Fence(answer, in_force));
             }
-            WriteRequest::Compact { step, answer } => match self.compact(step, batch) {
-                Ok(is_done) => batch.waiting.push(Waiting::Compact(answer, is_done)),
-                Err(DeleteStop::Full) => drop(answer.send(Err(ChangeError::Full))),
-                Err(DeleteStop::Fatal(fatal)) => {
-                    batch.waiting.push(Waiting::Compact(answer, false));
+            WriterRequest::Compact { step, answer } => match self.compact(step, batch) {
+                Ok(is_done) => batch.waiting.push(PendingReply::Compact(answer, is_done)),
+                Err(StageChangeError::Full) => drop(answer.send(Err(ChangeError::Full))),
+                Err(StageChangeError::Fatal(fatal)) => {
+                    batch.waiting.push(PendingReply::Compact(answer, false));
                     return Err(fatal);
                 }
             },
-            WriteRequest::Close { answer } => {
+            WriterRequest::Close { answer } => {
                 batch.is_last = true;
-                batch.waiting.push(Waiting::Close(answer));
+                batch.waiting.push(PendingReply::Close(answer));
             }
         }
         Ok(())
     }
 
-    fn stage_put(&mut self, record: &ShardRecord, batch: &mut Batch) -> Result<(), PutStop> {
-        check(record).map_err(PutStop::Refused)?;
+    fn stage_put(
+        &mut self,
+        record: &ShardRecord,
+        batch: &mut WriterBatch,
+    ) -> Result<(), StagePutError> {
+        check(record).map_err(StagePutError::Refused)?;
         let current = self.fences.lowest(record.header.pg);
         if record.header.epoch < current {
-            return Err(PutStop::Refused(PutError::StaleEpoch { current }));
+            return Err(StagePutError::Refused(PutError::StaleEpoch { current }));
         }
         let key = record.header.key();
         let known = self
             .shared
             .index
             .get(key)
-            .map_err(|error| PutStop::Fatal(Fatal::Index(error.to_string())))?;
+            .map_err(|error| StagePutError::Fatal(Fatal::Index(error.to_string())))?;
         let replaced = match known {
-            Some(known) if self.is_stored(&known, record).map_err(PutStop::Refused)? => {
+            Some(known) if self.is_stored(&known, record).map_err(StagePutError::Refused)? => {
                 return Ok(());
             }
             known => known,
         };
         let length = record.payload.len() as u64;
         if self.available < length {
-            return Err(PutStop::Refused(PutError::Full));
+            return Err(StagePutError::Refused(PutError::Full));
         }
         let entry = self.appender.append_shard(record)?;
         self.available -= length;
@@ -255,7 +262,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether the shard is stored already, with right bytes. What is stored and damaged is to be replaced.
+    /// Returns whether the shard is already stored intact. A damaged copy must be replaced.
     fn is_stored(&self, known: &IndexEntry, record: &ShardRecord) -> Result<bool, PutError> {
         let table_checksum = crc32c::crc32c(&encode_table(&record.checksums));
         if !same_content(&known.header, &record.header) || known.table_checksum != table_checksum {
@@ -269,12 +276,16 @@ impl Writer {
         }
     }
 
-    fn stage_delete(&mut self, key: ShardKey, batch: &mut Batch) -> Result<bool, DeleteStop> {
+    fn stage_delete(
+        &mut self,
+        key: ShardKey,
+        batch: &mut WriterBatch,
+    ) -> Result<bool, StageChangeError> {
         let known = self
             .shared
             .index
             .get(key)
-            .map_err(|error| DeleteStop::Fatal(Fatal::Index(error.to_string())))?;
+            .map_err(|error| StageChangeError::Fatal(Fatal::Index(error.to_string())))?;
         let Some(entry) = known else { return Ok(false) };
         self.appender.append_tombstone(&entry)?;
         batch.changes.push(IndexChange::Remove(entry));
@@ -283,20 +294,22 @@ impl Writer {
         Ok(true)
     }
 
-    fn stage_fence(&mut self, pg: PgId, epoch: Epoch, batch: &mut Batch) -> Epoch {
+    fn stage_fence(&mut self, pg: PgId, epoch: Epoch, batch: &mut WriterBatch) -> Epoch {
         let (in_force, is_raised) = self.fences.raise(pg, epoch);
         batch.is_fenced |= is_raised;
         in_force
     }
 
-    fn write_fences(&mut self, before: Fences, batch: &mut Batch) -> Result<(), Fatal> {
+    fn write_fences(&mut self, before: Fences, batch: &mut WriterBatch) -> Result<(), Fatal> {
         match self.fences.write(&self.shared.folder) {
             Ok(()) => Ok(()),
             Err(error) if is_full(&error) => {
                 self.fences = before;
                 for waiting in std::mem::take(&mut batch.waiting) {
                     match waiting {
-                        Waiting::Fence(answer, _epoch) => drop(answer.send(Err(ChangeError::Full))),
+                        PendingReply::Fence(answer, _epoch) => {
+                            drop(answer.send(Err(ChangeError::Full)));
+                        }
                         other => batch.waiting.push(other),
                     }
                 }
@@ -306,8 +319,11 @@ impl Writer {
         }
     }
 
-    /// Makes the batch visible, frees what it deleted, and says that the index is complete up to here.
-    fn index_batch(&mut self, batch: &mut Batch) -> Result<(), Fatal> {
+    /// Makes the batch visible in the index, frees deleted payloads, and advances the index
+    /// positions.
+    fn index_batch(&mut self, batch: &mut WriterBatch) -> Result<(), Fatal> {
+        assert!(self.appender.is_synced(), "records must be durable before they are indexed");
+        assert!(batch.frees_only_removed(), "a payload must leave the index before it is freed");
         let failed = |error: super::errors::IndexError| Fatal::Index(error.to_string());
         fail::fail_point!(super::failpoints::BEFORE_INDEX);
         let index = &self.shared.index;
@@ -319,8 +335,8 @@ impl Writer {
                 index.commit(&batch.changes, Some(positions)).map_err(failed)?;
             }
         } else {
-            // Gone from the index before the payload goes, so that no reader takes it for damaged; and behind the
-            // positions until it is gone, so that recovery frees it if we don't come to it.
+            // Remove the entries before punching, so that readers do not mistake the holes for
+            // damage. Advance the positions last, so that recovery repeats the punch after a crash.
             index.commit(&batch.changes, None).map_err(failed)?;
             fail::fail_point!(super::failpoints::DELETE);
             let refused = batch
@@ -347,7 +363,7 @@ impl Writer {
         self.shared.count(&self.shared.counts.fsyncs, metrics::FSYNCS, syncs);
     }
 
-    fn take_out(&self, fatal: &Fatal) {
+    fn fail_device(&self, fatal: &Fatal) {
         match fatal {
             Fatal::Device(reason) => self.shared.fail(reason),
             Fatal::Index(reason) => self.shared.fail_index(reason),
@@ -355,32 +371,32 @@ impl Writer {
     }
 }
 
-/// Answers a request that comes when the device is out. Closing works all the same.
-fn refuse(request: WriteRequest, reason: &str, batch: &mut Batch) {
+/// Rejects a request because the device has failed. A close request still stops the thread.
+fn refuse(request: WriterRequest, reason: &str, batch: &mut WriterBatch) {
     let reason = reason.to_owned();
     match request {
-        WriteRequest::Put { answer, .. } => drop(answer.send(Err(PutError::Failed { reason }))),
-        WriteRequest::Delete { answer, .. } | WriteRequest::Compact { answer, .. } => {
+        WriterRequest::Put { answer, .. } => drop(answer.send(Err(PutError::Failed { reason }))),
+        WriterRequest::Delete { answer, .. } | WriterRequest::Compact { answer, .. } => {
             drop(answer.send(Err(ChangeError::Failed { reason })));
         }
-        WriteRequest::Fence { answer, .. } => {
-            drop(answer.send(Err(ChangeError::Failed { reason })))
+        WriterRequest::Fence { answer, .. } => {
+            drop(answer.send(Err(ChangeError::Failed { reason })));
         }
-        WriteRequest::Close { answer } => {
+        WriterRequest::Close { answer } => {
             batch.is_last = true;
             drop(answer.send(Err(ChangeError::Failed { reason })));
         }
     }
 }
 
-/// Whether a second write describes the same stored thing. Group and epoch may differ: a write refused with a
-/// stale epoch is sent again under the same write id.
+/// Returns whether two headers describe the same shard. Group and epoch may differ, because a write
+/// rejected for a stale epoch is resent with the same instance id.
 fn same_content(stored: &ShardHeader, sent: &ShardHeader) -> bool {
     let group_of_sent = ShardHeader { pg: sent.pg, epoch: sent.epoch, ..*stored };
     group_of_sent == *sent
 }
 
-/// Whether a record is one that can be stored, and arrived as it was sent.
+/// Validates the header, lengths and checksums of an incoming shard.
 fn check(record: &ShardRecord) -> Result<(), PutError> {
     if let Some(fault) = record.header.fault() {
         return Err(PutError::Header(fault));

@@ -1,4 +1,5 @@
-//! The joiner's side: asks one node of the cluster after another, then writes down what it was given, the identity last.
+//! The client side of a join. It tries each node in the token in turn, then stores the reply,
+//! writing the identity file last.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,13 +28,13 @@ use crate::tls::{NodeCredentials, PeerName, TlsError};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why the node did not enter.
+/// An error while joining a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     /// The data folder cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// A key or certificate cannot be made or read.
+    /// A key or certificate cannot be created or read.
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The master key cannot be written.
@@ -42,14 +43,18 @@ pub enum JoinError {
     /// A file cannot be written.
     #[error(transparent)]
     File(#[from] FileError),
-    /// The cluster said no.
-    #[error("the cluster refused: {0}")]
+    /// The cluster rejected the request.
+    #[error("the cluster refused the join: {0}")]
     Refused(String),
-    /// No node of the token answered.
-    #[error("no node of the cluster could be asked (the same token may be tried again while it lives):{}", list(.0))]
+    /// None of the token's addresses responded.
+    #[error(
+        "cannot reach any node of the cluster (you can retry with the same token until it \
+         expires):{}",
+        list(.0)
+    )]
     NoneAnswered(Vec<String>),
-    /// What was answered does not fit the token; the sender is not trusted.
-    #[error("the answer does not fit the token: {0}")]
+    /// The reply does not match the token, so its sender is not trusted.
+    #[error("the cluster's reply does not match the token: {0}")]
     Answer(&'static str),
 }
 
@@ -57,10 +62,10 @@ fn list(reasons: &[String]) -> String {
     reasons.iter().map(|reason| format!("\n  {reason}")).collect()
 }
 
-/// Enters the cluster of the token with the node that the configuration describes. A node that has entered it before stays what it is.
+/// Joins the configured node to the token's cluster. Does nothing if it has already joined.
 ///
 /// # Errors
-/// [`JoinError`]; the same call with the same token may be repeated.
+/// [`JoinError`]. The call can be retried with the same token.
 pub async fn join(config: &Config, token: &JoinToken) -> Result<NodeIdentity, JoinError> {
     let folder = DataFolder::lock(&config.node.data_dir)?;
     if let Some(found) = folder
@@ -82,12 +87,12 @@ pub async fn join(config: &Config, token: &JoinToken) -> Result<NodeIdentity, Jo
         certificate_request: certificate_request(&key)?.into(),
     };
     let reply = ask(token, &request).await?;
-    write_down(config, &folder, token, &reply, Zeroizing::new(key.serialize_der()))
+    store_reply(config, &folder, token, &reply, Zeroizing::new(key.serialize_der()))
 }
 
-/// How others reach a listener.
-pub fn advertised(said: Option<&String>, listen: std::net::SocketAddr) -> String {
-    said.cloned().unwrap_or_else(|| listen.to_string())
+/// Returns the configured advertised address, or else the listen address.
+pub fn advertised(configured: Option<&String>, listen: std::net::SocketAddr) -> String {
+    configured.cloned().unwrap_or_else(|| listen.to_string())
 }
 
 async fn ask(token: &JoinToken, request: &JoinRequest) -> Result<JoinReply, JoinError> {
@@ -99,14 +104,14 @@ async fn ask(token: &JoinToken, request: &JoinRequest) -> Result<JoinReply, Join
             Ok(Err(status)) if is_refusal(&status) => {
                 return Err(JoinError::Refused(status.message().to_owned()));
             }
-            Ok(Err(status)) => reasons.push(format!("{address}: {}", sentence(&status))),
+            Ok(Err(status)) => reasons.push(format!("{address}: {}", root_cause(&status))),
             Err(_elapsed) => reasons.push(format!("{address}: no answer within {CALL_TIMEOUT:?}")),
         }
     }
     Err(JoinError::NoneAnswered(reasons))
 }
 
-/// What another node would say too.
+/// Returns true for a definitive rejection, which any other node would repeat.
 fn is_refusal(status: &Status) -> bool {
     matches!(
         status.code(),
@@ -117,8 +122,8 @@ fn is_refusal(status: &Status) -> bool {
     )
 }
 
-/// A status with its innermost cause, which names what failed.
-pub(crate) fn sentence(status: &Status) -> String {
+/// Returns the message of a status's root cause.
+pub(crate) fn root_cause(status: &Status) -> String {
     let mut cause: Option<&dyn std::error::Error> = std::error::Error::source(status);
     let mut text = status.message().to_owned();
     while let Some(error) = cause {
@@ -142,8 +147,8 @@ fn channel(token: &JoinToken, address: &str) -> Result<Channel, TlsError> {
     Ok(endpoint().connect_with_connector_lazy(connector))
 }
 
-/// Checks the answer against the token and writes it down.
-fn write_down(
+/// Verifies the reply against the token and stores it.
+fn store_reply(
     config: &Config,
     folder: &DataFolder,
     token: &JoinToken,
@@ -151,13 +156,13 @@ fn write_down(
     key: Zeroizing<Vec<u8>>,
 ) -> Result<NodeIdentity, JoinError> {
     let cluster = ClusterId::try_from(reply.cluster.as_ref())
-        .map_err(|_no_id| JoinError::Answer("it names no cluster"))?;
+        .map_err(|_no_id| JoinError::Answer("it has no cluster id"))?;
     if cluster != token.cluster {
-        return Err(JoinError::Answer("it is of another cluster"));
+        return Err(JoinError::Answer("it comes from a different cluster"));
     }
     let authority = CertificateDer::from(reply.authority_certificate.to_vec());
     if fingerprint(&authority) != token.authority_sha256 {
-        return Err(JoinError::Answer("its authority is not the pinned one"));
+        return Err(JoinError::Answer("its certificate authority is not the pinned one"));
     }
     let node = NodeId(reply.node);
     let credentials = NodeCredentials {
@@ -166,7 +171,7 @@ fn write_down(
         key,
     };
     if credentials.name()? != (PeerName { cluster, node }) {
-        return Err(JoinError::Answer("its certificate names another node"));
+        return Err(JoinError::Answer("its certificate is for a different node"));
     }
     crate::tls::NodeTls::new(&credentials)?;
     store(&config.node.master_key_file, &MasterKey::from_bytes(cluster, &reply.master_key)?)?;

@@ -1,16 +1,16 @@
-//! The cluster's side: any node takes a joiner in. It proposes the node, places it in the system group, signs its certificate and hands it the
-//! master key.
+//! The server side of a join, which every node offers. It registers the new node, adds it to the
+//! system group, signs its certificate and sends it the master key.
 
 use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use skep_metadata::store::StateError;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{GroupId, NodeId};
 use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::handle::Metadata;
-use skep_raft::store::StateError;
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1 as meta;
 use time::OffsetDateTime;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -25,12 +25,12 @@ use crate::tls::{Authority, PeerName, TlsError};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 const TEXT_BYTES_MAX: usize = 255;
-/// Anybody may send a request to join, so it is small.
+/// The size limit of a join request. It is small because the sender is not yet authenticated.
 const REQUEST_BYTES_MAX: usize = 16 << 10;
-/// A token's `used_by` when it was withdrawn.
+/// The `used_by` value of a revoked token.
 const WITHDRAWN: u64 = u64::MAX;
 
-/// Takes nodes in.
+/// The gRPC service that admits new nodes.
 #[derive(Clone)]
 pub struct JoinService {
     metadata: Metadata,
@@ -43,24 +43,24 @@ impl fmt::Debug for JoinService {
     }
 }
 
-/// Opens the cluster's authority with the master key.
+/// Loads the cluster's certificate authority, decrypting its key with the master key.
 ///
 /// # Errors
-/// A status with a sentence: no cluster, or the key of another.
+/// [`AuthorityError`] if the replica holds no cluster yet, or the key is another cluster's.
 pub fn open_authority(view: &SystemView, master: &MasterKey) -> Result<Authority, AuthorityError> {
     let cluster = view.cluster()?.ok_or(AuthorityError::NoCluster)?;
     let key = master.open(SealPurpose::AuthorityKey, &cluster.ca_key_sealed)?;
     Ok(Authority::from_parts(&cluster.ca_certificate, &key)?)
 }
 
-/// Why the cluster's authority cannot sign here.
+/// An error while loading the cluster's certificate authority.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorityError {
     /// The replica cannot be read.
     #[error(transparent)]
     State(#[from] StateError),
     /// The replica is empty.
-    #[error("this node knows no cluster yet")]
+    #[error("this node has not received the cluster's metadata yet")]
     NoCluster,
     /// The master key is another cluster's.
     #[error(transparent)]
@@ -71,24 +71,24 @@ pub enum AuthorityError {
 }
 
 impl JoinService {
-    /// Takes nodes in by these metadata, handing out this key.
+    /// Creates the service. It sends `master` to every node that it admits.
     pub fn new(metadata: Metadata, master: MasterKey) -> Self {
         Self { metadata, master }
     }
 
-    /// The service as the port offers it.
+    /// Wraps the service in a gRPC server that limits the request size.
     pub fn into_server(self) -> JoinServer<Self> {
         JoinServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
     }
 
-    async fn take_in(&self, request: &JoinRequest) -> Result<JoinReply, Status> {
+    async fn admit(&self, request: &JoinRequest) -> Result<JoinReply, Status> {
         let deadline = Instant::now() + DEADLINE;
         check(request)?;
         let public_key = PublicKeyInfo::of_request(&request.certificate_request)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let token_hash = hash(&request.secret);
         let view = self.metadata.system(deadline).await.map_err(from_query)?;
-        let node = match self.entered_before(&view, token_hash, &public_key)? {
+        let node = match self.check_token(&view, token_hash, &public_key)? {
             Some(node) => node,
             None => {
                 refuse_known_name(&view, &request.name)?;
@@ -96,7 +96,7 @@ impl JoinService {
             }
         };
         let system_raft_id = self.place(node, deadline).await?;
-        // What was just proposed is in the next view.
+        // Read a new view, which includes the commands above.
         let view = self.metadata.system(deadline).await.map_err(from_query)?;
         let authority = open_authority(&view, &self.master)
             .map_err(|error| Status::failed_precondition(error.to_string()))?;
@@ -105,7 +105,13 @@ impl JoinService {
             .issue(name, &public_key, OffsetDateTime::now_utc())
             .map_err(|error| Status::internal(error.to_string()))?;
         let group = view.group(GroupId::SYSTEM).map_err(from_state)?;
-        tracing::info!(%node, name = %request.name, zone = %request.zone, rpc = %request.rpc_address, "a node joins the cluster");
+        tracing::info!(
+            %node,
+            name = %request.name,
+            zone = %request.zone,
+            rpc = %request.rpc_address,
+            "a node is joining the cluster"
+        );
         Ok(JoinReply {
             cluster: Bytes::copy_from_slice(&self.master.cluster().0),
             node: node.0,
@@ -118,8 +124,9 @@ impl JoinService {
         })
     }
 
-    /// The node that this very joiner became before, if its join was interrupted. An unknown, used or ended token is refused here.
-    fn entered_before(
+    /// Validates the token, rejecting one that is unknown, revoked, expired or used by another
+    /// node. If this is a retry of an interrupted join, returns the node id that was assigned then.
+    fn check_token(
         &self,
         view: &SystemView,
         hash: [u8; 32],
@@ -128,7 +135,7 @@ impl JoinService {
         let record = view.join_token(&hash).map_err(from_state)?;
         let record = record.ok_or_else(|| {
             Status::permission_denied(
-                "the cluster does not know this join token; make one with `skep join-token`",
+                "the cluster does not know this join token; create one with `skep join-token`",
             )
         })?;
         if record.used_by == WITHDRAWN {
@@ -136,7 +143,7 @@ impl JoinService {
         }
         if record.expires_at <= System.now_micros() {
             return Err(Status::permission_denied(
-                "the join token has expired; make another with `skep join-token`",
+                "the join token has expired; create a new one with `skep join-token`",
             ));
         }
         if record.used_by == 0 {
@@ -147,7 +154,8 @@ impl JoinService {
         match entered.filter(|entered| entered.public_key_sha256.as_ref() == public_key.sha256()) {
             Some(_same_key) => Ok(Some(node)),
             None => Err(Status::permission_denied(format!(
-                "node {node} has joined with this token, and a token lets one node join; make another with `skep join-token`"
+                "node {node} has already used this token, and a token lets one node join; create \
+                 a new one with `skep join-token`"
             ))),
         }
     }
@@ -177,7 +185,7 @@ impl JoinService {
         Ok(NodeId(done.number))
     }
 
-    /// The node's place in the system group; asked again it is the same.
+    /// Adds the node to the system group as a learner and returns its Raft id. This is idempotent.
     async fn place(&self, node: NodeId, deadline: Instant) -> Result<u64, Status> {
         let place = meta::PlaceMember {
             group: GroupId::SYSTEM.0,
@@ -204,7 +212,7 @@ impl JoinService {
 impl Join for JoinService {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinReply>, Status> {
         let request = request.into_inner();
-        let answered = self.take_in(&request).await;
+        let answered = self.admit(&request).await;
         if let Err(status) = &answered {
             tracing::warn!(name = %request.name, "a node could not join: {}", status.message());
         }
@@ -234,7 +242,11 @@ fn check(request: &JoinRequest) -> Result<(), Status> {
         }
     }
     if request.version != env!("CARGO_PKG_VERSION") {
-        tracing::info!(name = %request.name, version = %request.version, "a node of another version joins");
+        tracing::info!(
+            name = %request.name,
+            version = %request.version,
+            "a node with a different version is joining"
+        );
     }
     Ok(())
 }
@@ -243,7 +255,7 @@ fn refuse_known_name(view: &SystemView, name: &str) -> Result<(), Status> {
     let nodes = view.nodes().map_err(from_state)?;
     match nodes.iter().find(|node| node.name == name && node.state() != meta::NodeState::Removed) {
         Some(node) => Err(Status::already_exists(format!(
-            "node {} is named {name} already: set another node.name",
+            "node {} is already named {name}: choose a different node.name",
             node.id
         ))),
         None => Ok(()),
@@ -269,7 +281,7 @@ fn from_propose(error: ProposeError) -> Status {
     match error {
         ProposeError::Rejected(rejection) => Status::permission_denied(rejection.detail),
         ProposeError::Unknown { why } => Status::unavailable(format!(
-            "it is not known whether the node was taken in ({why}); try again with the same token"
+            "it is not known whether the node was added ({why}); try again with the same token"
         )),
         error => Status::unavailable(error.to_string()),
     }

@@ -1,6 +1,8 @@
-//! The join token: `skep1.` and base64url of JSON with where the cluster is, the fingerprint of its authority, and a secret.
+//! The join token: `skep1.` followed by base64url-encoded JSON with the cluster's addresses, the
+//! fingerprint of its certificate authority, and a secret.
 //!
-//! The cluster keeps only the SHA-256 of the secret. A check sum finds a token that was not copied whole; it protects from nothing else.
+//! The cluster stores only the SHA-256 of the secret. The checksum detects copying mistakes; it
+//! does not protect against tampering.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,19 +19,19 @@ const PREFIX: &str = "skep1.";
 const TEXT_BYTES_MAX: usize = 8192;
 const ADDRESSES_MAX: usize = 16;
 
-/// How long a token lives unless it is said otherwise.
+/// The default lifetime of a token.
 pub const LIFETIME_SECONDS: u64 = 3600;
 
-/// Lets one node enter the cluster, once.
+/// A single-use token that lets one node join the cluster.
 #[derive(Clone, PartialEq, Eq)]
 pub struct JoinToken {
     /// RPC addresses of nodes of the cluster.
     pub addresses: Vec<String>,
     /// SHA-256 of the authority's certificate.
     pub authority_sha256: [u8; 32],
-    /// The cluster.
+    /// The id of the cluster.
     pub cluster: ClusterId,
-    /// What only the token's holder knows.
+    /// The secret that authenticates the token's holder.
     pub secret: Zeroizing<[u8; 32]>,
 }
 
@@ -39,22 +41,23 @@ impl fmt::Debug for JoinToken {
     }
 }
 
-/// A text that is no token.
+/// An error while parsing a join token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidToken {
-    /// Not of this form or version.
+    /// The text is not a token of this version.
     #[error(
-        "this is no join token of this version: it begins with `{PREFIX}`; make one with `skep join-token` on a node of the cluster"
+        "this is not a join token for this version: it must start with `{PREFIX}`; create one \
+         with `skep join-token` on a node of the cluster"
     )]
     Form,
-    /// Not copied whole.
-    #[error("the join token is damaged: copy it whole, it is one line")]
+    /// The token is truncated or altered.
+    #[error("the join token is damaged: copy the complete token, as a single line")]
     Damaged,
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Stored {
+struct TokenPayload {
     addresses: Vec<String>,
     ca_sha256: String,
     cluster: String,
@@ -62,7 +65,7 @@ struct Stored {
     check: String,
 }
 
-impl Stored {
+impl TokenPayload {
     fn check(&self) -> String {
         let Self { addresses, ca_sha256, cluster, secret, .. } = self;
         format!(
@@ -75,17 +78,17 @@ impl Stored {
 }
 
 impl JoinToken {
-    /// What the cluster keeps of the secret.
+    /// Returns the hash of the secret, which is what the cluster stores.
     pub fn hash(&self) -> [u8; 32] {
         hash(self.secret.as_slice())
     }
 
-    /// The token as a line to copy.
+    /// Encodes the token as one line of text.
     ///
     /// # Panics
-    /// Never: the fields are plain.
+    /// Never: strings always serialize.
     pub fn to_text(&self) -> Zeroizing<String> {
-        let mut stored = Stored {
+        let mut stored = TokenPayload {
             addresses: self.addresses.clone(),
             ca_sha256: hex(&self.authority_sha256),
             cluster: self.cluster.to_string(),
@@ -93,12 +96,13 @@ impl JoinToken {
             check: String::new(),
         };
         stored.check = stored.check();
-        let json = Zeroizing::new(serde_json::to_vec(&stored).expect("plain fields are JSON"));
+        let json =
+            Zeroizing::new(serde_json::to_vec(&stored).expect("plain fields always serialize"));
         Zeroizing::new(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(json.as_slice())))
     }
 }
 
-/// What the cluster keeps of a token's secret.
+/// Hashes a token's secret into the form that the cluster stores.
 pub fn hash(secret: &[u8]) -> [u8; 32] {
     sha256(secret)
 }
@@ -116,7 +120,7 @@ impl FromStr for JoinToken {
             .decode(encoded)
             .map(Zeroizing::new)
             .map_err(|_no_base64| InvalidToken::Damaged)?;
-        let stored: Stored =
+        let stored: TokenPayload =
             serde_json::from_slice(&json).map_err(|_no_json| InvalidToken::Damaged)?;
         if stored.check != stored.check()
             || stored.addresses.is_empty()
@@ -163,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_comes_back_as_it_was() {
+    fn a_token_round_trips() {
         let text = token().to_text();
         assert_eq!(text.parse::<JoinToken>().unwrap(), token());
         assert_eq!(format!("  {}\n", text.as_str()).parse::<JoinToken>().unwrap(), token());
@@ -177,8 +181,8 @@ mod tests {
             let mut changed = text.as_bytes().to_vec();
             changed[place] = if changed[place] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).unwrap();
-            assert!(changed.parse::<JoinToken>().is_err(), "changed at {place} and taken");
-            assert!(text[..place].parse::<JoinToken>().is_err(), "cut at {place} and taken");
+            assert!(changed.parse::<JoinToken>().is_err(), "changed at {place} but accepted");
+            assert!(text[..place].parse::<JoinToken>().is_err(), "cut at {place} but accepted");
         }
         assert_eq!("skep2.abc".parse::<JoinToken>(), Err(InvalidToken::Form));
     }
@@ -186,7 +190,10 @@ mod tests {
     #[test]
     fn a_token_of_the_first_version_is_still_read() {
         let json = format!(
-            r#"{{"addresses":["h:1"],"ca_sha256":"{}","cluster":"01010101-0101-0101-0101-010101010101","secret":"{}","check":"{}"}}"#,
+            concat!(
+                r#"{{"addresses":["h:1"],"ca_sha256":"{}","#,
+                r#""cluster":"01010101-0101-0101-0101-010101010101","secret":"{}","check":"{}"}}"#,
+            ),
             "02".repeat(32),
             URL_SAFE_NO_PAD.encode([3; 32]),
             "df1d8f5e",

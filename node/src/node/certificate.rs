@@ -1,6 +1,8 @@
-//! Renews this node's certificate before it ends, by the node's own replica and master key: works also without a quorum.
+//! Renews this node's certificate before it expires. Renewal uses only the local replica and the
+//! master key, so it needs no quorum.
 //!
-//! Invariant: a new certificate is shown only after it is stored; whatever fails, the one before stays in use and it is tried again soon.
+//! Invariant: a new certificate is presented only after it is stored. On any failure the old one
+//! stays in use, and renewal is retried soon.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -18,21 +20,21 @@ use crate::tls::{Authority, NodeCredentials, NodeTls, TlsError, renewal};
 const INTERVAL: Duration = Duration::from_secs(3600);
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
-/// Opens the cluster's authority as it is now.
+/// Loads the cluster's current certificate authority.
 type OpenAuthority = Box<dyn Fn() -> Result<Authority, AuthorityError> + Send + Sync>;
 
-/// Why a certificate that is due was not renewed.
+/// An error while renewing the certificate.
 #[derive(Debug, thiserror::Error)]
 enum RenewalError {
-    /// The authority cannot sign here.
+    /// The certificate authority cannot be loaded.
     #[error(transparent)]
     Authority(#[from] AuthorityError),
-    /// A certificate or key cannot be read, made or written.
+    /// A certificate or key cannot be read, created or written.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }
 
-/// Keeps the certificate of a node new.
+/// The task that renews a node's certificate.
 pub(super) struct Renewal {
     authority: OpenAuthority,
     credentials: NodeCredentials,
@@ -47,25 +49,26 @@ impl fmt::Debug for Renewal {
 }
 
 impl Renewal {
-    /// Renews `credentials`, which lie in the data folder.
+    /// Creates the task for `credentials`, which are stored in `data_folder`.
     pub(super) fn new(
         metadata: Metadata,
         master: MasterKey,
-        (credentials, tls): (NodeCredentials, Arc<NodeTls>),
+        credentials: NodeCredentials,
+        tls: Arc<NodeTls>,
         data_folder: PathBuf,
     ) -> Self {
         let authority = Box::new(move || open_authority(&metadata.system_stale(), &master));
         Self { authority, credentials, tls, data_folder }
     }
 
-    /// Looks every hour.
+    /// Periodically renews the certificate if it is due, until `stop` is cancelled.
     pub(super) async fn run(mut self, stop: CancellationToken) {
         loop {
             let pause = match self.renew_if_due(OffsetDateTime::now_utc()) {
                 Ok(()) => INTERVAL,
                 Err(why) => {
                     tracing::error!(
-                        "the node's certificate could not be renewed: {why}; it is tried again in a minute"
+                        "the node's certificate could not be renewed: {why}; retrying in a minute"
                     );
                     RETRY_PAUSE
                 }
@@ -98,14 +101,14 @@ mod tests {
     use crate::tls::testing::{CLUSTER, authority, credentials, now};
     use time::Duration as Days;
 
-    /// Asked for the authority so often; the first `failing` times there is none.
-    struct Rig {
+    /// A fixture that counts attempts to load the authority. The first `failing` attempts fail.
+    struct RenewalFixture {
         renewal: Renewal,
         asked: Arc<AtomicUsize>,
         folder: tempfile::TempDir,
     }
 
-    fn rig(issued_days_ago: i64, failing: usize) -> Rig {
+    fn rig(issued_days_ago: i64, failing: usize) -> RenewalFixture {
         let authority = authority();
         let credentials = credentials(&authority, CLUSTER, 4, now() - Days::days(issued_days_ago));
         let folder = tempfile::tempdir().unwrap();
@@ -121,10 +124,14 @@ mod tests {
                 _later => Ok(Authority::from_parts(&certificate, &key)?),
             });
         let tls = Arc::new(NodeTls::new(&credentials).unwrap());
-        Rig { renewal: Renewal { authority, credentials, tls, data_folder }, asked, folder }
+        RenewalFixture {
+            renewal: Renewal { authority, credentials, tls, data_folder },
+            asked,
+            folder,
+        }
     }
 
-    impl Rig {
+    impl RenewalFixture {
         fn shown(&self) -> Vec<u8> {
             self.renewal.tls.certificate().to_vec()
         }
@@ -135,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_good_for_long_stays() {
+    fn a_fresh_certificate_is_kept() {
         let mut rig = rig(59, 0);
         let before = rig.shown();
         rig.renewal.renew_if_due(now()).unwrap();
@@ -143,29 +150,29 @@ mod tests {
         assert_eq!(
             rig.asked.load(Ordering::Relaxed),
             0,
-            "the authority's key is not opened in vain"
+            "the authority's key is not decrypted needlessly"
         );
     }
 
     #[test]
-    fn one_that_ends_soon_is_renewed_once() {
+    fn an_expiring_certificate_is_renewed_once() {
         let mut rig = rig(61, 0);
         let (before, name) = (rig.shown(), rig.renewal.credentials.name().unwrap());
         rig.renewal.renew_if_due(now()).unwrap();
         let after = rig.shown();
-        assert_ne!(after, before, "another is shown");
-        assert_eq!(rig.stored(), after, "and stored");
+        assert_ne!(after, before, "a new certificate is presented");
+        assert_eq!(rig.stored(), after, "the new certificate is stored");
         let left = renewal::ends_at(&rig.renewal.tls.certificate()).unwrap() - now();
-        assert!(left > Days::days(80), "it is good for long: {left}");
+        assert!(left > Days::days(80), "too little validity is left: {left}");
         assert_eq!(rig.renewal.credentials.name().unwrap(), name, "it names the same node");
         let stored = NodeCredentials::load(&rig.folder.path().join("node")).unwrap();
-        assert!(NodeTls::new(&stored).is_ok(), "certificate and key fit at the next start");
+        assert!(NodeTls::new(&stored).is_ok(), "certificate and key match at the next start");
         rig.renewal.renew_if_due(now()).unwrap();
-        assert_eq!(rig.shown(), after, "once");
+        assert_eq!(rig.shown(), after, "it is renewed only once");
     }
 
     #[test]
-    fn without_the_authority_the_old_one_stays_and_it_is_tried_again() {
+    fn renewal_is_retried_if_the_authority_is_unavailable() {
         let mut rig = rig(61, 1);
         let before = rig.shown();
         assert!(matches!(
@@ -178,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_stored_is_not_shown() {
+    fn a_certificate_is_not_used_until_it_is_stored() {
         let mut rig = rig(61, 0);
         let before = rig.shown();
         let data_folder = rig.renewal.data_folder.clone();
@@ -192,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_has_ended_is_renewed_too() {
+    fn an_expired_certificate_is_renewed() {
         let mut rig = rig(91, 0);
         let before = rig.shown();
         rig.renewal.renew_if_due(now()).unwrap();

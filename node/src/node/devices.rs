@@ -1,4 +1,5 @@
-//! Opens the node's devices. A new folder is made known to the cluster first, which gives it an id; then it is made into that device, once.
+//! Opens the node's devices. A new folder is first registered with the cluster, which assigns its
+//! id, and is then initialised exactly once.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
@@ -7,15 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rocksdb::Cache;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DeviceId, GroupId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
 use skep_raft::options::{FREE_SPACE_FLOOR_BYTES_MAX, FREE_SPACE_FLOOR_PERCENT};
-use skep_raft::wire::meta::v1 as meta;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use super::{Base, StartError};
+use super::{NodeBase, StartError};
 use crate::config::DeviceConfig;
 use crate::device_folders::{DeviceFolder, DeviceFolders, weigh};
 use crate::device_store::{DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes};
@@ -23,12 +24,12 @@ use crate::form::device_record;
 
 const DEADLINE: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
-/// For blocks of the devices' indexes.
+/// The size of the block cache that the devices' indexes share.
 const INDEX_CACHE_BYTES: usize = 64 << 20;
 const EVENTS_QUEUED: usize = 256;
 
 /// The devices of this node.
-pub(super) struct Opened {
+pub(super) struct OpenedDevices {
     pub(super) stores: BTreeMap<DeviceId, Arc<DeviceStore>>,
     /// Known devices that could not be opened, with the reason.
     pub(super) failed: BTreeMap<DeviceId, String>,
@@ -38,16 +39,23 @@ pub(super) struct Opened {
 
 /// Opens all configured devices.
 ///
-/// **One dead disk costs the node that disk and nothing else**: a device that was in use before and cannot be opened is
-/// reported as failed, as it would be if it had failed a moment after the start. Only a folder that is to become a new
-/// device ends the start, because then the configuration is wrong and nothing is missed yet.
-pub(super) async fn open(base: &Base, metadata: &Metadata) -> Result<Opened, StartError> {
+/// **A dead disk does not take the node down.** A known device that cannot be opened is reported as
+/// failed, just as if it had failed after start-up. Only a failure on a new device aborts start-up,
+/// because that indicates a configuration error and no data is affected.
+pub(super) async fn open(
+    base: &NodeBase,
+    metadata: &Metadata,
+) -> Result<OpenedDevices, StartError> {
     let mut list = DeviceFolders::load(base.folder.path())?;
     let entries = list.of(&base.config.devices)?;
     let (sender, events) = mpsc::channel(EVENTS_QUEUED);
     let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
-    let mut opened =
-        Opened { stores: BTreeMap::new(), failed: BTreeMap::new(), folders: Vec::new(), events };
+    let mut opened = OpenedDevices {
+        stores: BTreeMap::new(),
+        failed: BTreeMap::new(),
+        folders: Vec::new(),
+        events,
+    };
     for (device, entry) in base.config.devices.iter().zip(entries) {
         let id = match entry.device() {
             Some(id) => id,
@@ -74,20 +82,27 @@ pub(super) async fn open(base: &Base, metadata: &Metadata) -> Result<Opened, Sta
                 opened.stores.insert(id, Arc::new(store));
             }
             Err(error) if entry.made => {
-                tracing::error!(device = %id, %error, "the device has failed: the node starts without it");
+                tracing::error!(
+                    device = %id,
+                    %error,
+                    "the device has failed: the node starts without it"
+                );
                 opened.failed.insert(id, error.to_string());
             }
             Err(error) => return Err(error),
         }
         if !entry.made {
-            list.set_made(&device.path)?;
+            list.set_initialised(&device.path)?;
         }
     }
     Ok(opened)
 }
 
-/// Whether files and metadata share a file system. Files then leave twice the space below which the metadata take only what
-/// frees some: otherwise files alone could close the cluster for small files, folders and users.
+/// Returns true if a device shares its file system with the metadata.
+///
+/// Such a device reserves twice the free space below which the metadata accepts only commands that
+/// free space. Otherwise file data alone could block the creation of small files, folders and
+/// users.
 fn shares_file_system(device: &Path, data_folder: &Path) -> bool {
     let number = |path: &Path| {
         path.ancestors().find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())
@@ -106,9 +121,9 @@ async fn open_store(options: DeviceOptions) -> Result<DeviceStore, StartError> {
     })??)
 }
 
-/// Asks the cluster for an id until it answers.
+/// Registers a device and returns its id, retrying until the cluster responds.
 async fn register(
-    base: &Base,
+    base: &NodeBase,
     metadata: &Metadata,
     device: &DeviceConfig,
     entry: &DeviceFolder,
@@ -123,7 +138,7 @@ async fn register(
         what: Some(meta::command::What::Cluster(cluster)),
         ..meta::Command::default()
     };
-    let mut told = false;
+    let mut logged = false;
     loop {
         match metadata
             .propose(GroupId::SYSTEM, command.clone(), tokio::time::Instant::now() + DEADLINE)
@@ -131,16 +146,20 @@ async fn register(
         {
             Ok(proposed) => return Ok(DeviceId(proposed.done.number)),
             Err(ProposeError::Rejected(rejection)) => {
-                let sentence = format!(
-                    "the cluster refuses the device {}: {}",
+                let message = format!(
+                    "the cluster rejected the device {}: {}",
                     device.path.display(),
                     rejection.detail
                 );
-                return Err(StartError::Refused(sentence));
+                return Err(StartError::Refused(message));
             }
             Err(error) => {
-                if !std::mem::replace(&mut told, true) {
-                    tracing::info!(%error, folder = %device.path.display(), "the new device waits for the cluster");
+                if !std::mem::replace(&mut logged, true) {
+                    tracing::info!(
+                        %error,
+                        folder = %device.path.display(),
+                        "waiting for the cluster to register the new device"
+                    );
                 }
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
@@ -148,15 +167,16 @@ async fn register(
     }
 }
 
-/// Waits, but not against the will of who ends the process.
+/// Runs `work`, but fails as soon as the process receives SIGTERM or SIGINT.
 async fn or_signal<T>(work: impl Future<Output = Result<T, StartError>>) -> Result<T, StartError> {
-    let refused =
-        |error: std::io::Error| StartError::Refused(format!("signals cannot be followed: {error}"));
+    let refused = |error: std::io::Error| {
+        StartError::Refused(format!("cannot install signal handlers: {error}"))
+    };
     let mut terminate = signal(SignalKind::terminate()).map_err(refused)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(refused)?;
     let ended = || {
         Err(StartError::Refused(
-            "the node was told to end before the cluster had taken its devices in".to_owned(),
+            "the node was stopped before the cluster had registered its devices".to_owned(),
         ))
     };
     tokio::select! {

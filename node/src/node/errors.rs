@@ -1,4 +1,4 @@
-//! Why a node does not start, or does not go on.
+//! Errors that prevent a node from starting or force it to stop.
 
 use std::net::SocketAddr;
 
@@ -9,7 +9,7 @@ use crate::identity::IdentityError;
 use crate::master_key::MasterKeyError;
 use crate::tls::TlsError;
 
-/// Why a node did not start: a sentence that says what, where, and what to do.
+/// An error during start-up. Its message explains what failed, where, and what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The data folder cannot be used.
@@ -27,37 +27,38 @@ pub enum StartError {
     /// The list of devices cannot be used.
     #[error(transparent)]
     DeviceFolders(#[from] DeviceFoldersError),
-    /// The metadata do not start.
+    /// The metadata groups cannot be started.
     #[error(transparent)]
     Metadata(#[from] skep_raft::errors::StartError),
-    /// A device does not open.
+    /// A device cannot be opened.
     #[error(transparent)]
     Device(#[from] OpenError),
-    /// A port is taken.
+    /// A port cannot be bound.
     #[error("cannot listen on {address} ({key}): {source}; is another process using it?")]
     Listen {
-        /// Which key of the configuration.
+        /// The configuration key that sets the address.
         key: &'static str,
-        /// The address.
+        /// The address that could not be bound.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// Something else is in the way; a whole sentence.
+    /// Any other failure, with a message for the user.
     #[error("{0}")]
     Refused(String),
 }
 
-/// Why a running node ended by itself.
+/// An error that stopped a running node.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// The signals of the process cannot be followed.
-    #[error("signals cannot be followed: {0}")]
+    /// The signal handlers cannot be installed.
+    #[error("cannot install signal handlers: {0}")]
     Signals(std::io::Error),
-    /// One of its tasks has panicked; the log says why.
-    #[error("the task `{0}` has failed; the log says why")]
+    /// The named background task panicked. The log has the details.
+    #[error("the task `{0}` has failed; see the log for details")]
     Task(&'static str),
-    /// Another process of the node has its boot number, as after a backup was put back. Start it again: it takes a higher one.
-    #[error("another process of this node has its boot number: start the node again")]
+    /// Another process has already used this boot number, for example because the data folder was
+    /// restored from a backup. A restart takes a higher number.
+    #[error("another process of this node has used the same boot number: restart the node")]
     Superseded,
 }

@@ -1,9 +1,9 @@
-//! How the metadata of this node are started: the same for `skep init` and for `skep node`.
+//! The options for this node's metadata groups, shared by `skep init` and `skep node`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use skep_raft::consensus::rocks::RocksStores;
+use skep_raft::consensus::replica::rocks::RocksStores;
 use skep_raft::options::MetadataOptions;
 use skep_raft::store::{RocksOptions, RocksShared};
 
@@ -12,7 +12,7 @@ use crate::clock::System;
 use crate::config::Config;
 use crate::identity::NodeIdentity;
 
-/// The folder of the log and the groups' states in the data folder.
+/// The subfolder of the data folder that holds the log and the groups' states.
 pub const METADATA_FOLDER: &str = "metadata";
 
 const BACKGROUND_THREADS: u8 = 2;
@@ -22,10 +22,10 @@ pub fn log_folder(config: &Config) -> PathBuf {
     config.node.data_dir.join(METADATA_FOLDER).join("log")
 }
 
-/// The options of this node's metadata.
+/// Builds the metadata options from the node's configuration.
 ///
 /// # Errors
-/// The folder cannot be made, or the storage cannot start.
+/// The folder cannot be created, or the storage engine cannot be initialised.
 pub fn metadata_options(
     config: &Config,
     identity: NodeIdentity,
@@ -40,7 +40,7 @@ pub fn metadata_options(
         background_threads: BACKGROUND_THREADS,
     });
     let shared = shared.map_err(|error| {
-        StartError::Refused(format!("the storage of the metadata cannot start: {error}"))
+        StartError::Refused(format!("cannot initialise the metadata storage: {error}"))
     })?;
     let whose = skep_raft::options::NodeIdentity {
         cluster: identity.cluster,
@@ -58,7 +58,7 @@ pub fn metadata_options(
     let mut salt = [0; 4];
     System.fill(&mut salt);
     options.salt = u32::from_le_bytes(salt);
-    // Later the log itself says which replica this node has.
+    // On later starts, the Raft id is read from the log.
     options.system_raft_id = first_start.then_some(identity.system_raft_id);
     options.system_generation = identity.system_generation;
     options.first_start = first_start;
@@ -69,7 +69,7 @@ pub fn metadata_options(
     options.log_kept_bytes = config.raft.log_bytes_max;
     options.snapshot_log_bytes = config.raft.snapshot_bytes;
     options.snapshot_commands = config.raft.snapshot_commands;
-    // Who is later than half of what lies between two snapshots gets the snapshot.
+    // A replica that lags by more than half a snapshot interval receives a snapshot instead.
     options.kept_entries = options.kept_entries.min(config.raft.snapshot_commands / 2);
     options.silent_voter = config.raft.silent_voter;
     options.prune_sweep_interval = config.raft.prune_interval;
@@ -77,8 +77,8 @@ pub fn metadata_options(
     Ok(options)
 }
 
-/// Ends the process before anything else can be acknowledged; no destructor runs.
-fn end_process(sentence: &str) {
-    tracing::error!("the node cannot go on: {sentence}");
+/// Aborts the process before anything else can be acknowledged. No destructor runs.
+fn end_process(message: &str) {
+    tracing::error!("the node cannot continue: {message}");
     std::process::abort();
 }

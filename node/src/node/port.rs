@@ -1,4 +1,4 @@
-//! What the node tells the faces of itself: whether it should get requests, its metrics, the state of the cluster.
+//! Implements [`NodePort`], through which the API reads readiness, metrics and the cluster status.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -9,17 +9,17 @@ use skep_api::ports::{ClusterStatus, NodePort};
 use crate::status::StatusSource;
 use crate::telemetry::Metrics;
 
-/// A node is not ready when its last fresh read of the system group is older.
+/// How long a successful up-to-date read of the system group keeps the node ready.
 const FRESH_FOR: Duration = Duration::from_secs(6);
 
-/// Whether the node should get requests; shared by what decides it.
+/// The node's readiness for requests, shared by the tasks that affect it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Readiness {
-    facts: Arc<Mutex<Facts>>,
+    facts: Arc<Mutex<ReadinessState>>,
 }
 
 #[derive(Debug, Default)]
-struct Facts {
+struct ReadinessState {
     is_open: bool,
     is_stopping: bool,
     boot_registered: bool,
@@ -29,26 +29,26 @@ struct Facts {
 }
 
 impl Readiness {
-    fn facts(&self) -> MutexGuard<'_, Facts> {
+    fn facts(&self) -> MutexGuard<'_, ReadinessState> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The port for clients is open.
+    /// Records that the client port is open.
     pub(super) fn opened(&self) {
         self.facts().is_open = true;
     }
 
-    /// The node is told to end.
+    /// Records that the node is shutting down.
     pub(super) fn stopping(&self) {
         self.facts().is_stopping = true;
     }
 
-    /// The cluster knows this process.
+    /// Records that the cluster has registered this process's boot number.
     pub(super) fn boot_registered(&self) {
         self.facts().boot_registered = true;
     }
 
-    /// The system group was just read, or why not.
+    /// Records the result of reading the system group.
     pub(super) fn read(&self, result: Result<(), String>) {
         let mut facts = self.facts();
         match result {
@@ -57,12 +57,12 @@ impl Readiness {
         }
     }
 
-    /// How far the node's clock is off its peers', if it is too far.
+    /// Records an excessive clock offset from the other nodes, or clears it with `None`.
     pub(super) fn clock_off(&self, by: Option<Duration>) {
         self.facts().clock_off = by;
     }
 
-    /// What keeps the node from being ready, a sentence each.
+    /// Returns the reasons why the node is not ready. The list is empty if it is ready.
     pub(super) fn reasons(&self) -> Vec<String> {
         let facts = self.facts();
         let is_fresh = facts.fresh_at.is_some_and(|at| at.elapsed() < FRESH_FOR);
@@ -74,7 +74,7 @@ impl Readiness {
             reasons.push("this node is starting".to_owned());
         }
         if !facts.boot_registered {
-            reasons.push("the cluster does not know this process yet".to_owned());
+            reasons.push("this process is not registered with the cluster yet".to_owned());
         }
         if !is_fresh {
             let why =
@@ -82,13 +82,13 @@ impl Readiness {
             reasons.push(format!("the metadata cannot be read: {why}"));
         }
         if let Some(by) = facts.clock_off {
-            reasons.push(format!("the clock of this node is {by:?} off its peers'"));
+            reasons.push(format!("the clock of this node is {by:?} off the other nodes' clocks"));
         }
         reasons
     }
 }
 
-/// The node as the faces see it.
+/// The API's view of the node.
 #[derive(Debug)]
 pub(super) struct Port {
     readiness: Readiness,
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_ready_when_nothing_is_in_the_way() {
+    fn a_node_is_ready_when_all_checks_pass() {
         let readiness = Readiness::default();
         assert_eq!(readiness.reasons().len(), 3);
         readiness.opened();

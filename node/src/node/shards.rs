@@ -1,4 +1,5 @@
-//! Connections for shards, from before the devices are open: such a one is closed, and its node tries again.
+//! Handles shard connections. One that arrives before the devices are open is closed, and the peer
+//! retries.
 
 use std::sync::{Arc, OnceLock};
 
@@ -13,20 +14,20 @@ use crate::rpc_server::ShardConnectionHandler;
 
 /// Serves shards once it is given the devices.
 #[derive(Debug, Default)]
-pub(super) struct LateShards {
+pub(super) struct DeferredShardHandler {
     devices: OnceLock<LocalDevices>,
 }
 
-impl LateShards {
-    /// Serves these from now on.
+impl DeferredShardHandler {
+    /// Supplies the devices and starts serving them.
     pub(super) fn provide(&self, devices: LocalDevices) {
         if self.devices.set(devices).is_err() {
-            tracing::error!("the shard service has its devices already");
+            tracing::error!("the shard service was initialised twice");
         }
     }
 }
 
-impl ShardConnectionHandler for LateShards {
+impl ShardConnectionHandler for DeferredShardHandler {
     fn serve(
         &self,
         peer: NodeId,
@@ -36,17 +37,17 @@ impl ShardConnectionHandler for LateShards {
         let devices = self.devices.get().cloned();
         Box::pin(async move {
             let Some(devices) = devices else {
-                tracing::debug!(%peer, "a connection for shards came before the devices are open");
+                tracing::debug!(%peer, "a shard connection arrived before the devices were open");
                 return;
             };
             if let Some(Err(error)) = stop.run_until_cancelled(devices.serve(connection)).await {
-                tracing::debug!(%peer, %error, "a connection for shards ended");
+                tracing::debug!(%peer, %error, "a shard connection closed");
             }
         })
     }
 }
 
-impl ShardConnectionHandler for Arc<LateShards> {
+impl ShardConnectionHandler for Arc<DeferredShardHandler> {
     fn serve(
         &self,
         peer: NodeId,

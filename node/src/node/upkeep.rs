@@ -1,13 +1,13 @@
-//! What a node does for itself beside serving: tells the cluster of its process, keeps addresses new, looks whether it can read.
+//! A node's housekeeping tasks: boot registration, address updates, readiness checks and metrics.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, GroupId, NodeId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use time::OffsetDateTime;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -25,14 +25,15 @@ use crate::tls::{NodeTls, renewal};
 const DEADLINE: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const FRESHNESS_INTERVAL: Duration = Duration::from_secs(1);
-/// A node whose clock is further off its peers' is not ready.
+/// The largest clock offset from its peers at which a node is still ready.
 const CLOCK_OFF_MAX: Duration = Duration::from_secs(10);
 
-/// Shuts out nodes that the cluster has removed. One that the map does not name yet has a certificate of the cluster and just joined.
+/// Returns the check that rejects removed nodes. A node that is not in the map yet is admitted: it
+/// has a valid certificate, so it has just joined.
 pub(super) fn admission(metadata: &Metadata) -> Admission {
     let metadata = metadata.clone();
     let applied = metadata.watch_system();
-    // Asked at every call, so the map is read only when it may have changed.
+    // The check runs on every call, so the removed nodes are cached per applied index.
     let known: Mutex<Option<(u64, BTreeSet<NodeId>)>> = Mutex::default();
     Arc::new(move |node: NodeId| {
         let index = *applied.borrow();
@@ -52,7 +53,7 @@ pub(super) fn admission(metadata: &Metadata) -> Admission {
     })
 }
 
-/// Keeps the address book as new as this node's replica of the cluster map.
+/// Keeps the address book in sync with the local replica of the cluster map.
 pub(super) async fn follow_addresses(
     metadata: Metadata,
     book: Arc<AddressBook>,
@@ -63,7 +64,7 @@ pub(super) async fn follow_addresses(
         applied.borrow_and_update();
         match metadata.system_stale().nodes() {
             Ok(nodes) => {
-                book.learn(nodes.into_iter().map(|node| (NodeId(node.id), node.rpc_address)))
+                book.learn(nodes.into_iter().map(|node| (NodeId(node.id), node.rpc_address)));
             }
             Err(error) => tracing::error!(%error, "the cluster map cannot be read"),
         }
@@ -74,7 +75,7 @@ pub(super) async fn follow_addresses(
     }
 }
 
-/// What makes this process known.
+/// Builds the command that registers this process with the cluster.
 pub(super) fn boot_registration(
     config: &Config,
     identity: NodeIdentity,
@@ -93,19 +94,19 @@ pub(super) fn boot_registration(
     }
 }
 
-/// What becomes of a boot number.
+/// The task that registers this process's boot number.
 pub(super) struct Registration {
     pub(super) metadata: Metadata,
     pub(super) readiness: Readiness,
     pub(super) folder: Arc<DataFolder>,
-    /// Takes the boot number once the cluster has given it to this process, and to no other.
+    /// Publishes the boot number once the cluster has granted it exclusively to this process.
     pub(super) registered: watch::Sender<Option<BootNumber>>,
-    /// Cancelled if another process of this node has the number: this one has to begin anew.
+    /// Cancelled if another process has used the number, in which case the node must restart.
     pub(super) superseded: CancellationToken,
 }
 
 impl Registration {
-    /// Proposes the registration until it is decided; it may be proposed twice.
+    /// Retries the registration until its outcome is known. The command is idempotent.
     pub(super) async fn run(self, register: meta::RegisterBoot, stop: CancellationToken) {
         let boot = BootNumber(register.boot);
         let cluster = meta::ClusterCommand {
@@ -119,7 +120,7 @@ impl Registration {
     }
 
     async fn propose(&self, boot: BootNumber, command: meta::Command) {
-        let mut told = false;
+        let mut logged = false;
         loop {
             match self
                 .metadata
@@ -138,20 +139,20 @@ impl Registration {
                         detail = rejection.detail,
                         "the data folder is from a backup: this process needs a higher boot number"
                     );
-                    // The next start takes a number above the one noted.
-                    match self.folder.note_boot(BootNumber(rejection.value)) {
+                    // The next start takes a number above the one recorded here.
+                    match self.folder.record_boot(BootNumber(rejection.value)) {
                         Ok(()) => return self.superseded.cancel(),
-                        Err(error) => tracing::error!(%error, "the boot number cannot be noted"),
+                        Err(error) => tracing::error!(%error, "cannot record the boot number"),
                     }
                     tokio::time::sleep(DEADLINE).await;
                 }
                 Err(ProposeError::Rejected(rejection)) => {
-                    tracing::error!(detail = rejection.detail, "the cluster refuses this process");
+                    tracing::error!(detail = rejection.detail, "the cluster rejected this process");
                     tokio::time::sleep(DEADLINE).await;
                 }
                 Err(error) => {
-                    if !std::mem::replace(&mut told, true) {
-                        tracing::info!(%error, "the cluster could not be told of this process yet");
+                    if !std::mem::replace(&mut logged, true) {
+                        tracing::info!(%error, "cannot register with the cluster yet; retrying");
                     }
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
@@ -160,7 +161,7 @@ impl Registration {
     }
 }
 
-/// Looks each second whether this node can read the system group as it is now.
+/// Periodically checks the clock offset, and that an up-to-date read of the system group succeeds.
 pub(super) async fn watch_freshness(
     metadata: Metadata,
     readiness: Readiness,

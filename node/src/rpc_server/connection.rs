@@ -1,4 +1,4 @@
-//! One control connection as the gRPC server sees it: bytes, whose certificate it showed, and an end that can be forced.
+//! A control connection for the gRPC server, which knows its peer and can be closed by force.
 
 use std::io;
 use std::net::IpAddr;
@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_util::future::BoxFuture;
-use skep_api::budget::Held;
+use skep_api::budget::BudgetPermit;
 use skep_placement::ids::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
@@ -16,13 +16,14 @@ use tonic::transport::server::Connected;
 
 use super::JOINER_TIME_MAX;
 
-/// A TLS connection that breaks when the server is cut, and a joiner's also after [`JOINER_TIME_MAX`].
+/// A TLS connection that is aborted at a forced shutdown or, if the peer has no certificate, after
+/// [`JOINER_TIME_MAX`].
 pub struct RpcConnection {
     stream: TlsStream<TcpStream>,
     peer: Option<NodeId>,
-    /// Is ready when the connection has to break.
+    /// Completes when the connection must be aborted.
     cut: BoxFuture<'static, ()>,
-    _slot: Held<IpAddr>,
+    _slot: BudgetPermit<IpAddr>,
 }
 
 impl std::fmt::Debug for RpcConnection {
@@ -35,7 +36,7 @@ impl RpcConnection {
     pub(super) fn of_node(
         node: NodeId,
         stream: TlsStream<TcpStream>,
-        slot: Held<IpAddr>,
+        slot: BudgetPermit<IpAddr>,
         cut: &CancellationToken,
     ) -> Self {
         Self { stream, peer: Some(node), cut: Box::pin(cut.clone().cancelled_owned()), _slot: slot }
@@ -43,19 +44,19 @@ impl RpcConnection {
 
     pub(super) fn of_joiner(
         stream: TlsStream<TcpStream>,
-        slot: Held<IpAddr>,
+        slot: BudgetPermit<IpAddr>,
         cut: &CancellationToken,
     ) -> Self {
         let cut = cut.clone();
         let ends = async move {
-            // Either way it is over.
+            // Both the timeout and the cancellation abort the connection.
             let _cut = tokio::time::timeout(JOINER_TIME_MAX, cut.cancelled()).await;
         };
         Self { stream, peer: None, cut: Box::pin(ends), _slot: slot }
     }
 }
 
-/// Whose certificate a connection showed; `None` if it showed none.
+/// The node whose certificate a connection presented, or `None` if it presented none.
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectionPeer(pub(super) Option<NodeId>);
 
@@ -76,7 +77,7 @@ impl AsyncRead for RpcConnection {
         if self.cut.as_mut().poll(context).is_ready() {
             return Poll::Ready(Err(io::Error::new(
                 io::ErrorKind::ConnectionAborted,
-                "the node stops, or a joiner's time is over",
+                "the node is shutting down, or the join timed out",
             )));
         }
         Pin::new(&mut self.stream).poll_read(context, buffer)

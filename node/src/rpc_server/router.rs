@@ -1,4 +1,4 @@
-//! Which service answers a call, and whether the caller may make it at all.
+//! Authorizes gRPC calls and routes them to their service.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -38,7 +38,7 @@ impl fmt::Debug for RpcRouter {
 }
 
 impl RpcRouter {
-    /// No services: every call is refused.
+    /// Creates a router without services, which rejects every call.
     pub fn new() -> Self {
         Self::default()
     }
@@ -59,7 +59,7 @@ impl RpcRouter {
         self
     }
 
-    /// Adds the one service that a joiner reaches before it has a certificate.
+    /// Adds a service that a joining node can call before it has a certificate.
     #[must_use]
     pub fn with_open_to_joiners<S>(mut self, service: S) -> Self
     where
@@ -80,7 +80,7 @@ impl RpcRouter {
     }
 }
 
-/// The router behind its guard.
+/// A router that checks admission on every call.
 #[derive(Clone)]
 pub(super) struct GuardedRouter {
     router: Arc<RpcRouter>,
@@ -88,7 +88,7 @@ pub(super) struct GuardedRouter {
 }
 
 impl GuardedRouter {
-    /// The service for a request that may be made; marks it with its caller.
+    /// Authorizes a request, attaches the caller's identity and returns the service for it.
     fn admit(&self, request: &mut Request<Body>) -> Result<RpcService, Status> {
         let name = request
             .uri()
@@ -98,7 +98,7 @@ impl GuardedRouter {
             .next()
             .unwrap_or_default()
             .to_owned();
-        // Marks that came with the request are ours alone to set.
+        // Never trust an identity that was not set here.
         request.extensions_mut().remove::<PeerIdentity>();
         match request.extensions().get::<ConnectionPeer>().and_then(|peer| peer.0) {
             Some(node) => {

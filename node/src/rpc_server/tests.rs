@@ -1,4 +1,4 @@
-//! The port over real sockets: which calls get through.
+//! Tests the RPC port's access control over real sockets.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -21,17 +21,17 @@ use crate::tls::authority::fingerprint;
 use crate::tls::session::joining_client_config;
 use crate::tls::testing::{CLUSTER, authority, credentials, node, now};
 
-/// Answers who called.
+/// A service that responds with the caller's node id.
 #[derive(Clone)]
 struct WhoAmI;
-/// The same, open to joiners.
+/// Like `WhoAmI`, but open to joining nodes.
 #[derive(Clone)]
-struct Open;
+struct JoinerService;
 
 impl NamedService for WhoAmI {
     const NAME: &'static str = "test.WhoAmI";
 }
-impl NamedService for Open {
+impl NamedService for JoinerService {
     const NAME: &'static str = "test.Open";
 }
 
@@ -65,9 +65,9 @@ macro_rules! answering {
     };
 }
 answering!(WhoAmI);
-answering!(Open);
+answering!(JoinerService);
 
-/// Echoes one byte and notes the peer.
+/// A shard handler that echoes bytes and records its peers.
 #[derive(Default)]
 struct Echo(Mutex<Vec<NodeId>>);
 
@@ -92,7 +92,7 @@ impl ShardConnectionHandler for Arc<Echo> {
     }
 }
 
-struct Running {
+struct TestRpcServer {
     address: String,
     stop: CancellationToken,
     cut: CancellationToken,
@@ -101,7 +101,7 @@ struct Running {
     task: tokio::task::JoinHandle<Result<(), RpcServerError>>,
 }
 
-async fn start(tls: Arc<NodeTls>) -> Running {
+async fn start(tls: Arc<NodeTls>) -> TestRpcServer {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let shards = Arc::new(Echo::default());
@@ -112,14 +112,14 @@ async fn start(tls: Arc<NodeTls>) -> Running {
             true => Err(format!("node {node} was removed")),
             false => Ok(()),
         });
-    let router = RpcRouter::new().with(WhoAmI).with_open_to_joiners(Open);
+    let router = RpcRouter::new().with(WhoAmI).with_open_to_joiners(JoinerService);
     let server = RpcServer { tls, router, shards: Arc::new(shards.clone()), admission };
     let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
     let task = tokio::spawn(server.serve(listener, stop.clone(), cut.clone()));
-    Running { address, stop, cut, shards, removed, task }
+    TestRpcServer { address, stop, cut, shards, removed, task }
 }
 
-/// Calls a path; gives the caller's name or the gRPC status.
+/// Calls a path. Returns the caller as the server saw it, or the gRPC status.
 async fn call(channel: Channel, path: &str) -> Result<String, String> {
     let request = Request::post(format!("http://x/{path}")).body(Body::empty()).unwrap();
     let response = channel.oneshot(request).await.map_err(|error| format!("{:?}", error))?;
@@ -143,7 +143,7 @@ async fn calls_carry_the_certificates_node_and_joiners_reach_one_service() {
     assert_eq!(call(channel.clone(), "test.Unknown/Call").await.unwrap_err(), "12");
     assert!(
         peers_of(&two, 1, &server.address).channel(NodeId(5)).is_err(),
-        "an address that nobody knows"
+        "the address is unknown"
     );
     let wrong_node = peers_of(&two, 3, &server.address).channel(NodeId(3)).unwrap();
     assert!(call(wrong_node, "test.WhoAmI/Call").await.unwrap_err().contains("NotValidForName"));
@@ -152,7 +152,8 @@ async fn calls_carry_the_certificates_node_and_joiners_reach_one_service() {
     let address = server.address.clone();
     let connector = tower::service_fn(move |_uri: http::Uri| {
         let (config, address) = (config.clone(), address.clone());
-        async move { peers::connect(config, &address, "the cluster".to_owned()).await.map(TokioIo::new) }
+        let target = "the cluster".to_owned();
+        async move { peers::connect(config, &address, target).await.map(TokioIo::new) }
     });
     let joiner = peers::endpoint().connect_with_connector_lazy(connector);
     assert_eq!(call(joiner.clone(), "test.Open/Call").await.unwrap(), "nobody");
@@ -208,7 +209,7 @@ async fn shard_connections_need_a_certificate_and_end_with_the_server() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_cut_leaves_no_connection() {
+async fn a_forced_shutdown_closes_all_connections() {
     let ca = authority();
     let one = Arc::new(NodeTls::new(&node(&ca, 1)).unwrap());
     let two = Arc::new(NodeTls::new(&credentials(&ca, CLUSTER, 2, now())).unwrap());
@@ -223,15 +224,20 @@ async fn a_server_that_is_cut_leaves_no_connection() {
     .unwrap();
     server.stop.cancel();
     server.cut.cancel();
-    timeout(Duration::from_secs(20), server.task).await.expect("it ends").unwrap().unwrap();
+    timeout(Duration::from_secs(20), server.task)
+        .await
+        .expect("it stops in time")
+        .unwrap()
+        .unwrap();
     let mut rest = Vec::new();
-    // The connection ends, cleanly or not.
-    let _ended =
-        timeout(Duration::from_secs(20), idle.read_to_end(&mut rest)).await.expect("it ends");
+    // The connection must close, cleanly or not.
+    let _ended = timeout(Duration::from_secs(20), idle.read_to_end(&mut rest))
+        .await
+        .expect("it stops in time");
 }
 
 #[tokio::test]
-async fn silent_strangers_do_not_keep_nodes_out() {
+async fn idle_unauthenticated_connections_do_not_block_nodes() {
     let ca = authority();
     let one = Arc::new(NodeTls::new(&node(&ca, 1)).unwrap());
     let two = Arc::new(NodeTls::new(&node(&ca, 2)).unwrap());
@@ -244,10 +250,10 @@ async fn silent_strangers_do_not_keep_nodes_out() {
     }
     let channel = peers_of(&two, 1, &server.address).channel(NodeId(1)).unwrap();
     let called = timeout(Duration::from_secs(4), call(channel, "test.WhoAmI/Call")).await;
-    assert_eq!(called.expect("nobody is in the way").unwrap(), "2");
+    assert_eq!(called.expect("idle connections do not block the call").unwrap(), "2");
     for mut stranger in silent {
         let ended = timeout(Duration::from_secs(20), stranger.read_u8()).await;
-        assert!(ended.expect("who says nothing is closed").is_err());
+        assert!(ended.expect("an idle connection is closed").is_err());
     }
     server.stop.cancel();
     server.cut.cancel();

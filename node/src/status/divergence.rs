@@ -1,6 +1,7 @@
-//! Replicas of a group that have come to different states though they applied the same entries.
+//! Detects replicas that applied the same entries but reached different states.
 //!
-//! That must never happen: such replicas give different answers for ever. Nothing is done about it here but to say it loudly.
+//! This must never happen, because such replicas return different results from then on. This module
+//! only reports divergence; it does not repair it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,10 +12,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::StatusSource;
 
-/// Between two comparisons.
+/// The interval between comparisons.
 const INTERVAL: Duration = Duration::from_secs(60);
 
-/// Returns a sentence for each group whose replicas differ.
+/// Returns a warning for each group whose replicas differ.
 pub(super) fn diverged(replicas: &[ReplicaStatus]) -> Vec<String> {
     let mut checksums: BTreeMap<(u64, u64, u64), BTreeMap<u32, BTreeSet<u64>>> = BTreeMap::new();
     for replica in replicas {
@@ -28,28 +29,31 @@ pub(super) fn diverged(replicas: &[ReplicaStatus]) -> Vec<String> {
                 .insert(replica.node);
         }
     }
-    let mut told = BTreeSet::new();
+    let mut reported = BTreeSet::new();
     let differing = checksums.into_iter().filter(|(_, nodes)| nodes.len() > 1);
-    let first_of_group = differing.filter(|((group, _, _), _)| told.insert(*group));
+    let first_of_group = differing.filter(|((group, _, _), _)| reported.insert(*group));
     first_of_group
         .map(|((group, _, index), nodes)| {
-            let list = |nodes: &BTreeSet<u64>| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            let camps = nodes.values().map(list).collect::<Vec<_>>().join(" against ");
+            let list = |nodes: &BTreeSet<u64>| {
+                nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+            };
+            let factions = nodes.values().map(list).collect::<Vec<_>>().join(" against ");
             format!(
-                "THE REPLICAS OF GROUP {group} DIFFER at entry {index}: nodes {camps}. They give different answers. Stop the nodes that are fewer, keep \
-                 their data folders, and report this as a fault of skep"
+                "THE REPLICAS OF GROUP {group} DIFFER at entry {index}: nodes {factions}. They \
+                 return different results. Stop the nodes in the minority, keep their data \
+                 folders, and report this as a bug in skep"
             )
         })
         .collect()
 }
 
 impl StatusSource {
-    /// Compares the replicas of all groups now and then, where the system group is led.
+    /// Periodically compares the replicas of all groups while this node leads the system group.
     pub async fn compare_replicas(self, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             if self.metadata.is_leader(GroupId::SYSTEM).await {
                 let replicas = self.replicas(&self.maps.current()).await;
-                diverged(&replicas).iter().for_each(|sentence| tracing::error!("{sentence}"));
+                diverged(&replicas).iter().for_each(|message| tracing::error!("{message}"));
             }
         }
     }
@@ -70,26 +74,26 @@ mod tests {
     }
 
     #[test]
-    fn who_differs_at_the_same_entry_is_told() {
+    fn divergence_at_the_same_entry_is_reported() {
         let same = [
             replica(1, 7, &[(128, 5), (200, 6)]),
             replica(2, 7, &[(128, 5), (190, 9)]),
             replica(3, 8, &[(128, 4)]),
         ];
-        assert!(diverged(&same).is_empty(), "others are only not equally far, or of another group");
+        assert!(diverged(&same).is_empty(), "lag and other groups are not divergence");
         let one_differs = [
             replica(1, 7, &[(128, 5), (256, 6)]),
             replica(2, 7, &[(128, 5), (256, 6)]),
             replica(3, 7, &[(128, 4), (256, 8)]),
         ];
-        let told = diverged(&one_differs);
-        assert_eq!(told.len(), 1, "once a group: {told:?}");
+        let reported = diverged(&one_differs);
+        assert_eq!(reported.len(), 1, "one warning per group: {reported:?}");
         assert!(
-            told[0].contains("GROUP 7")
-                && told[0].contains("entry 128")
-                && told[0].contains("3 against 1, 2"),
+            reported[0].contains("GROUP 7")
+                && reported[0].contains("entry 128")
+                && reported[0].contains("3 against 1, 2"),
             "{}",
-            told[0]
+            reported[0]
         );
     }
 }

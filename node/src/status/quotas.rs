@@ -1,24 +1,24 @@
-//! What is used of the quotas of workspaces and users.
+//! Reports the usage of workspace and user quotas.
 //!
-//! Invariant: bounded; of more quotas than are shown the status says so.
+//! Invariant: the list is bounded, and the status warns if it was truncated.
 
 use futures_util::future::join_all;
 use skep_api::ports::{ClusterStatus, QuotaStatus};
 use skep_api::service::place::home_name;
+use skep_metadata::store::StateError;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
-use skep_raft::store::StateError;
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::{Instant, timeout};
 
-use super::{PATIENCE, StatusSource};
+use super::{RESPONSE_TIMEOUT, StatusSource};
 
-/// Quotas that are shown.
+/// The maximum number of quotas to list.
 const ROWS_MAX: usize = 100;
-/// Users read at once.
+/// The number of users read per page.
 const USERS_READ: usize = 1_000;
 
-/// The rows, and what a person should know of them.
+/// The quota rows and warnings for the status.
 #[derive(Debug, Default)]
 pub(super) struct Quotas {
     rows: Vec<QuotaStatus>,
@@ -32,18 +32,18 @@ impl Quotas {
     }
 }
 
-/// A row whose numbers are to be asked for, and where.
-struct Wanted {
+/// A quota row, with the folder whose usage must be queried to complete it.
+struct QuotaQuery {
     row: QuotaStatus,
     group: GroupId,
     path: meta::EntryPath,
 }
 
 impl StatusSource {
-    /// The quotas that are set, with what is used.
+    /// Returns the configured quotas and their usage.
     pub(super) async fn quotas(&self, system: &SystemView) -> Quotas {
-        let mut wanted = match wanted(system) {
-            Ok(wanted) => wanted,
+        let mut queries = match queries(system) {
+            Ok(queries) => queries,
             Err(error) => {
                 return Quotas {
                     warnings: vec![format!("the quotas cannot be read: {error}")],
@@ -52,30 +52,35 @@ impl StatusSource {
             }
         };
         let mut warnings = Vec::new();
-        if wanted.len() > ROWS_MAX {
-            wanted.truncate(ROWS_MAX);
+        if queries.len() > ROWS_MAX {
+            queries.truncate(ROWS_MAX);
             warnings.push(format!("only the first {ROWS_MAX} quotas are shown"));
         }
         let rows: Vec<QuotaStatus> =
-            join_all(wanted.into_iter().map(|wanted| self.used(wanted))).await;
-        warnings.extend(rows.iter().filter_map(full));
+            join_all(queries.into_iter().map(|query| self.used(query))).await;
+        warnings.extend(rows.iter().filter_map(exhausted_warning));
         Quotas { rows, warnings }
     }
 
-    async fn used(&self, Wanted { row, group, path }: Wanted) -> QuotaStatus {
+    async fn used(&self, QuotaQuery { row, group, path }: QuotaQuery) -> QuotaStatus {
         let what = meta::query::What::Stat(meta::StatQuery {
             path: Some(path),
             ..meta::StatQuery::default()
         });
-        let asked =
-            self.metadata.query(group, meta::Query { what: Some(what) }, Instant::now() + PATIENCE);
-        let sums =
-            match timeout(PATIENCE, asked).await.map(|answer| answer.map(|answer| answer.what)) {
-                Ok(Ok(Some(meta::answer::What::Entry(entry)))) => entry.sums.unwrap_or_default(),
-                // A folder that nobody has used yet.
-                Ok(Ok(Some(meta::answer::What::Absence(_)))) => meta::FolderSums::default(),
-                Ok(Ok(_) | Err(_)) | Err(_) => return row,
-            };
+        let asked = self.metadata.query(
+            group,
+            meta::Query { what: Some(what) },
+            Instant::now() + RESPONSE_TIMEOUT,
+        );
+        let sums = match timeout(RESPONSE_TIMEOUT, asked)
+            .await
+            .map(|answer| answer.map(|answer| answer.what))
+        {
+            Ok(Ok(Some(meta::answer::What::Entry(entry)))) => entry.sums.unwrap_or_default(),
+            // The folder has not been created yet.
+            Ok(Ok(Some(meta::answer::What::Absence(_)))) => meta::FolderSums::default(),
+            Ok(Ok(_) | Err(_)) | Err(_) => return row,
+        };
         QuotaStatus {
             used_bytes: sums.bytes,
             used_entries: sums.files.saturating_add(sums.folders),
@@ -85,8 +90,8 @@ impl StatusSource {
     }
 }
 
-/// A quota that is used up is worth a sentence.
-fn full(row: &QuotaStatus) -> Option<String> {
+/// Returns a warning if a quota is exhausted.
+fn exhausted_warning(row: &QuotaStatus) -> Option<String> {
     let is_full = |used: u64, most: u64| most != 0 && used >= most;
     let what = match (
         is_full(row.used_bytes, row.quota_bytes),
@@ -100,56 +105,75 @@ fn full(row: &QuotaStatus) -> Option<String> {
     Some(format!("the quota of {what} in the workspace {}{whose} is used up", row.workspace))
 }
 
-/// All quotas, but of folders of users at most one more than is shown.
-fn wanted(system: &SystemView) -> Result<Vec<Wanted>, StateError> {
-    let mut wanted = Vec::new();
+/// Lists the configured quotas. Stops reading users once there are more rows than can be shown.
+fn queries(system: &SystemView) -> Result<Vec<QuotaQuery>, StateError> {
+    let mut queries = Vec::new();
     let mut of_users = Vec::new();
     for workspace in system.workspaces()? {
         for root in workspace.roots.clone() {
             if root.folder_per_user {
                 of_users.push((workspace.clone(), root));
             } else {
-                wanted.extend(want(
+                queries.extend(quota_query(
                     "workspace",
-                    (workspace.quota_bytes, workspace.quota_entries),
-                    (&workspace, &root, None),
+                    QuotaLimits::from(&workspace),
+                    &workspace,
+                    &root,
+                    None,
                 ));
             }
         }
     }
     let mut after = String::new();
-    while !of_users.is_empty() && wanted.len() <= ROWS_MAX {
+    while !of_users.is_empty() && queries.len() <= ROWS_MAX {
         let users = system.users(&after, USERS_READ)?;
         let Some(last) = users.last() else { break };
         after.clone_from(&last.login);
         for user in &users {
             for (workspace, root) in &of_users {
-                let place = (workspace, root, Some(user));
-                wanted.extend(want(
+                let own = QuotaLimits { bytes: user.quota_bytes, entries: user.quota_entries };
+                queries.extend(quota_query(
                     "workspace",
-                    (workspace.quota_bytes, workspace.quota_entries),
-                    place,
+                    workspace.into(),
+                    workspace,
+                    root,
+                    Some(user),
                 ));
-                wanted.extend(want("user", (user.quota_bytes, user.quota_entries), place));
+                queries.extend(quota_query("user", own, workspace, root, Some(user)));
             }
         }
     }
-    Ok(wanted)
+    Ok(queries)
 }
 
-type PlaceOf<'a> =
-    (&'a meta::WorkspaceRecord, &'a meta::WorkspaceRoot, Option<&'a meta::UserRecord>);
+/// The limits of a quota. 0 means no limit.
+#[derive(Clone, Copy)]
+struct QuotaLimits {
+    bytes: u64,
+    entries: u64,
+}
 
-fn want(
+impl From<&meta::WorkspaceRecord> for QuotaLimits {
+    fn from(workspace: &meta::WorkspaceRecord) -> Self {
+        Self { bytes: workspace.quota_bytes, entries: workspace.quota_entries }
+    }
+}
+
+/// Builds the usage query for a workspace root, or for a user's folder in it. Returns `None` if no
+/// limit is set.
+fn quota_query(
     kind: &str,
-    (quota_bytes, quota_entries): (u64, u64),
-    (workspace, root, user): PlaceOf<'_>,
-) -> Option<Wanted> {
+    limits: QuotaLimits,
+    workspace: &meta::WorkspaceRecord,
+    root: &meta::WorkspaceRoot,
+    user: Option<&meta::UserRecord>,
+) -> Option<QuotaQuery> {
+    let QuotaLimits { bytes: quota_bytes, entries: quota_entries } = limits;
     if quota_bytes == 0 && quota_entries == 0 {
         return None;
     }
     let home = user.map(|user| home_name(RecordId::try_from(user.id.as_ref()).unwrap_or_default()));
-    Some(Wanted {
+    Some(QuotaQuery {
         group: GroupId::from(DatasourceId(root.datasource)),
         path: meta::EntryPath { base: root.entry.clone(), names: home.into_iter().collect() },
         row: QuotaStatus {
@@ -168,24 +192,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_used_up_is_told() {
+    fn an_exhausted_quota_is_reported() {
         let row = QuotaStatus {
             workspace: "plans".to_owned(),
             used_bytes: 9,
             quota_bytes: 10,
             ..QuotaStatus::default()
         };
-        assert_eq!(full(&row), None);
+        assert_eq!(exhausted_warning(&row), None);
         let row =
             QuotaStatus { login: "alice".to_owned(), used_entries: 3, quota_entries: 3, ..row };
         assert_eq!(
-            full(&row),
+            exhausted_warning(&row),
             Some("the quota of entries in the workspace plans of alice is used up".to_owned())
         );
     }
 
     #[test]
-    fn only_what_has_a_limit_is_asked_for() {
+    fn only_folders_with_a_limit_are_queried() {
         let workspace =
             meta::WorkspaceRecord { slug: "own".to_owned(), ..meta::WorkspaceRecord::default() };
         let root = meta::WorkspaceRoot {
@@ -198,13 +222,14 @@ mod tests {
             login: "alice".to_owned(),
             ..meta::UserRecord::default()
         };
-        assert!(want("workspace", (0, 0), (&workspace, &root, Some(&alice))).is_none());
-        let wanted =
-            want("user", (0, 7), (&workspace, &root, Some(&alice))).expect("it has a limit");
+        let limits = |entries| QuotaLimits { bytes: 0, entries };
+        assert!(quota_query("workspace", limits(0), &workspace, &root, Some(&alice)).is_none());
+        let query = quota_query("user", limits(7), &workspace, &root, Some(&alice))
+            .expect("it has a limit");
         assert_eq!(
-            (wanted.group, wanted.path.names, wanted.row.quota_entries),
+            (query.group, query.path.names, query.row.quota_entries),
             (GroupId(2), vec![home_name(RecordId([7; 16]))], 7)
         );
-        assert_eq!(wanted.row.login, "alice");
+        assert_eq!(query.row.login, "alice");
     }
 }

@@ -1,6 +1,7 @@
-//! Where log lines go: each event is one line of bounded length, whatever its fields contain.
+//! The log writer, which turns each event into one line of bounded length.
 //!
-//! Names, paths and messages in a log come from anybody who can reach a port. A line break in one of them would forge a line of the log.
+//! Anyone who can reach a port can influence logged names, paths and messages. An unescaped line
+//! break would let them forge a log line.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -8,17 +9,17 @@ use std::io::{self, Write};
 
 use tracing_subscriber::fmt::MakeWriter;
 
-/// Longest line of text; the rest is cut off.
+/// The length at which a text line is truncated.
 const LINE_BYTES_MAX: usize = 16 << 10;
 
 /// Writes events to standard error.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum LogLines {
-    /// For a terminal: colours are kept. The formatter has escaped those that came in a field.
+    /// Text that keeps colour codes. The formatter has already escaped any codes inside fields.
     Coloured,
-    /// For a file.
+    /// Text without colour codes.
     Plain,
-    /// JSON has no line breaks within a line, and would not be JSON if it were cut.
+    /// JSON, written unchanged: it has no raw line breaks, and truncation would make it invalid.
     Json,
 }
 
@@ -31,7 +32,7 @@ impl<'a> MakeWriter<'a> for LogLines {
 }
 
 impl Write for LogLines {
-    /// Takes one whole event, as the formatter hands it over.
+    /// Writes one event. The formatter always passes a complete one.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let line = match self {
             Self::Json => Cow::Borrowed(event),
@@ -46,7 +47,7 @@ impl Write for LogLines {
     }
 }
 
-/// An event as one line, with its line break.
+/// Escapes and truncates an event into a single line, including the final line break.
 fn one_line(event: &[u8], is_coloured: bool) -> Cow<'_, [u8]> {
     let text = event.strip_suffix(b"\n").unwrap_or(event);
     let is_kept = |character: char| {
@@ -59,13 +60,14 @@ fn one_line(event: &[u8], is_coloured: bool) -> Cow<'_, [u8]> {
     let mut line = String::with_capacity(text.len().min(LINE_BYTES_MAX) + 64);
     for (at, character) in text.char_indices() {
         if line.len() >= LINE_BYTES_MAX {
-            write!(line, "… ({} bytes more)", text.len() - at).expect("a string takes everything");
+            write!(line, "… ({} bytes more)", text.len() - at)
+                .expect("writing to a string cannot fail");
             break;
         }
         if is_kept(character) {
-            line.push(character)
+            line.push(character);
         } else {
-            line.extend(character.escape_default())
+            line.extend(character.escape_default());
         }
     }
     line.push('\n');

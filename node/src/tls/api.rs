@@ -1,4 +1,5 @@
-//! TLS of the API port: the operator's certificate chain and key, PEM files named in the configuration.
+//! TLS of the API port: the operator's certificate chain and key, PEM files named in the
+//! configuration.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,10 +10,10 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{TlsError, provider};
 
-/// Reads chain and key and makes the settings of the API's listener (TLS 1.2 and 1.3, HTTP/2 and HTTP/1.1).
+/// Builds the API listener's TLS configuration (TLS 1.2 and 1.3, HTTP/2 and HTTP/1.1).
 ///
 /// # Errors
-/// [`TlsError`] naming the file that cannot be used.
+/// [`TlsError`] with the path of the unusable file.
 pub fn server_config(
     certificate_file: &Path,
     key_file: &Path,

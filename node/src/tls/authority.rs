@@ -1,5 +1,5 @@
-//! The cluster's certificate authority: made by `skep init`, its key sealed in the system group, so that any node can sign for a joiner and
-//! for itself.
+//! The cluster's certificate authority (CA), created by `skep init`. Its key is stored sealed in
+//! the system group, so that any node can issue certificates for joining nodes and for itself.
 
 use std::fmt;
 
@@ -15,13 +15,13 @@ use zeroize::Zeroizing;
 
 use super::{PeerName, TlsError};
 
-/// How long a node's certificate is good.
+/// The validity period of a node certificate.
 pub const CERTIFICATE_DAYS: i64 = 90;
 const AUTHORITY_DAYS: i64 = 365 * 30;
-/// A clock that stands a little early must not refuse a new certificate.
+/// Certificates are backdated, so that a peer with a slow clock accepts a new one.
 const BACKDATED: Duration = Duration::days(1);
 
-/// The authority with its key.
+/// The CA certificate and its private key.
 pub struct Authority {
     certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
@@ -34,10 +34,10 @@ impl fmt::Debug for Authority {
 }
 
 impl Authority {
-    /// Makes the authority of a new cluster.
+    /// Creates the authority of a new cluster.
     ///
     /// # Errors
-    /// [`TlsError::Make`] if the system has no randomness.
+    /// [`TlsError::Make`] if the system's random number generator fails.
     pub fn create(cluster: ClusterId, now: OffsetDateTime) -> Result<Self, TlsError> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::default();
@@ -53,10 +53,10 @@ impl Authority {
         Ok(Self { certificate, issuer })
     }
 
-    /// Takes the authority's certificate and its key as they lie in the system group, the key opened before.
+    /// Loads the authority from its stored certificate and its decrypted key.
     ///
     /// # Errors
-    /// [`TlsError`] if they cannot be read.
+    /// [`TlsError`] if either cannot be parsed.
     pub fn from_parts(certificate: &[u8], key_pkcs8: &[u8]) -> Result<Self, TlsError> {
         let certificate = CertificateDer::from(certificate.to_vec());
         let key = KeyPair::try_from(&PrivatePkcs8KeyDer::from(key_pkcs8.to_vec()))?;
@@ -64,17 +64,18 @@ impl Authority {
         Ok(Self { certificate, issuer })
     }
 
-    /// Its certificate, DER.
+    /// Returns the CA certificate.
     pub fn certificate(&self) -> &CertificateDer<'static> {
         &self.certificate
     }
 
-    /// Its key in PKCS#8, to be sealed.
+    /// Returns the private key in PKCS#8 form, for sealing.
     pub fn key_pkcs8(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(self.issuer.key().serialize_der())
     }
 
-    /// Signs a node's certificate for a public key; its name and uses come from here alone.
+    /// Issues a node certificate for a public key. The requester cannot influence its name or key
+    /// usages.
     ///
     /// # Errors
     /// [`TlsError`] if the key cannot be read.
@@ -106,7 +107,7 @@ impl Authority {
 pub struct PublicKeyInfo(SubjectPublicKeyInfo);
 
 impl PublicKeyInfo {
-    /// Of a key pair of this node.
+    /// Extracts the public key from a key pair.
     ///
     /// # Errors
     /// [`TlsError::Make`] if the key cannot be read.
@@ -114,10 +115,11 @@ impl PublicKeyInfo {
         Ok(Self(SubjectPublicKeyInfo::from_der(&key.subject_public_key_info())?))
     }
 
-    /// Of a certificate request (PKCS#10, DER); proves that the sender has the private key. Everything else it asks for is ignored.
+    /// Extracts the public key from a certificate request (PKCS#10, DER), and verifies that the
+    /// sender holds the private key. The rest of the request is ignored.
     ///
     /// # Errors
-    /// [`TlsError::Request`] if it is malformed or its signature is wrong.
+    /// [`TlsError::Request`] if the request is malformed or its signature is wrong.
     pub fn of_request(der: &[u8]) -> Result<Self, TlsError> {
         let refused = |error: rcgen::Error| TlsError::Request(error.to_string());
         let request = CertificateSigningRequestDer::from(der.to_vec());
@@ -143,12 +145,12 @@ pub fn certificate_request(key: &KeyPair) -> Result<Vec<u8>, TlsError> {
     Ok(params.serialize_request(key)?.der().to_vec())
 }
 
-/// SHA-256 of a certificate: what a join token pins.
+/// Returns the SHA-256 of a certificate, as pinned by a join token.
 pub fn fingerprint(certificate: &CertificateDer<'_>) -> [u8; 32] {
     sha256(certificate)
 }
 
-/// Bytes in hexadecimal.
+/// Formats bytes as hexadecimal.
 pub fn hex(bytes: &[u8]) -> String {
     use std::fmt::Write;
     bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {

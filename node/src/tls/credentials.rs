@@ -1,4 +1,5 @@
-//! A node's key and certificate with the authority's certificate, as files in the data folder's `tls` (the key is readable by the owner only).
+//! A node's key, its certificate and the CA certificate, stored in `tls/` in the data folder. Only
+//! the owner can read the key.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -16,14 +17,14 @@ const CERTIFICATE_FILE: &str = "node.der";
 const KEY_FILE: &str = "node.key.der";
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 
-/// What a node proves itself by, and what it checks others by.
+/// The credentials with which a node authenticates itself and verifies its peers.
 #[derive(Clone)]
 pub struct NodeCredentials {
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub authority: CertificateDer<'static>,
     /// This node's certificate.
     pub certificate: CertificateDer<'static>,
-    /// Its key, PKCS#8.
+    /// This node's private key, in PKCS#8 form.
     pub key: Zeroizing<Vec<u8>>,
 }
 
@@ -34,10 +35,10 @@ impl fmt::Debug for NodeCredentials {
 }
 
 impl NodeCredentials {
-    /// Who this node is by its certificate.
+    /// Returns the node name in the certificate.
     ///
     /// # Errors
-    /// [`TlsError::WrongName`] if the certificate names no node.
+    /// [`TlsError::WrongName`] if the certificate has no node name.
     pub fn name(&self) -> Result<PeerName, TlsError> {
         PeerName::of_certificate(&self.certificate)
     }
@@ -50,10 +51,10 @@ impl NodeCredentials {
         parse_key(&self.key)
     }
 
-    /// Reads them from a node's data folder.
+    /// Loads the credentials from a node's data folder.
     ///
     /// # Errors
-    /// [`TlsError::Missing`] names the file that is not there.
+    /// [`TlsError::Missing`] if a file is missing.
     pub fn load(data_folder: &Path) -> Result<Self, TlsError> {
         let folder = data_folder.join(FOLDER);
         let read = |name: &str| {
@@ -67,7 +68,7 @@ impl NodeCredentials {
         })
     }
 
-    /// Writes them into a node's data folder, durably; the certificate last.
+    /// Durably stores the credentials in a node's data folder, writing the certificate last.
     ///
     /// # Errors
     /// A file cannot be written.
@@ -80,10 +81,10 @@ impl NodeCredentials {
     }
 }
 
-/// The node's key: the one in the data folder, or a new one, durable before it is used.
+/// Loads the node's key from the data folder, or generates one and stores it durably.
 ///
 /// # Errors
-/// [`TlsError`] if it cannot be read, made or written.
+/// [`TlsError`] if it cannot be read, generated or written.
 pub fn load_or_create_key(data_folder: &Path) -> Result<KeyPair, TlsError> {
     let path: PathBuf = data_folder.join(FOLDER).join(KEY_FILE);
     if let Some(key) = durable_file::read(&path, FILE_BYTES_MAX)?.map(Zeroizing::new) {

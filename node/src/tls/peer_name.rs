@@ -1,4 +1,5 @@
-//! The name a node's certificate bears: `skep://<cluster uuid>/node/<id>`, the only URI among its alternative names.
+//! The name in a node's certificate: `skep://<cluster uuid>/node/<id>`, the only URI among its
+//! subject alternative names.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,12 +10,12 @@ use x509_parser::extensions::GeneralName;
 
 use super::TlsError;
 
-/// A node of a cluster, as a certificate names it.
+/// The identity of a node in a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeerName {
-    /// The cluster.
+    /// The id of the cluster.
     pub cluster: ClusterId,
-    /// The node.
+    /// The id of the node.
     pub node: NodeId,
 }
 
@@ -32,18 +33,18 @@ impl FromStr for PeerName {
             let (cluster, node) = text.strip_prefix("skep://")?.split_once("/node/")?;
             Some(Self { cluster: cluster.parse().ok()?, node: node.parse().ok()? })
         };
-        // One spelling only: what is compared elsewhere must not have two.
+        // Accept only the canonical spelling, so that comparisons elsewhere are unambiguous.
         parsed()
             .filter(|name| name.to_string() == text)
-            .ok_or_else(|| TlsError::WrongName(format!("it says `{text}`")))
+            .ok_or_else(|| TlsError::WrongName(format!("its name is `{text}`")))
     }
 }
 
 impl PeerName {
-    /// Reads the name from a certificate that was verified before.
+    /// Reads the name from an already verified certificate.
     ///
     /// # Errors
-    /// [`TlsError::WrongName`] unless it bears exactly one URI and that is a node's name.
+    /// [`TlsError::WrongName`] unless it contains exactly one URI, which is a node name.
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Result<Self, TlsError> {
         let malformed = |error: x509_parser::nom::Err<x509_parser::error::X509Error>| {
             TlsError::Malformed(error.to_string())
@@ -85,7 +86,7 @@ mod tests {
             "skep://01010101-0101-0101-0101-010101010101/node/7/",
             "https://01010101-0101-0101-0101-010101010101/node/7",
         ] {
-            assert!(wrong.parse::<PeerName>().is_err(), "{wrong:?} was taken");
+            assert!(wrong.parse::<PeerName>().is_err(), "{wrong:?} was accepted");
         }
     }
 }

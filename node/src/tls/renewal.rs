@@ -1,4 +1,5 @@
-//! Certificates are renewed before they end: every node has the master key and the sealed key of the authority, and signs for itself.
+//! Certificate renewal. Every node has the master key and the sealed CA key, so it signs its own
+//! new certificate.
 
 use rustls_pki_types::CertificateDer;
 use time::{Duration, OffsetDateTime};
@@ -6,13 +7,13 @@ use time::{Duration, OffsetDateTime};
 use super::authority::{Authority, PublicKeyInfo};
 use super::{NodeCredentials, TlsError};
 
-/// A certificate with less than this left is renewed.
+/// How long before its expiry a certificate is renewed.
 pub const RENEW_BEFORE: Duration = Duration::days(30);
 
-/// When a certificate ends.
+/// Returns the expiry time of a certificate.
 ///
 /// # Errors
-/// [`TlsError::Malformed`] if it cannot be read.
+/// [`TlsError::Malformed`] if it cannot be parsed.
 pub fn ends_at(certificate: &CertificateDer<'_>) -> Result<OffsetDateTime, TlsError> {
     let parsed = x509_parser::parse_x509_certificate(certificate);
     let (_rest, parsed) = parsed.map_err(|error| TlsError::Malformed(error.to_string()))?;
@@ -21,10 +22,10 @@ pub fn ends_at(certificate: &CertificateDer<'_>) -> Result<OffsetDateTime, TlsEr
         .map_err(|error| TlsError::Malformed(error.to_string()))
 }
 
-/// Whether it is time to renew.
+/// Returns true if a certificate is due for renewal.
 ///
 /// # Errors
-/// [`TlsError::Malformed`] if the certificate cannot be read.
+/// [`TlsError::Malformed`] if it cannot be parsed.
 pub fn is_due(certificate: &CertificateDer<'_>, now: OffsetDateTime) -> Result<bool, TlsError> {
     Ok(ends_at(certificate)? - now < RENEW_BEFORE)
 }

@@ -1,4 +1,5 @@
-//! The TLS settings of a node's connections to other nodes, with a certificate that can be renewed while the node runs.
+//! The TLS settings of a node's connections to other nodes, with a certificate that can be renewed
+//! while the node runs.
 
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -16,12 +17,12 @@ use skep_placement::ids::ClusterId;
 use super::verify::{Expected, NodeVerifier, roots};
 use super::{NodeCredentials, PeerName, TlsError, provider};
 
-/// What is spoken on a connection between nodes.
+/// The application protocol of a connection between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alpn {
-    /// gRPC over HTTP/2: control.
+    /// Control calls, as gRPC over HTTP/2.
     Control,
-    /// Length-prefixed frames: bytes of shards.
+    /// Shard data, in length-prefixed frames.
     Shard,
 }
 
@@ -40,11 +41,11 @@ impl Alpn {
     }
 }
 
-/// A node's side of every connection to other nodes.
+/// A node's TLS state for all connections to and from other nodes.
 pub struct NodeTls {
     name: PeerName,
     authority: CertificateDer<'static>,
-    current: Arc<Current>,
+    current: Arc<CurrentCertificate>,
 }
 
 impl fmt::Debug for NodeTls {
@@ -54,21 +55,21 @@ impl fmt::Debug for NodeTls {
 }
 
 impl NodeTls {
-    /// Takes the node's credentials.
+    /// Creates the TLS state from a node's credentials.
     ///
     /// # Errors
-    /// [`TlsError`] if key and certificate do not fit or name no node.
+    /// [`TlsError`] if the key does not match the certificate, or the certificate has no node name.
     pub fn new(credentials: &NodeCredentials) -> Result<Self, TlsError> {
-        let current = Arc::new(Current(RwLock::new(certified(credentials)?)));
+        let current = Arc::new(CurrentCertificate(RwLock::new(certified(credentials)?)));
         Ok(Self { name: credentials.name()?, authority: credentials.authority.clone(), current })
     }
 
-    /// Who this node is.
+    /// Returns the name in this node's certificate.
     pub fn name(&self) -> PeerName {
         self.name
     }
 
-    /// The certificate that is shown now.
+    /// Returns the certificate that is currently presented to peers.
     ///
     /// # Panics
     /// Never: a certified key has a certificate.
@@ -77,15 +78,15 @@ impl NodeTls {
         certified.cert.first().cloned().expect("a certified key has its certificate first")
     }
 
-    /// Shows a renewed certificate from the next connection on; it must name the same node.
+    /// Uses a renewed certificate for all new connections.
     ///
     /// # Errors
-    /// [`TlsError::WrongName`] if it names another.
+    /// [`TlsError::WrongName`] if it belongs to a different node.
     pub fn replace(&self, credentials: &NodeCredentials) -> Result<(), TlsError> {
         let name = credentials.name()?;
         if name != self.name {
             return Err(TlsError::WrongName(format!(
-                "the renewed one is of {name}, this node is {}",
+                "the renewed certificate belongs to {name}, but this node is {}",
                 self.name
             )));
         }
@@ -94,10 +95,11 @@ impl NodeTls {
         Ok(())
     }
 
-    /// For the listener. A client without a certificate gets through the handshake; what it may do then is decided by the RPC server.
+    /// Returns the listener's configuration. A client without a certificate passes the handshake,
+    /// and the RPC server restricts what it can do.
     ///
     /// # Errors
-    /// [`TlsError`] if the authority's certificate cannot be read.
+    /// [`TlsError`] if the CA certificate cannot be parsed.
     pub fn server_config(&self) -> Result<Arc<ServerConfig>, TlsError> {
         let verifier = WebPkiClientVerifier::builder_with_provider(
             Arc::new(roots(&self.authority)?),
@@ -115,10 +117,10 @@ impl NodeTls {
         Ok(Arc::new(config))
     }
 
-    /// For a connection to a node.
+    /// Returns the configuration for connecting to a node.
     ///
     /// # Errors
-    /// [`TlsError`] if the authority's certificate cannot be read.
+    /// [`TlsError`] if the CA certificate cannot be parsed.
     pub fn client_config(
         &self,
         expected: Expected,
@@ -132,10 +134,10 @@ impl NodeTls {
     }
 }
 
-/// For a node that has only a join token: pins the authority, shows no certificate.
+/// Returns the configuration for a joining node, which pins the CA and presents no certificate.
 ///
 /// # Errors
-/// [`TlsError::Setup`] if the provider lacks TLS 1.3, which it does not.
+/// [`TlsError::Setup`] if the provider lacks TLS 1.3, which cannot happen with `ring`.
 pub fn joining_client_config(
     authority_sha256: [u8; 32],
     cluster: ClusterId,
@@ -147,7 +149,7 @@ pub fn joining_client_config(
     Ok(client(builder.with_no_client_auth(), Alpn::Control))
 }
 
-/// The name put into the handshake; nodes are told apart by their certificates, not by it.
+/// Returns a placeholder server name for the handshake. Certificates, not names, identify nodes.
 ///
 /// # Panics
 /// Never: the name is a constant.
@@ -162,7 +164,8 @@ fn client(mut config: ClientConfig, alpn: Alpn) -> Arc<ClientConfig> {
     Arc::new(config)
 }
 
-/// The authority's certificate goes along, so that a joiner can find what it pins.
+/// Builds the chain to present. It includes the CA certificate, so that a joining node can check
+/// its pin.
 fn certified(credentials: &NodeCredentials) -> Result<Arc<CertifiedKey>, TlsError> {
     let chain = vec![credentials.certificate.clone(), credentials.authority.clone()];
     let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(credentials.key.to_vec()));
@@ -171,21 +174,21 @@ fn certified(credentials: &NodeCredentials) -> Result<Arc<CertifiedKey>, TlsErro
 
 /// The certificate in use, for both sides of a connection.
 #[derive(Debug)]
-struct Current(RwLock<Arc<CertifiedKey>>);
+struct CurrentCertificate(RwLock<Arc<CertifiedKey>>);
 
-impl Current {
+impl CurrentCertificate {
     fn get(&self) -> Arc<CertifiedKey> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-impl ResolvesServerCert for Current {
+impl ResolvesServerCert for CurrentCertificate {
     fn resolve(&self, _client_hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(self.get())
     }
 }
 
-impl ResolvesClientCert for Current {
+impl ResolvesClientCert for CurrentCertificate {
     fn resolve(
         &self,
         _root_hint_subjects: &[&[u8]],

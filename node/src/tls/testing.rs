@@ -18,7 +18,7 @@ pub(crate) fn authority() -> Authority {
     Authority::create(CLUSTER, now()).unwrap()
 }
 
-/// Credentials of a node as the authority issued them at a time.
+/// Returns credentials for a node, issued at the given time.
 pub(crate) fn credentials(
     authority: &Authority,
     cluster: ClusterId,
@@ -35,7 +35,7 @@ pub(crate) fn credentials(
     }
 }
 
-/// A good node of the test cluster.
+/// Returns valid credentials for a node of the test cluster.
 pub(crate) fn node(authority: &Authority, node: u64) -> NodeCredentials {
     credentials(authority, CLUSTER, node, now())
 }

@@ -1,4 +1,4 @@
-//! Handshakes over a pipe: who is let in and who is not.
+//! Tests which peers are accepted, using handshakes over an in-memory pipe.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::testing::{CLUSTER, authority, credentials, node, now};
 use super::verify::Expected;
 use super::{Alpn, Authority, NodeCredentials, NodeTls, PeerName, renewal};
 
-/// Shakes hands and sends a byte each way; gives what the client and the server found.
+/// Performs a handshake and sends one byte each way. Returns the client's and the server's results.
 async fn shake(
     server: &NodeTls,
     client: Arc<rustls::ClientConfig>,
@@ -41,7 +41,7 @@ async fn shake(
 
 fn assert_refused(result: io::Result<()>, why: &str) {
     let error = result.unwrap_err().to_string();
-    assert!(error.contains(why), "{error:?} does not say {why:?}");
+    assert!(error.contains(why), "{error:?} does not contain {why:?}");
 }
 
 fn tls(credentials: &NodeCredentials) -> NodeTls {
@@ -65,7 +65,7 @@ async fn two_nodes_of_a_cluster_know_each_other() {
 }
 
 #[tokio::test]
-async fn another_node_than_the_expected_is_refused() {
+async fn an_unexpected_node_is_refused() {
     let ca = authority();
     let (client, _server) = dial(&node(&ca, 1), &node(&ca, 2), Expected::Node(NodeId(3))).await;
     assert_refused(client, "NotValidForName");
@@ -78,10 +78,10 @@ async fn another_authority_is_refused_on_both_sides() {
     let (client, _server) =
         dial(&node(&theirs, 1), &node(&ours, 2), Expected::Node(NodeId(1))).await;
     assert_refused(client, "BadSignature");
-    // A foreign client that trusts our server all the same.
+    // This client has a foreign certificate but trusts our CA.
     let forged = NodeCredentials { authority: ours.certificate().clone(), ..node(&theirs, 2) };
     let (_client, server) = dial(&node(&ours, 1), &forged, Expected::Node(NodeId(1))).await;
-    assert!(server.is_err(), "a certificate of another authority was let in");
+    assert!(server.is_err(), "a certificate of another authority was accepted");
 }
 
 #[tokio::test]
@@ -116,11 +116,11 @@ async fn a_node_certificate_signs_nothing() {
         key: key.serialize_der().into(),
     };
     let (client, _server) = dial(&forged, &node(&ca, 2), Expected::Node(NodeId(7))).await;
-    assert!(client.is_err(), "a certificate signed by a node was taken");
+    assert!(client.is_err(), "a certificate signed by a node was accepted");
 }
 
 #[tokio::test]
-async fn a_joiner_pins_the_authority_and_comes_without_a_name() {
+async fn a_joiner_pins_the_authority_and_has_no_certificate() {
     let (ours, theirs) = (authority(), authority());
     let pin = fingerprint(ours.certificate());
     let (client, server) =
@@ -129,14 +129,14 @@ async fn a_joiner_pins_the_authority_and_comes_without_a_name() {
     assert_eq!(server.unwrap(), None);
     let (client, _server) =
         shake(&tls(&node(&theirs, 1)), joining_client_config(pin, CLUSTER).unwrap()).await;
-    assert!(client.is_err(), "another authority was taken for the pinned one");
+    assert!(client.is_err(), "another authority was accepted as the pinned one");
     // The pinned certificate is sent along, but the server's own is not signed by it.
     let mixed = NodeCredentials { authority: ours.certificate().clone(), ..node(&theirs, 1) };
     let (client, _server) = shake(&tls(&mixed), joining_client_config(pin, CLUSTER).unwrap()).await;
-    assert!(client.is_err(), "a server that only shows the pinned certificate was taken");
+    assert!(client.is_err(), "a server that only shows the pinned certificate was accepted");
     let (client, _server) =
         shake(&tls(&node(&ours, 1)), joining_client_config(pin, ClusterId([9; 16])).unwrap()).await;
-    assert!(client.is_err(), "another cluster was taken for the token's");
+    assert!(client.is_err(), "another cluster was accepted as the token's");
 }
 
 #[tokio::test]
@@ -189,7 +189,7 @@ fn the_authority_survives_being_stored_and_signs_requests() {
     request[last] ^= 1;
     assert!(
         PublicKeyInfo::of_request(&request).is_err(),
-        "a request with a wrong signature was taken"
+        "a request with a wrong signature was accepted"
     );
     std::fs::remove_file(folder.path().join("tls/node.der")).unwrap();
     assert!(NodeCredentials::load(folder.path()).unwrap_err().to_string().contains("node.der"));

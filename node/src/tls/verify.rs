@@ -1,5 +1,5 @@
-//! How a server's certificate is checked: by the cluster's authority and the node expected, or, before a node knows the authority, by the
-//! fingerprint that its join token pins.
+//! Verifies a server's certificate against the cluster's CA and the expected node id. A joining
+//! node, which lacks the CA certificate, uses the fingerprint in its token instead.
 
 use std::sync::Arc;
 
@@ -17,23 +17,23 @@ use skep_placement::ids::{ClusterId, NodeId};
 use super::authority::fingerprint;
 use super::{PeerName, TlsError, provider};
 
-/// Which node is expected at the other end.
+/// The peer that a connection must reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expected {
-    /// This one and no other.
+    /// Exactly this node.
     Node(NodeId),
     /// Any node of the cluster.
     AnyNode,
 }
 
-/// What the chain must end in.
+/// The trust anchor of the certificate chain.
 #[derive(Debug)]
 enum Anchor {
     Authority(RootCertStore),
     Pinned([u8; 32]),
 }
 
-/// Accepts the certificate of the expected node of the cluster, and nothing else; the name that was dialled plays no part.
+/// A verifier that accepts only the expected node of the cluster. It ignores the dialled host name.
 #[derive(Debug)]
 pub struct NodeVerifier {
     anchor: Anchor,
@@ -43,10 +43,10 @@ pub struct NodeVerifier {
 }
 
 impl NodeVerifier {
-    /// Checks by the cluster's authority.
+    /// Creates a verifier that trusts the given CA certificate.
     ///
     /// # Errors
-    /// [`TlsError::Setup`] if its certificate cannot be read.
+    /// [`TlsError::Setup`] if the certificate cannot be parsed.
     pub fn by_authority(
         authority: &CertificateDer<'static>,
         cluster: ClusterId,
@@ -60,7 +60,8 @@ impl NodeVerifier {
         })
     }
 
-    /// Checks by the SHA-256 of the authority's certificate, which the server must send along.
+    /// Creates a verifier that trusts the CA certificate with this SHA-256. The server must include
+    /// that certificate in its chain.
     pub fn by_pin(authority_sha256: [u8; 32], cluster: ClusterId) -> Self {
         Self {
             anchor: Anchor::Pinned(authority_sha256),
@@ -140,7 +141,7 @@ impl ServerCertVerifier for NodeVerifier {
     }
 }
 
-/// A store with the cluster's authority alone.
+/// Returns a root store that contains only the cluster's CA.
 pub(super) fn roots(authority: &CertificateDer<'static>) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     roots.add(authority.clone())?;

@@ -1,37 +1,41 @@
-//! Works off the delete lists: has devices delete the instances that no content needs any more.
+//! Processes the delete lists, which hold the instances that no content needs any more.
 //!
-//! Only the node that leads a datasource's group does this for it. Invariant: an instance is deleted only when every voter of the
-//! group has the command that listed it, because a deletion cannot be undone, and a group that lost its quorum may continue from
-//! an older replica. The list is the group's, so another leader goes on where this one ended.
+//! The leader of each datasource's group does this work. The list is replicated, so a new leader
+//! continues where the old one stopped.
+//!
+//! Invariant: an instance is deleted only after every voter has the command that listed it. A
+//! deletion cannot be undone, and a group that loses its quorum may be recovered from an older
+//! replica.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId};
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::chunk_io::{clock_stamp, instance_id, instance_record, record_of};
+use crate::chunk_io::{clock_stamp, instance_id, instance_record};
 use crate::chunk_rpc::ShardTransport;
 use crate::cluster_map::ClusterMaps;
 use crate::device_store::ShardKey;
 
-/// Between two looks at the delete lists.
+/// The polling interval for the delete lists.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Instances that are asked for, deleted and taken off the list together.
+/// The number of instances fetched, deleted and removed from the list as one batch.
 const PAGE: u32 = 1_000;
-/// Instances deleted at once. Devices make many deletions durable together.
-const AT_ONCE: usize = 32;
+/// The number of concurrent deletions. Concurrency lets devices share a sync among them.
+const CONCURRENCY: usize = 32;
 /// Deadline of a command or a query.
 const DEADLINE: Duration = Duration::from_secs(4);
-/// After so long on the list, devices that do not answer count as out of service. The sweep cleans them when they return.
+/// How long an instance stays listed while one of its devices is unreachable. The orphan sweep
+/// cleans up the device if it returns later.
 const WAITED_FOR_MAX: Duration = Duration::from_secs(600);
 
-/// The worker.
+/// The worker that deletes condemned instances.
 #[derive(Clone, Debug)]
 pub struct CollectWorker {
     metadata: Metadata,
@@ -40,26 +44,30 @@ pub struct CollectWorker {
 }
 
 impl CollectWorker {
-    /// Makes a worker that has not begun.
+    /// Creates the worker without starting it.
     pub fn new(metadata: Metadata, maps: ClusterMaps, transport: Arc<dyn ShardTransport>) -> Self {
         Self { metadata, maps, transport }
     }
 
-    /// Works until it is told to stop.
+    /// Runs until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
             for datasource in datasources {
                 let worked =
-                    stop.run_until_cancelled(self.work_off(GroupId::from(datasource))).await;
+                    stop.run_until_cancelled(self.process(GroupId::from(datasource))).await;
                 match worked {
                     Some(Ok(0)) => {}
                     Some(Ok(deleted)) => {
-                        tracing::debug!(%datasource, deleted, "devices deleted instances that no content needs")
+                        tracing::debug!(%datasource, deleted, "deleted condemned instances");
                     }
                     Some(Err(error)) => {
-                        tracing::info!(%datasource, %error, "the delete list waits")
+                        tracing::info!(
+                            %datasource,
+                            %error,
+                            "failed to process the delete list; will retry"
+                        );
                     }
                     None => return,
                 }
@@ -67,8 +75,8 @@ impl CollectWorker {
         }
     }
 
-    /// Deletes what every voter knows to be listed. Returns how many instances are gone.
-    async fn work_off(&self, group: GroupId) -> Result<usize, String> {
+    /// Deletes the instances whose listing has reached every voter, and returns their number.
+    async fn process(&self, group: GroupId) -> Result<usize, String> {
         let Some(replicated) = self.metadata.replicated_index(group).await else { return Ok(0) };
         let (mut after, mut deleted) = (None, 0);
         loop {
@@ -77,11 +85,11 @@ impl CollectWorker {
             for record in page.instances.iter().filter(|record| record.index <= replicated) {
                 deletions.push(Box::pin(self.delete(record)));
             }
-            let deletions = stream::iter(deletions).buffer_unordered(AT_ONCE);
+            let deletions = stream::iter(deletions).buffer_unordered(CONCURRENCY);
             let gone: Vec<meta::InstanceId> =
                 deletions.filter_map(std::future::ready).collect().await;
             deleted += gone.len();
-            self.take_off(group, gone).await?;
+            self.remove_from_list(group, gone).await?;
             after = page.instances.last().and_then(|record| record.instance.as_ref()?.instance);
             if !page.more || after.is_none() {
                 return Ok(deleted);
@@ -96,7 +104,8 @@ impl CollectWorker {
         let chunk = ChunkId(instance_id(stored.chunk.as_ref()?));
         let waited = Duration::from_micros(clock_stamp().0.saturating_sub(record.since));
         let mut is_gone = true;
-        for (shard, device) in (0..).zip(self.maps.current().devices_of(&chunk, &record_of(stored)))
+        for (shard, device) in
+            (0..).zip(self.maps.current().devices_of(&chunk, &meta::ChunkRecord::from(stored)))
         {
             is_gone &= self.delete_shard(device, ShardKey { instance, shard }).await
                 || waited > WAITED_FOR_MAX;
@@ -124,11 +133,11 @@ impl CollectWorker {
         let answer = self.metadata.query(group, query, Instant::now() + DEADLINE).await;
         match answer.map_err(|error| error.to_string())?.what {
             Some(meta::answer::What::Condemned(page)) => Ok(page),
-            _other => Err("the group answered another question".into()),
+            _other => Err("the group returned an unexpected reply type".into()),
         }
     }
 
-    async fn take_off(
+    async fn remove_from_list(
         &self,
         group: GroupId,
         instances: Vec<meta::InstanceId>,

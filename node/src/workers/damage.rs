@@ -1,26 +1,26 @@
-//! Reports shards that readers and devices found damaged to their datasource's group, which queues their repair.
+//! Forwards damage reports from reads and devices to the datasource's group, which queues a repair.
 //!
-//! A report that is lost is made again by the next reader. Reports of one instance are made once a minute at most.
+//! If a report is lost, the next read repeats it. Identical reports are rate-limited.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{GroupId, InstanceId};
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::chunk_io::{Damage, instance_record};
 
-/// Between two reports of the same instance.
+/// The minimum interval between identical reports.
 const REPORT_AGAIN_AFTER: Duration = Duration::from_secs(60);
-/// Instances remembered.
+/// The maximum number of recent reports to remember.
 const REMEMBERED_MAX: usize = 4_096;
 /// Deadline of a report.
 const DEADLINE: Duration = Duration::from_secs(4);
 
-/// Reports what arrives until it is told to stop.
+/// Forwards incoming reports until `stop` is cancelled.
 pub async fn report(
     metadata: Metadata,
     mut damages: mpsc::Receiver<Damage>,
@@ -58,7 +58,11 @@ pub async fn report(
         if let Err(error) =
             metadata.propose(GroupId::from(damage.datasource), command, deadline).await
         {
-            tracing::warn!(instance = %damage.instance, %error, "damage was not reported; the next reader reports it");
+            tracing::warn!(
+                instance = %damage.instance,
+                %error,
+                "failed to report damage; the next read will retry"
+            );
         }
     }
 }

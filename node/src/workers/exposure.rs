@@ -1,92 +1,98 @@
-//! Finds the chunks that have shards on devices that do not answer, in the datasources whose groups this node leads.
+//! Finds chunks with shards on unavailable devices, in the datasources that this node leads.
 //!
-//! A shard on a device that was declared lost is reported as missing, which puts its chunk on the repair queue. A silent device may come back: chunks with
-//! shards there are only counted, for `skep status`. The count is part of the group's state, so every node tells the same, also after a change of leaders.
+//! A shard on a device that was declared lost is reported as missing, which queues its chunk for
+//! repair. A silent (unresponsive) device may return, so its chunks are only counted for `skep
+//! status`. The count is replicated, so all nodes report the same value, even after a leader
+//! change.
 //!
-//! Chunk records do not say which devices they are on (their placement group does), so all of them are walked when the devices that answer have changed,
-//! at most 100,000 a second. What is written meanwhile avoids those devices. A second walk finds what was still on its way during the first.
+//! Chunk records are not indexed by device; their placement group determines the devices. So
+//! whenever the set of unavailable devices changes, the worker walks all records, at most 100,000
+//! per second. New writes avoid those devices, and a second walk catches writes that were in flight
+//! during the first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::choose::Failure;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId};
 use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster_map::{ClusterMap, ClusterMaps, code};
 use crate::device_health::DeviceHealth;
 
-/// Between two looks at the devices.
+/// The polling interval for device health.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// A device that restarts is back before this.
+/// How long a device must be down to count as silent. A restart takes less than this.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
-/// When chunks are walked a second time: by then no command is under way that was made before the devices changed.
+/// The delay before the second walk. By then, all commands created before the devices changed have
+/// finished.
 const SECOND_WALK_AFTER: Duration = Duration::from_secs(60);
-/// Chunk records of a page.
+/// The number of chunk records per page.
 const PAGE: u32 = 1_000;
-/// Between two pages.
+/// The pause between pages.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Deadline of a question or a command.
+/// Deadline of a query or a command.
 const DEADLINE: Duration = Duration::from_secs(8);
 
 /// Devices whose shards cannot be read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Gone {
-    /// They may come back.
+struct UnavailableDevices {
+    /// Unresponsive devices that may return.
     silent: BTreeSet<DeviceId>,
-    /// They will not.
+    /// Devices that were declared permanently lost.
     lost: BTreeSet<DeviceId>,
 }
 
 /// The last walk of a datasource.
 #[derive(Debug)]
-struct Walk {
-    gone: Gone,
-    /// The next one, though the devices stay as they are.
+struct LastWalk {
+    gone: UnavailableDevices,
+    /// The time of the next walk if no device changes.
     next: Option<Instant>,
 }
 
-/// Why a walk did not come to its end; it is begun anew.
+/// An error that interrupted a walk. The walk is restarted.
 #[derive(Debug, thiserror::Error)]
 enum WalkError {
     #[error(transparent)]
     Query(#[from] QueryError),
     #[error(transparent)]
     Propose(#[from] ProposeError),
-    #[error("the group answered another question")]
+    #[error("the group returned an unexpected reply type")]
     Answer,
 }
 
-/// The worker.
+/// The worker that finds chunks on silent and lost devices.
 #[derive(Debug)]
 pub struct ExposureWorker {
     metadata: Metadata,
     maps: ClusterMaps,
     health: DeviceHealth,
     silent_since: BTreeMap<DeviceId, Instant>,
-    walks: BTreeMap<DatasourceId, Walk>,
+    walks: BTreeMap<DatasourceId, LastWalk>,
 }
 
 impl ExposureWorker {
-    /// A worker that has not begun.
+    /// Creates the worker without starting it.
     pub fn new(metadata: Metadata, maps: ClusterMaps, health: DeviceHealth) -> Self {
         Self { metadata, maps, health, silent_since: BTreeMap::new(), walks: BTreeMap::new() }
     }
 
-    /// Works until it is told to stop.
+    /// Runs until `stop` is cancelled.
     pub async fn run(mut self, stop: CancellationToken) {
         let mut ticks = tokio::time::interval(INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         while stop.run_until_cancelled(ticks.tick()).await.is_some() {
             let map = self.maps.current();
             let gone = self.gone(&map);
-            // A device may be back in a moment. Until that is known the older count stands, also that of another leader.
+            // A device has only just gone down and may be restarting. Until that is clear, keep the
+            // previous count, even if another leader recorded it.
             if self.silent_since.len() != gone.silent.len() {
                 continue;
             }
@@ -94,7 +100,7 @@ impl ExposureWorker {
                 if !self.metadata.is_leader(GroupId::from(*datasource)).await {
                     self.walks.remove(datasource);
                 } else if stop
-                    .run_until_cancelled(self.look_at(&map, *datasource, &gone))
+                    .run_until_cancelled(self.walk_if_due(&map, *datasource, &gone))
                     .await
                     .is_none()
                 {
@@ -104,7 +110,7 @@ impl ExposureWorker {
         }
     }
 
-    fn gone(&mut self, map: &ClusterMap) -> Gone {
+    fn gone(&mut self, map: &ClusterMap) -> UnavailableDevices {
         let (failures, now) = (self.health.failures(), Instant::now());
         let (lost, known): (Vec<_>, Vec<_>) =
             map.view.devices().partition(|device| device.state == DeviceState::Lost);
@@ -121,11 +127,16 @@ impl ExposureWorker {
             |(_, since): &(&DeviceId, &Instant)| now.duration_since(**since) >= SILENT_AFTER;
         let silent =
             self.silent_since.iter().filter(is_silent).map(|(device, _)| *device).collect();
-        Gone { silent, lost: lost.into_iter().map(|device| device.id).collect() }
+        UnavailableDevices { silent, lost: lost.into_iter().map(|device| device.id).collect() }
     }
 
-    /// Walks the chunks of a datasource if that is due.
-    async fn look_at(&mut self, map: &ClusterMap, datasource: DatasourceId, gone: &Gone) {
+    /// Walks the chunks of a datasource if a walk is due.
+    async fn walk_if_due(
+        &mut self,
+        map: &ClusterMap,
+        datasource: DatasourceId,
+        gone: &UnavailableDevices,
+    ) {
         let last = self.walks.get(&datasource).filter(|walk| walk.gone == *gone);
         if last.is_some_and(|walk| walk.next.is_none_or(|next| next > Instant::now())) {
             return;
@@ -133,12 +144,16 @@ impl ExposureWorker {
         let is_first = last.is_none();
         match self.walk(map, datasource, gone).await {
             Ok(()) => {
-                let again = (is_first && *gone != Gone::default())
+                let again = (is_first && *gone != UnavailableDevices::default())
                     .then(|| Instant::now() + SECOND_WALK_AFTER);
-                self.walks.insert(datasource, Walk { gone: gone.clone(), next: again });
+                self.walks.insert(datasource, LastWalk { gone: gone.clone(), next: again });
             }
             Err(error) => {
-                tracing::info!(%datasource, %error, "the walk for chunks on silent devices did not end; trying again")
+                tracing::info!(
+                    %datasource,
+                    %error,
+                    "failed to scan for chunks on unavailable devices; will retry"
+                );
             }
         }
     }
@@ -147,10 +162,10 @@ impl ExposureWorker {
         &self,
         map: &ClusterMap,
         datasource: DatasourceId,
-        gone: &Gone,
+        gone: &UnavailableDevices,
     ) -> Result<(), WalkError> {
         let (mut silent_chunks, mut after) = (0, None);
-        while *gone != Gone::default() {
+        while *gone != UnavailableDevices::default() {
             let page = self.page(datasource, after).await?;
             let mut reports = Vec::new();
             for placed in &page.chunks {
@@ -225,25 +240,25 @@ impl ExposureWorker {
             .propose(GroupId::from(datasource), command, Instant::now() + DEADLINE)
             .await
         {
-            // The chunk was deleted or encoded anew meanwhile.
+            // A rejection means that the chunk has since been deleted or re-encoded.
             Ok(_) | Err(ProposeError::Rejected(_)) => Ok(()),
             Err(error) => Err(error),
         }
     }
 }
 
-/// What a chunk has on devices that are gone.
+/// The effect of unavailable devices on a chunk.
 #[derive(Debug, PartialEq)]
 enum Exposure {
-    /// Nothing, or it waits for repair already.
+    /// The chunk is unaffected or already queued for repair.
     None,
-    /// Shards on silent devices.
+    /// The chunk has shards on silent devices.
     Silent,
-    /// Shards on lost devices, as they are reported.
+    /// The chunk has shards on lost devices, which this report lists.
     Lost(meta::ReportDamage),
 }
 
-fn exposure(map: &ClusterMap, placed: &meta::PlacedChunk, gone: &Gone) -> Exposure {
+fn exposure(map: &ClusterMap, placed: &meta::PlacedChunk, gone: &UnavailableDevices) -> Exposure {
     let (Some(chunk), Some(record)) = (placed.chunk, placed.record.as_ref()) else {
         return Exposure::None;
     };
@@ -277,7 +292,7 @@ mod tests {
     use super::*;
     use crate::cluster_map::{PgSets, PoolMap, code_record};
 
-    /// All placement groups lie on the devices 1, 2 and 3.
+    /// Returns a map with all placement groups on devices 1, 2 and 3.
     fn map() -> ClusterMap {
         let profile: Profile = "2+1".parse().unwrap();
         let count = PgCount::NEW_POOL;
@@ -302,9 +317,9 @@ mod tests {
         meta::PlacedChunk { chunk: id, record: Some(record) }
     }
 
-    fn gone(silent: &[u64], lost: &[u64]) -> Gone {
+    fn gone(silent: &[u64], lost: &[u64]) -> UnavailableDevices {
         let set = |ids: &[u64]| ids.iter().copied().map(DeviceId).collect();
-        Gone { silent: set(silent), lost: set(lost) }
+        UnavailableDevices { silent: set(silent), lost: set(lost) }
     }
 
     #[test]
@@ -323,7 +338,7 @@ mod tests {
         assert_eq!(
             missing(exposure(&map, &placed(|_| {}), &gone(&[2], &[3]))),
             Some(0b100),
-            "what is lost counts first"
+            "lost devices take precedence"
         );
         let lacking = placed(|record| record.missing = 0b010);
         assert_eq!(

@@ -1,26 +1,33 @@
-//! Keeps pools on the devices the cluster has: the profile that `auto` stands for, the sets of each placement group, and, after a change
-//! of profile, the walk that queues what is below it.
+//! Adapts pools to the cluster's devices.
 //!
-//! Runs where the system group is led. A new set only says where *new* instances go: what lies in older sets stays readable there, because
-//! the older set is kept with its epoch. Invariant: a set is proposed with the epoch it was computed from, and refused if that has changed.
+//! On the leader of the system group, the worker resolves the `auto` profile and updates the set of
+//! each placement group. After a profile change, each datasource's leader queues the chunks that
+//! are below the profile for repair.
+//!
+//! A new set only determines where *new* instances go. Older sets are kept with their epochs, so
+//! existing instances stay readable.
+//!
+//! Invariant: a set is proposed with the epoch it was computed from, and is rejected if that epoch
+//! has changed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId, InstanceId, PgId, PoolId};
 use skep_placement::placement_map::{ideal_set, next_set};
 use skep_placement::profile::{FailureDomain, Profile};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster_map::{ClusterMap, ClusterMaps, PoolMap, code_record};
 
-/// Between two looks at the map.
+/// The polling interval for the cluster map.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// How long the map must have been the same before sets are computed: nodes that join together are placed together.
+/// How long the devices must be unchanged before sets are computed, so that nodes that join
+/// together cause only one change.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
 /// Placement groups changed by one command.
 const CHANGES_MAX: usize = 256;
@@ -29,19 +36,19 @@ const WALK_MAX: u32 = 1_000;
 /// Deadline of a command.
 const DEADLINE: Duration = Duration::from_secs(8);
 
-/// Keeps pools and devices together until it is told to stop.
+/// The worker that updates placement sets when devices change.
 #[derive(Debug)]
 pub struct PlacementWorker {
     metadata: Metadata,
     maps: ClusterMaps,
-    /// The profile that each datasource was last walked for; a new leader walks once more.
+    /// The profile at each datasource's last walk. A new leader repeats the walk.
     walked: BTreeMap<DatasourceId, Profile>,
     seen: Vec<(DeviceId, u32)>,
     seen_since: Instant,
 }
 
 impl PlacementWorker {
-    /// A worker that has not begun.
+    /// Creates the worker without starting it.
     pub fn new(metadata: Metadata, maps: ClusterMaps) -> Self {
         Self {
             metadata,
@@ -52,7 +59,7 @@ impl PlacementWorker {
         }
     }
 
-    /// Works until it is told to stop.
+    /// Runs until `stop` is cancelled.
     pub async fn run(mut self, stop: CancellationToken) {
         let mut ticks = tokio::time::interval(INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -87,8 +94,13 @@ impl PlacementWorker {
             if changes.is_empty() && profile == pool.profile {
                 continue;
             }
-            tracing::info!(pool = %id, code = %profile.code, groups = changes.len(), "placing the pool on the devices there are");
-            // At least one command, so that a new profile is recorded even where no set changes.
+            tracing::info!(
+                pool = %id,
+                code = %profile.code,
+                groups = changes.len(),
+                "updating the pool's placement for the current devices"
+            );
+            // Send at least one command, so that a new profile is recorded even if no set changes.
             let mut parts: Vec<Vec<meta::PgChange>> =
                 changes.chunks(CHANGES_MAX).map(<[meta::PgChange]>::to_vec).collect();
             if parts.is_empty() {
@@ -103,14 +115,19 @@ impl PlacementWorker {
                 if let Err(error) =
                     self.propose(GroupId::SYSTEM, meta::command::What::Cluster(cluster)).await
                 {
-                    tracing::warn!(pool = %id, %error, "the pool was not placed; trying again");
+                    tracing::warn!(
+                        pool = %id,
+                        %error,
+                        "failed to update the placement; will retry"
+                    );
                     return;
                 }
             }
         }
     }
 
-    /// Queues what is below the profile, where this node leads the datasource's group and the profile is new to it.
+    /// Queues chunks below the profile for repair, in each datasource that this node leads and has
+    /// not yet walked for the current profile.
     async fn walk_datasources(&mut self, map: &ClusterMap) {
         for (id, datasource) in &map.datasources {
             let Some(pool) = map.pools.get(&datasource.pool) else { continue };
@@ -126,7 +143,11 @@ impl PlacementWorker {
                     self.walked.insert(*id, pool.profile);
                 }
                 Err(error) => {
-                    tracing::info!(datasource = %id, %error, "the walk for chunks below the profile did not end; trying again")
+                    tracing::info!(
+                        datasource = %id,
+                        %error,
+                        "failed to scan for chunks below the profile; will retry"
+                    );
                 }
             }
         }
@@ -147,7 +168,7 @@ impl PlacementWorker {
             let done = self
                 .propose(GroupId::from(datasource), meta::command::What::Content(content))
                 .await?;
-            // An empty cursor is no id: the walk is at its end.
+            // An empty cursor does not parse as an id and marks the end of the walk.
             let Ok(last) = InstanceId::try_from(done.cursor.as_ref()) else { return Ok(()) };
             after = Some(last.into());
         }
@@ -166,7 +187,7 @@ impl PlacementWorker {
     }
 }
 
-/// The sets that differ from what the devices and the profile ask for.
+/// Returns the set changes that the current devices and the profile require.
 fn changes(
     map: &ClusterMap,
     pool: PoolId,
@@ -175,15 +196,16 @@ fn changes(
 ) -> Vec<meta::PgChange> {
     let change = |(index, pg): (u32, &crate::cluster_map::PgSets)| {
         let current = &pg.group.acting;
-        // Under a new code everything is encoded anew, and a set that was never complete holds nothing whole: devices need not keep their positions there,
-        // and none should have the same everywhere.
+        // Recompute the set from scratch if the code changed (every chunk is re-encoded anyway) or
+        // the set was never full (it holds no complete chunks). Keeping positions would leave a
+        // device at the same position in every group.
         let is_kept =
             profile.code == sets.profile.code && current.len() >= usize::from(profile.code.total());
         let acting = match is_kept {
             true => next_set(&map.view, PgId { pool, index }, profile, current),
             false => ideal_set(&map.view, PgId { pool, index }, profile),
         };
-        // A cluster that has fewer domains than the profile asks for keeps what it has.
+        // Do not shrink a set because the cluster has fewer domains than the profile needs.
         let worth = acting != *current
             && acting.len() >= current.len().min(usize::from(profile.code.total()));
         worth.then(|| meta::PgChange {
@@ -195,7 +217,7 @@ fn changes(
     (0..).zip(&sets.groups).filter_map(change).collect()
 }
 
-/// A profile as it is stored.
+/// Converts a profile to its stored form.
 pub fn profile_record(profile: Profile, automatic: bool) -> meta::Profile {
     let domain = match profile.domain {
         FailureDomain::Device => meta::DomainKind::Device,

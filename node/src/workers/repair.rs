@@ -1,15 +1,17 @@
-//! Works off the repair queues of the datasources whose groups this node leads, the most endangered chunks first.
+//! Processes the repair queues of the datasources that this node leads, most endangered chunks
+//! first.
 //!
-//! Invariant: the queue is the group's; this worker keeps nothing that matters, so that any other node goes on where it ended.
+//! Invariant: the queue is replicated and the worker has no essential state, so any other node can
+//! take over.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId};
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -17,31 +19,31 @@ use crate::chunk_io::{Chunks, Repaired};
 use crate::cluster_map::ClusterMaps;
 use crate::workers::repair_order::most_endangered_first;
 
-/// Between two looks at the queues.
+/// The polling interval for the queues.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Chunks asked for at once.
+/// The number of chunks requested per query.
 const PAGE: u32 = 1_000;
-/// Chunks of a queue that are looked at together, to begin with the most endangered; more come after them.
-const LOOKED_AT_MAX: usize = 4_000;
-/// Chunks repaired at once.
-const AT_ONCE: usize = 4;
+/// The number of queued chunks that are sorted by urgency as one batch.
+const BATCH_CHUNKS_MAX: usize = 4_000;
+/// The number of concurrent repairs.
+const CONCURRENCY: usize = 4;
 /// Deadline of a query.
 const DEADLINE: Duration = Duration::from_secs(4);
 
-/// What the worker says of itself.
+/// The status of the repair worker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RepairReport {
     /// Chunks repaired since the process started.
     pub repaired: u64,
-    /// Chunks that waited at the last look, and why one of them does.
+    /// The number of chunks that could not be repaired in the last round.
     pub waiting: u64,
-    /// A reason for waiting.
+    /// The reason why one of those chunks is waiting.
     pub reason: String,
     /// The last error.
     pub last_error: String,
 }
 
-/// The worker.
+/// The worker that repairs queued chunks.
 #[derive(Clone, Debug)]
 pub struct RepairWorker {
     metadata: Metadata,
@@ -51,17 +53,17 @@ pub struct RepairWorker {
 }
 
 impl RepairWorker {
-    /// A worker that has not begun.
+    /// Creates the worker without starting it.
     pub fn new(metadata: Metadata, maps: ClusterMaps, chunks: Chunks) -> Self {
         Self { metadata, maps, chunks, report: Arc::default() }
     }
 
-    /// What it says of itself.
+    /// Returns the worker's status.
     pub fn report(&self) -> RepairReport {
         self.report.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Works until it is told to stop; a chunk under repair is finished first.
+    /// Runs until `stop` is cancelled. Repairs in flight finish first.
     pub async fn run(self, stop: CancellationToken) {
         let mut ticks = tokio::time::interval(INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -72,26 +74,26 @@ impl RepairWorker {
             }
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
-            let mut looked = RepairReport::default();
+            let mut round = RepairReport::default();
             for datasource in datasources {
                 if stop.is_cancelled() {
                     return;
                 }
                 if self.metadata.is_leader(GroupId::from(datasource)).await {
-                    self.work_off(datasource, &stop, &mut looked).await;
+                    self.process(datasource, &stop, &mut round).await;
                 }
             }
             let mut report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
-            report.repaired += looked.repaired;
-            report.waiting = looked.waiting;
-            report.reason = looked.reason;
-            if !looked.last_error.is_empty() {
-                report.last_error = looked.last_error;
+            report.repaired += round.repaired;
+            report.waiting = round.waiting;
+            report.reason = round.reason;
+            if !round.last_error.is_empty() {
+                report.last_error = round.last_error;
             }
         }
     }
 
-    async fn work_off(
+    async fn process(
         &self,
         datasource: DatasourceId,
         stop: &CancellationToken,
@@ -99,17 +101,17 @@ impl RepairWorker {
     ) {
         let mut after = None;
         loop {
-            let mut looked_at = match self.look_at(datasource, after).await {
-                Ok(looked_at) => looked_at,
+            let mut batch = match self.next_batch(datasource, after).await {
+                Ok(batch) => batch,
                 Err(error) => {
                     report.last_error = error;
                     return;
                 }
             };
-            let Some(last) = looked_at.chunks.last().map(|placed| placed.chunk) else { return };
-            most_endangered_first(&mut looked_at.chunks);
-            self.repair_all(datasource, looked_at.chunks, stop, report).await;
-            if !looked_at.more || stop.is_cancelled() {
+            let Some(last) = batch.chunks.last().map(|placed| placed.chunk) else { return };
+            most_endangered_first(&mut batch.chunks);
+            self.repair_all(datasource, batch.chunks, stop, report).await;
+            if !batch.more || stop.is_cancelled() {
                 return;
             }
             after = last;
@@ -127,10 +129,10 @@ impl RepairWorker {
             let chunks = self.chunks.clone();
             async move { chunks.repair(datasource, &placed).await }
         });
-        // Those that are under way are finished; no other is begun once the node is to stop.
+        // On shutdown, finish the repairs in flight but start no new ones.
         let begun = futures_util::stream::iter(repairs)
             .take_while(|_next| std::future::ready(!stop.is_cancelled()));
-        let mut results = begun.buffer_unordered(AT_ONCE);
+        let mut results = begun.buffer_unordered(CONCURRENCY);
         let mut errors: BTreeMap<String, u64> = BTreeMap::new();
         while let Some(result) = results.next().await {
             match result {
@@ -146,28 +148,26 @@ impl RepairWorker {
             }
         }
         for (error, times) in errors {
-            tracing::info!(%datasource, times, %error, "repairs did not come to an end");
+            tracing::info!(%datasource, times, %error, "repairs failed; will retry");
             report.last_error = error;
         }
     }
 
-    /// The next part of a queue, in the order of chunk ids.
-    async fn look_at(
+    /// Fetches the next batch of a queue, in chunk id order.
+    async fn next_batch(
         &self,
         datasource: DatasourceId,
         after: Option<meta::InstanceId>,
     ) -> Result<meta::RepairPage, String> {
-        let mut looked_at = self.page(datasource, after).await?;
-        while let Some(last) = looked_at
-            .chunks
-            .last()
-            .filter(|_| looked_at.more && looked_at.chunks.len() < LOOKED_AT_MAX)
+        let mut batch = self.page(datasource, after).await?;
+        while let Some(last) =
+            batch.chunks.last().filter(|_| batch.more && batch.chunks.len() < BATCH_CHUNKS_MAX)
         {
             let next = self.page(datasource, last.chunk).await?;
-            looked_at.chunks.extend(next.chunks);
-            looked_at.more = next.more;
+            batch.chunks.extend(next.chunks);
+            batch.more = next.more;
         }
-        Ok(looked_at)
+        Ok(batch)
     }
 
     async fn page(
@@ -182,7 +182,7 @@ impl RepairWorker {
             self.metadata.query(GroupId::from(datasource), query, Instant::now() + DEADLINE).await;
         match answer.map_err(|error| error.to_string())?.what {
             Some(meta::answer::What::Repair(page)) => Ok(page),
-            _other => Err("the group answered another question".into()),
+            _other => Err("the group returned an unexpected reply type".into()),
         }
     }
 }

@@ -1,14 +1,15 @@
-//! In which order chunks are repaired: those nearest to their loss first.
+//! Orders repairs so that the chunks closest to being lost come first.
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::profile::Code;
-use skep_raft::wire::meta::v1 as meta;
 
 use crate::cluster_map::code;
 
-/// How near a chunk is to its loss: how many more shards may be lost, then how large the part is that is missing. The least goes first.
+/// A sort key: the number of further shard losses a chunk can survive, then the negated number of
+/// missing shards. Lower is more urgent.
 pub(super) type Urgency = (i32, i32);
 
-/// How urgent the repair of a chunk is. Records that are none come last: repair tells what is wrong with them.
+/// Returns a chunk's urgency. Malformed records sort last; the repair reports their error.
 pub(super) fn urgency(placed: &meta::PlacedChunk) -> Urgency {
     let record = placed.record.as_ref();
     let known =
@@ -21,7 +22,7 @@ fn of(code: Code, missing: u32) -> Urgency {
     (i32::from(code.parity()) - missing, -missing)
 }
 
-/// Puts the most endangered first; of equal ones the order stays.
+/// Sorts the most endangered chunks first. The sort is stable.
 pub(super) fn most_endangered_first(chunks: &mut [meta::PlacedChunk]) {
     chunks.sort_by_key(urgency);
 }
@@ -44,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn who_can_lose_least_goes_first() {
+    fn chunks_with_the_least_redundancy_come_first() {
         let mut chunks = vec![
             chunk(1, "4+2", 0),
             chunk(2, "4+2", 0b1),

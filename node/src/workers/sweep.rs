@@ -1,15 +1,17 @@
-//! The orphan sweep: deletes shards that no record knows, for example after a gateway has crashed in the middle of an upload.
+//! The orphan sweep deletes shards that no record references, for example after a gateway crashed
+//! during an upload.
 //!
-//! Invariant: the order of the steps. First the group commits a new collection horizon: from then on it refuses every command that
-//! names an instance begun before it. *Only then* devices are asked what they have, and the group is asked which of these
-//! instances no record names. So no command that is still under way can name what is deleted here.
+//! Invariant: the group first commits a new collection horizon, after which it rejects every
+//! command with an instance started before the horizon. *Only then* does the sweep list the devices
+//! and ask the group which instances are unreferenced. So no command in flight can add a reference
+//! to a shard that the sweep deletes.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId, PgId, PoolId, Stamp};
 use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -18,23 +20,23 @@ use crate::chunk_rpc::{ShardTransport, TransportError};
 use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_store::ShardHeader;
 
-/// Shards asked for at once.
+/// The number of shards listed per request.
 const PAGE: u32 = 1_000;
 /// Deadline of a command or a query.
 const DEADLINE: Duration = Duration::from_secs(4);
 
-/// The worker.
+/// The worker that deletes orphaned shards.
 #[derive(Clone, Debug)]
 pub struct SweepWorker {
     metadata: Metadata,
     maps: ClusterMaps,
     transport: Arc<dyn ShardTransport>,
-    /// An instance without a record is an orphan when it is this old. Sweeps are as far apart.
+    /// The age at which an unreferenced instance is an orphan. Also the interval between sweeps.
     orphan_after: Duration,
 }
 
 impl SweepWorker {
-    /// Makes a worker that has not begun.
+    /// Creates the worker without starting it.
     pub fn new(
         metadata: Metadata,
         maps: ClusterMaps,
@@ -44,7 +46,7 @@ impl SweepWorker {
         Self { metadata, maps, transport, orphan_after }
     }
 
-    /// Sweeps now and then until it is told to stop.
+    /// Sweeps periodically until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(self.orphan_after)).await.is_some() {
             let datasources: Vec<DatasourceId> =
@@ -60,10 +62,14 @@ impl SweepWorker {
                 match stop.run_until_cancelled(work).await {
                     Some(Ok(0)) => {}
                     Some(Ok(deleted)) => {
-                        tracing::info!(%datasource, deleted, "deleted shards that no record names")
+                        tracing::info!(%datasource, deleted, "deleted orphaned shards");
                     }
                     Some(Err(error)) => {
-                        tracing::info!(%datasource, %error, "the sweep did not come to its end; the next one begins anew")
+                        tracing::info!(
+                            %datasource,
+                            %error,
+                            "the orphan sweep failed; the next one starts over"
+                        );
                     }
                     None => return,
                 }
@@ -71,7 +77,7 @@ impl SweepWorker {
         }
     }
 
-    /// Deletes the orphans of one datasource. Returns how many shards they had.
+    /// Deletes the orphans of one datasource. Returns the number of deleted shards.
     async fn sweep(&self, datasource: DatasourceId) -> Result<u64, String> {
         let horizon = self.advance_horizon(GroupId::from(datasource)).await?;
         let map = self.maps.current();
@@ -83,7 +89,7 @@ impl SweepWorker {
             for group in placement_groups(&map, pool) {
                 match self.sweep_group(datasource, device, group, horizon).await {
                     Ok(orphans) => deleted += orphans,
-                    // It is cleaned by a later sweep.
+                    // A later sweep cleans up this device.
                     Err(SweepError::Device(error)) => {
                         tracing::debug!(%device, %error, "a device was not swept");
                         break;
@@ -128,7 +134,7 @@ impl SweepWorker {
         }
     }
 
-    /// Has the group refuse all instances that began before the new horizon, which is returned.
+    /// Commits and returns a new horizon. The group then rejects instances started before it.
     async fn advance_horizon(&self, group: GroupId) -> Result<Stamp, String> {
         let age = u64::try_from(self.orphan_after.as_micros()).unwrap_or(u64::MAX);
         let collection = clock_stamp().0.saturating_sub(age);
@@ -142,7 +148,7 @@ impl SweepWorker {
         done.map(|proposed| Stamp(proposed.done.number)).map_err(|error| error.to_string())
     }
 
-    /// Asks the group which of these shards belong to instances that no record names.
+    /// Returns the indexes in `shards` of those whose instance no record references.
     async fn orphans(&self, group: GroupId, shards: &[ShardHeader]) -> Result<Vec<usize>, String> {
         if shards.is_empty() {
             return Ok(Vec::new());
@@ -161,12 +167,12 @@ impl SweepWorker {
                 .into_iter()
                 .filter_map(|place| usize::try_from(place).ok())
                 .collect()),
-            _other => Err("the group answered another question".into()),
+            _other => Err("the group returned an unexpected reply type".into()),
         }
     }
 }
 
-/// Why the sweep of a placement group on a device ended early.
+/// An error from sweeping one placement group on one device.
 enum SweepError {
     Device(TransportError),
     Group(String),

@@ -1,4 +1,5 @@
-//! The command as it is called: what it says without a cluster. The tests of clusters are in `chaos-tests`; they use the binary built for these.
+//! Tests the `skep` binary without a cluster. The cluster tests are in `chaos-tests`, and use the
+//! binary that is built for these tests.
 
 #![expect(clippy::unwrap_used, reason = "a test that fails shows the line and the value")]
 
@@ -36,7 +37,7 @@ fn help_names_every_command() {
 }
 
 #[test]
-fn every_fault_of_a_configuration_is_said_at_once() {
+fn all_configuration_errors_are_printed_together() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("skep.toml");
     std::fs::write(&file, "[node]\nname = \"n 1\"\nzoen = \"a\"\n[api]\nlisten = \"nowhere\"\n")
@@ -58,12 +59,20 @@ fn the_example_is_the_one_that_is_packaged() {
 }
 
 #[test]
-fn a_folder_without_a_cluster_is_refused_with_what_to_do() {
+fn an_uninitialised_folder_suggests_init_or_join() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("skep.toml");
     let text = format!(
-        "[node]\nname = \"n1\"\ndata_dir = \"{0}/node\"\nmaster_key_file = \"{0}/master.key\"\n[api]\nlisten = \"127.0.0.1:0\"\n\
-         [rpc]\nlisten = \"127.0.0.1:0\"\n[[device]]\npath = \"{0}/d1\"\n",
+        "[node]\n\
+         name = \"n1\"\n\
+         data_dir = \"{0}/node\"\n\
+         master_key_file = \"{0}/master.key\"\n\
+         [api]\n\
+         listen = \"127.0.0.1:0\"\n\
+         [rpc]\n\
+         listen = \"127.0.0.1:0\"\n\
+         [[device]]\n\
+         path = \"{0}/d1\"\n",
         folder.path().display()
     );
     std::fs::write(&file, text).unwrap();

@@ -1,11 +1,11 @@
-//! The commands of the scripts. Positional words first, then `key=value`.
+//! Interprets the commands of the golden scripts: positional arguments first, then `key=value`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
 use skep_placement::balance_plan::{misplaced_count, plan_moves};
-use skep_placement::choose::{Decision, Event, Failure, Placed, WritePlan, WriteRequest};
+use skep_placement::choose::{Decision, Event, Failure, Placed, PlacementRequest, WritePlan};
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
 use skep_placement::ids::{BootNumber, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId};
 use skep_placement::invariants::check_placed;
@@ -19,7 +19,7 @@ use skep_placement::testing::ClusterBuilder;
 
 type Lines = Result<Vec<String>, String>;
 
-/// What the commands of one script work on.
+/// The state that the commands of one script share.
 #[derive(Debug)]
 pub(crate) struct Interpreter {
     view: ClusterView,
@@ -282,7 +282,7 @@ impl Interpreter {
         ]
     }
 
-    /// How many places of the remembered map change with the view of now.
+    /// Counts the positions in the saved map that would change under the current view.
     fn moved(&self) -> Vec<String> {
         let (mut places, mut moved) = (0, 0);
         let mut gains: BTreeMap<DeviceId, u32> = BTreeMap::new();
@@ -313,9 +313,9 @@ impl Interpreter {
         lines
     }
 
-    fn with_request<T>(&self, work: impl FnOnce(&WriteRequest<'_>) -> T) -> T {
+    fn with_request<T>(&self, work: impl FnOnce(&PlacementRequest<'_>) -> T) -> T {
         let preference = self.preference();
-        work(&WriteRequest {
+        work(&PlacementRequest {
             profile: self.profile,
             length: self.length,
             degraded_to_devices: self.degraded,
@@ -336,7 +336,8 @@ impl Interpreter {
         Ok(self.decisions(&decisions))
     }
 
-    /// `durable 0 2` makes these shards durable where they are; `durable 0 device=5 write=1 epoch=1` says otherwise.
+    /// Marks shards as durable. `durable 0 2` uses their planned devices; `durable 0 device=5
+    /// write=1 epoch=1` overrides the device, instance and epoch.
     fn durable(&mut self, words: &Words<'_>) -> Lines {
         let mut lines = Vec::new();
         for place in 1..words.positional.len() {

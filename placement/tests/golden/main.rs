@@ -1,6 +1,8 @@
-//! Runs the scripts in `testscripts/`: each block is commands, a line `----`, and what they print up to the next empty line.
+//! Runs the scripts in `testscripts/`. Each block has commands, a `----` line, and the expected
+//! output up to the next empty line.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p skep-placement --test golden` writes what they print into the scripts; read the difference before you keep it.
+//! `UPDATE_GOLDEN=1 cargo test -p skep-placement --test golden` rewrites the expected output. Read
+//! the diff before you commit it.
 
 mod interpreter;
 
@@ -42,7 +44,7 @@ fn run(name: &str) {
     assert_eq!(printed, script, "{name}: one is longer than the other");
 }
 
-/// The script with what its commands print now.
+/// Runs a script and returns it with the actual output.
 fn execute(script: &str) -> String {
     let mut interpreter = Interpreter::default();
     let mut printed = Vec::new();

@@ -1,21 +1,22 @@
-//! Counts values in buckets that grow with them: what openraft keeps of the sizes of its batches, and no more of the interface than it uses.
+//! A histogram with logarithmic buckets, which openraft uses to record batch sizes.
 //!
-//! It stands in for the crate of the same name. That one makes tables for every precision it knows when the first histogram is made: 26 MB that stay resident
-//! in every node, of which openraft uses two kilobytes.
+//! This crate replaces the crates.io crate of the same name and implements only the API that
+//! openraft needs. The original builds lookup tables for every precision on first use. They keep 26
+//! MB resident in every node, of which openraft uses two kilobytes.
 //!
-//! Invariant: a value is counted in the bucket whose least value is the greatest that is not above it.
+//! Invariant: a value is counted in the last bucket whose lower bound does not exceed it.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Below it every value has a bucket of its own.
+/// Each value below this has its own bucket.
 const EXACT: u64 = 8;
-/// Buckets for each doubling above.
+/// The number of buckets per power of two above [`EXACT`].
 const PER_DOUBLING: u64 = 4;
-/// Of all 64-bit values.
+/// The number of buckets that cover all 64-bit values.
 const BUCKETS: usize = 252;
 
-/// A histogram of 64-bit values. The parameter is there for openraft, which names it.
+/// A histogram of 64-bit values. The type parameter exists only because openraft specifies it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
     counts: Box<[u64]>,
@@ -29,7 +30,7 @@ impl<T> Default for Histogram<T> {
 }
 
 impl<T> Histogram<T> {
-    /// One without values.
+    /// Creates an empty histogram.
     #[must_use]
     pub fn new() -> Self {
         Self { counts: vec![0; BUCKETS].into(), kind: PhantomData }
@@ -40,20 +41,21 @@ impl<T> Histogram<T> {
         self.record_n(value, 1);
     }
 
-    /// Counts a value so many times.
+    /// Counts `times` occurrences of a value.
     pub fn record_n(&mut self, value: u64, times: u64) {
         if let Some(count) = self.counts.get_mut(bucket_of(value)) {
             *count = count.saturating_add(times);
         }
     }
 
-    /// How many values were counted.
+    /// Returns the number of recorded values.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.counts.iter().fold(0, |total, count| total.saturating_add(*count))
     }
 
-    /// What stands at so many of a thousand, as the least value of its bucket; 0 without values.
+    /// Returns the lower bound of the bucket at quantile `permille / 1000`, or 0 if there are no
+    /// values.
     #[must_use]
     pub fn permille(&self, permille: u64) -> u64 {
         let wanted = u128::from(self.total()) * u128::from(permille.min(1_000));
@@ -67,7 +69,7 @@ impl<T> Histogram<T> {
         0
     }
 
-    /// The usual percentiles.
+    /// Returns the commonly used percentiles.
     #[must_use]
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats {
@@ -102,11 +104,11 @@ fn least_of(bucket: usize) -> u64 {
     (PER_DOUBLING + part) << (doubling + 1)
 }
 
-/// Percentiles of what was counted.
+/// The percentiles of the recorded values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each is the percentile that it is called")]
+#[expect(missing_docs, reason = "the field names are the percentiles")]
 pub struct PercentileStats {
-    /// How many values.
+    /// The number of recorded values.
     pub samples: u64,
     pub p0_1: u64,
     pub p1: u64,
@@ -125,7 +127,7 @@ impl fmt::Display for PercentileStats {
     }
 }
 
-/// Histograms below one another, as text.
+/// A text summary of histograms, one per line.
 #[derive(Clone, Debug)]
 pub struct AsciiChart<T = ()> {
     rows: Vec<(String, Histogram<T>)>,
@@ -138,13 +140,13 @@ impl<T> Default for AsciiChart<T> {
 }
 
 impl<T> AsciiChart<T> {
-    /// One without rows.
+    /// Creates an empty chart.
     #[must_use]
     pub fn new() -> Self {
         Self { rows: Vec::new() }
     }
 
-    /// The same with one row more.
+    /// Adds a row.
     #[must_use]
     pub fn add(mut self, name: &str, histogram: Histogram<T>) -> Self {
         self.rows.push((name.to_owned(), histogram));

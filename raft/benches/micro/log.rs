@@ -1,4 +1,5 @@
-//! The segment log: entries appended, packed into batches, checksummed and written to simulated files, by a writer that is driven step by step.
+//! Benchmarks the segment log: appending, batching, checksumming and writing to simulated files,
+//! with a manually stepped writer.
 
 use bytes::Bytes;
 use skep_micro::{Amount, Case};
@@ -21,7 +22,7 @@ pub(crate) fn cases() -> Vec<Case> {
     ]
 }
 
-/// What waits when a batch is taken: an entry of each group.
+/// The shape of each batch, which contains one entry per group.
 #[derive(Clone, Copy)]
 struct Shape {
     groups: u64,
@@ -38,7 +39,7 @@ fn append_case(name: &'static str, shape: Shape) -> Case {
     })
 }
 
-/// Entries that a follower is sent: they are in memory still.
+/// Reads cached entries, as replication to a follower does.
 fn read_case() -> Case {
     Case::repeated("log/read-64-of-1-KiB", Amount::Things(BATCHES), || {
         let shape = Shape { groups: 1, payload_bytes: 1 << 10 };

@@ -1,17 +1,11 @@
-//! Microbenchmarks of the replicated metadata: stored keys, the state machine on the store in memory, the log over simulated files.
+//! Microbenchmarks of the Raft log on simulated files.
 //!
-//! None needs RocksDB or a disk. Ids, clocks and salts are counted up, so that every run does the same.
+//! They need neither RocksDB nor a disk, and every run does the same work.
 
-mod apply;
-mod group;
-mod keys;
 mod log;
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let mut cases = keys::cases();
-    cases.extend(apply::cases());
-    cases.extend(log::cases());
-    skep_micro::run(&cases)
+    skep_micro::run(&log::cases())
 }

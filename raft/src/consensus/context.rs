@@ -1,38 +1,41 @@
-//! What all parts of consensus on a node share.
+//! The state that all consensus tasks on a node share.
 //!
-//! Replicas and their tasks hold it and it holds them; [`crate::handle::Metadata::close`] unties that.
+//! The context holds the replicas, and their tasks hold the context.
+//! [`crate::handle::Metadata::close`] breaks this reference cycle.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{BootNumber, Generation, GroupId, NodeId, RaftId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use super::clocks::Clocks;
-use super::directory::Directory;
-use super::forward::Forwards;
-use super::line::Lines;
+use super::leadership::clocks::Clocks;
+use super::leadership::space::SpaceGauge;
+use super::placement::directory::Directory;
+use super::recovery::order::RecoveryOrder;
 use super::replica::Replica;
-use super::sessions::Sessions;
-use super::space::SpaceGauge;
-use super::system_placement::Order;
+use super::requests::forward::Forwards;
+use super::requests::sessions::Sessions;
+use super::transport::line::Lines;
 use crate::log::Log;
 use crate::options::{MetadataOptions, Peers};
-use crate::system_view::SystemView;
 use crate::wire::raft::v1::Envelope;
 
-/// Whether this node leads a group.
+/// This node's leadership of a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Leadership {
-    /// It does, as far as it knows; another leader may exist already, so nothing may rest on it but work that commands check.
+    /// True if this node believes that it leads. A newer leader may already exist, so use this only
+    /// to start work whose commands the state machine validates.
     pub leads: bool,
-    /// The term of that.
+    /// The Raft term in which `leads` was observed.
     pub term: u64,
 }
 
-/// See the file.
+/// A node's log, replicas and connections, and its cached view of the cluster.
 pub(crate) struct Context {
     pub(crate) options: MetadataOptions,
     pub(crate) peers: Arc<dyn Peers>,
@@ -40,31 +43,32 @@ pub(crate) struct Context {
     pub(crate) sessions: Sessions,
     pub(crate) space: SpaceGauge,
     pub(crate) clocks: Arc<Clocks>,
-    /// Commands for leaders on other nodes.
+    /// The queue of commands for leaders on other nodes.
     pub(crate) forwards: Forwards,
-    /// Streams to other nodes for small calls.
-    pub(crate) lines: Lines,
-    /// Becomes true when the lines of other nodes must end.
+    /// The streams that carry small calls to other nodes.
+    pub(crate) lines: Arc<Lines>,
+    /// Becomes true when incoming lines must close.
     pub(crate) lines_end: watch::Sender<bool>,
-    /// The applied index of the system group here.
+    /// The applied index of the local system replica.
     pub(crate) system_applied: watch::Sender<u64>,
-    /// What the system group's replica here is to do; carried out by the task that starts and ends replicas.
-    pub(crate) orders: mpsc::Sender<Order>,
-    orders_taken: Mutex<Option<mpsc::Receiver<Order>>>,
-    /// Generations of the system group below this one are refused, whatever the replica here has heard.
+    /// Recovery orders for the local system replica, executed by the task that starts and stops
+    /// replicas.
+    pub(crate) orders: mpsc::Sender<RecoveryOrder>,
+    orders_taken: Mutex<Option<mpsc::Receiver<RecoveryOrder>>>,
+    /// The oldest generation of the system group to accept, even if the local replica lags behind.
     system_generation: watch::Sender<Generation>,
-    /// The view of the system group that requests share, and which placement's state at which applied index it shows.
+    /// The system view that requests share, keyed by the replica and applied index it was taken at.
     pub(crate) system_shared: Mutex<Option<((RaftId, u64), SystemView)>>,
-    /// The last view of the system group that held something, for when the replica here begins anew.
+    /// The last non-empty system view, used while a new local replica is still empty.
     system_last: Mutex<Option<SystemView>>,
-    /// Becomes true when everything must end.
+    /// Becomes true when the node shuts down.
     pub(crate) stop: watch::Sender<bool>,
     directory: RwLock<Arc<Directory>>,
     replicas: RwLock<BTreeMap<GroupId, Arc<Replica>>>,
     leadership: Mutex<BTreeMap<GroupId, watch::Sender<Leadership>>>,
-    /// The node that was last seen to lead a group without a replica here.
+    /// The last known leader of each group, for groups without a local replica.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
-    /// The highest boot number that called, a node.
+    /// The highest boot number seen in calls from each node.
     boots: Mutex<BTreeMap<NodeId, BootNumber>>,
 }
 
@@ -89,7 +93,7 @@ impl Context {
             space,
             clocks,
             forwards: Forwards::default(),
-            lines: Lines::default(),
+            lines: Arc::default(),
             lines_end: watch::Sender::new(false),
             system_applied: watch::Sender::new(0),
             orders,
@@ -106,21 +110,36 @@ impl Context {
         }
     }
 
-    /// The cluster map as last read.
+    /// Returns the most recently read cluster map.
     pub(crate) fn directory(&self) -> Arc<Directory> {
         Arc::clone(&self.directory.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Reloads the cluster map from the local copy of the system group.
+    pub(crate) fn reload_directory(&self) {
+        match Directory::read(&self.system_stale()) {
+            Ok(directory) => self.set_directory(directory),
+            Err(error) => (self.options.on_fatal)(&format!(
+                "cannot read the state of the system group: {error}"
+            )),
+        }
     }
 
     pub(crate) fn set_directory(&self, directory: Directory) {
         *self.directory.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(directory);
     }
 
-    /// The replica of a group here.
+    /// Returns the local replica of a group.
     pub(crate) fn replica(&self, group: GroupId) -> Option<Arc<Replica>> {
         self.replicas.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
     }
 
-    /// All replicas here.
+    /// Returns the folder of a local replica.
+    pub(crate) fn replica_folder(&self, group: GroupId, id: RaftId) -> PathBuf {
+        self.options.data_dir.join("groups").join(format!("{group}-{id}"))
+    }
+
+    /// Returns all local replicas.
     pub(crate) fn replicas(&self) -> Vec<Arc<Replica>> {
         self.replicas.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
@@ -135,39 +154,40 @@ impl Context {
     pub(crate) fn take_replica(&self, group: GroupId) -> Option<Arc<Replica>> {
         let taken = self.replicas.write().unwrap_or_else(PoisonError::into_inner).remove(&group);
         if group == GroupId::SYSTEM {
-            // Its state is to be let go of.
+            // The cached view would keep the replica's store open.
             *self.system_shared.lock().unwrap_or_else(PoisonError::into_inner) = None;
         }
         taken
     }
 
-    /// A view of the system group's local replica; empty while there is none.
+    /// Returns a possibly stale view of the system group. If the local replica is missing or empty,
+    /// returns the last view that was kept, or else an empty one.
     pub(crate) fn system_stale(&self) -> SystemView {
         let here = self
             .replica(GroupId::SYSTEM)
-            .filter(|replica| replica.state.covers().last_log_id.is_some());
+            .filter(|replica| replica.state.applied_position().last_log_id.is_some());
         let last = || self.system_last.lock().unwrap_or_else(PoisonError::into_inner).clone();
         match here {
             Some(replica) => SystemView::new(replica.state.snapshot()),
             None => last().unwrap_or_else(|| {
-                SystemView::new(crate::store::StateStore::snapshot(
-                    &crate::store::MemoryStore::new(),
+                SystemView::new(skep_metadata::store::StateStore::snapshot(
+                    &skep_metadata::store::MemoryStore::new(),
                 ))
             }),
         }
     }
 
-    /// Keeps the view of a replica of the system group that is about to go, or lets go of it.
+    /// Keeps the view of a system replica that is about to be replaced. `None` releases it.
     pub(crate) fn keep_system_view(&self, view: Option<SystemView>) {
         *self.system_last.lock().unwrap_or_else(PoisonError::into_inner) = view;
     }
 
-    /// The orders, for the one task that carries them out.
-    pub(crate) fn take_orders(&self) -> Option<mpsc::Receiver<Order>> {
+    /// Takes the receiver of recovery orders. Only the first call returns it.
+    pub(crate) fn take_orders(&self) -> Option<mpsc::Receiver<RecoveryOrder>> {
         self.orders_taken.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Refuses older generations of the system group from now on.
+    /// Rejects older generations of the system group from now on.
     pub(crate) fn raise_system_generation(&self, generation: Generation) {
         self.system_generation.send_if_modified(|known| {
             let newer = generation > *known;
@@ -176,7 +196,7 @@ impl Context {
         });
     }
 
-    /// The generation of a group, as far as this node knows it.
+    /// Returns the latest generation of a group that this node knows.
     pub(crate) fn generation(&self, group: GroupId) -> Option<Generation> {
         let known = self.directory().groups.get(&group).map(|entry| entry.generation);
         if group == GroupId::SYSTEM {
@@ -186,7 +206,7 @@ impl Context {
         }
     }
 
-    /// What a call of this node begins with; ids 0: a gateway's, to any replica.
+    /// Builds the header of an outgoing call. Raft ids of 0 mark a gateway's call to any replica.
     pub(crate) fn envelope(&self, group: GroupId, from: RaftId, to: RaftId) -> Envelope {
         Envelope {
             cluster: bytes::Bytes::copy_from_slice(&self.options.cluster.0),
@@ -199,7 +219,7 @@ impl Context {
         }
     }
 
-    /// The sender's side of whether this node leads a group.
+    /// Returns the channel that publishes this node's leadership of a group.
     pub(crate) fn leadership(&self, group: GroupId) -> watch::Sender<Leadership> {
         self.leadership
             .lock()
@@ -221,7 +241,7 @@ impl Context {
         };
     }
 
-    /// Notes a caller's boot number; false if a later one is known.
+    /// Records a caller's boot number. Returns false if a later one is already known.
     pub(crate) fn admit_boot(&self, node: NodeId, boot: BootNumber) -> bool {
         let registered = self.directory().nodes.get(&node).map_or(BootNumber(0), |node| node.boot);
         let mut boots = self.boots.lock().unwrap_or_else(PoisonError::into_inner);
@@ -234,12 +254,12 @@ impl Context {
         true
     }
 
-    /// Whether everything must end.
+    /// Returns true if the node is shutting down.
     pub(crate) fn is_stopping(&self) -> bool {
         *self.stop.borrow()
     }
 
-    /// Returns when everything must end, or at a moment: true if it is the moment.
+    /// Sleeps until `moment` and returns true, or returns false as soon as the node shuts down.
     pub(crate) async fn sleep_until(&self, moment: Instant) -> bool {
         let mut stop = self.stop.subscribe();
         tokio::select! {

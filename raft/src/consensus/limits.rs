@@ -1,200 +1,207 @@
-//! Every bound of consensus.
+//! The size limits, timeouts and intervals of consensus.
 
 use std::time::Duration;
 
-/// Bytes of a message between nodes, either way.
+/// The maximum size of a request or reply between nodes.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Commands packed into one entry.
+/// The maximum number of commands in one entry.
 pub const ENTRY_COMMANDS_MAX: usize = 512;
 
-/// Bytes of commands packed into one entry.
+/// The maximum total size of the commands in one entry.
 pub const ENTRY_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The largest encoded command: what an entry holds less its own frame.
+/// The maximum size of an encoded command, which leaves room in an entry for framing.
 pub const COMMAND_BYTES_MAX: usize = ENTRY_BYTES_MAX - 1024;
 
-/// Commands that wait at a leader, a group.
+/// The maximum number of commands queued at a leader, per group.
 pub const WAITING_COMMANDS_MAX: usize = 4_096;
 
-/// Bytes of commands that wait at a leader or are not applied yet, a group.
+/// The maximum total size of queued and unapplied commands at a leader, per group.
 pub const WAITING_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// Entries of one group that a leader has proposed and that are not applied yet.
+/// The maximum number of entries that are proposed but not yet applied, per group.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 
-/// Calls with commands to one leader on another node that are under way; what comes meanwhile goes with the next.
+/// The maximum number of forwarding calls in flight to one leader.
 pub const FORWARDS_IN_FLIGHT_MAX: usize = 4;
 
-/// While an entry or a call is on its way, a further one is sent only with so many commands, or so many bytes of them: each costs several times what it
-/// carries, and fewer are on their way sooner together.
+/// The number of commands that justifies another entry or call while one is in flight. The fixed
+/// cost of each is several times that of its commands, so smaller batches finish sooner if they
+/// wait and are combined.
 pub const FURTHER_COMMANDS_MIN: usize = 128;
 
-/// See [`FURTHER_COMMANDS_MIN`].
+/// The size of commands that has the same effect as [`FURTHER_COMMANDS_MIN`].
 pub const FURTHER_BYTES_MIN: usize = 1024 * 1024;
 
-/// An entry that is on its way for so long holds up no other: a leader that has lost its quorum is told so only when it proposes again. Longer than a leader's lease.
+/// The time after which an entry in flight no longer holds back the next one. A leader learns that
+/// it has lost its quorum only when it proposes again. This must exceed the leader's lease.
 pub const ENTRY_SLOW: Duration = Duration::from_millis(1_100);
 
-/// Whether commands of these sizes are worth a further entry or call while others are on their way.
-pub(crate) fn is_worth_a_further_one(sizes: impl ExactSizeIterator<Item = usize>) -> bool {
+/// Returns true if commands of these sizes justify an entry or call while others are in flight.
+pub(crate) fn justifies_parallel_send(sizes: impl ExactSizeIterator<Item = usize>) -> bool {
     sizes.len() >= FURTHER_COMMANDS_MIN || sizes.sum::<usize>() >= FURTHER_BYTES_MIN
 }
 
-/// Bytes of entries or commands up to which a call goes by the line to a node; larger ones go by themselves and hold up nobody.
+/// The maximum payload of a call on a line. Larger calls get their own RPC, so that they do not
+/// delay others.
 pub const LINE_CALL_BYTES_MAX: usize = 64 * 1024;
 
-/// Calls that wait to be written to a line.
+/// The maximum number of calls waiting to be written to a line.
 pub const LINE_CALLS_MAX: usize = 1_024;
 
-/// Calls of one line that are answered at once: more than all groups of a node can have under way.
+/// The maximum number of calls served concurrently per line. This exceeds what all groups of a node
+/// can have in flight.
 pub const LINE_ANSWERS_MAX: usize = 1_024;
 
-/// Lines that wait to be opened.
+/// The maximum number of lines waiting to be opened.
 pub const LINES_OPENING_MAX: usize = 256;
 
-/// Entries sent in one append; their bytes are bounded by the log's reader.
+/// The maximum number of entries in one append. The log reader limits their size.
 pub const APPEND_ENTRIES_MAX: u64 = 256;
 
-/// Entries applied by one task on a blocking thread.
+/// The maximum number of entries applied by one blocking task.
 pub const APPLY_ENTRIES_MAX: usize = 64;
 
-/// Payload of the entries applied by one task on a blocking thread, in bytes.
+/// The payload size at which a blocking task takes no further entries to apply.
 pub const APPLY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Numbers of a session that may be unanswered; the state machine refuses those 4,096 beyond the lowest.
+/// The maximum span of unanswered sequence numbers in a session. This must stay below the state
+/// machine's session window.
 pub const UNANSWERED_MAX: usize = 4_000;
 
-/// A session that lay idle so long is not used again: the state machine closes it after an hour.
+/// The idle time after which a session is not reused, because the group will soon close it.
 pub const SESSION_IDLE_MAX: Duration = Duration::from_secs(50 * 60);
 
-/// Sessions unused so long are closed, in seconds.
+/// The idle time after which a group closes a session.
 pub const SESSION_UNUSED_SECONDS: u64 = 3_600;
 
-/// Readers of one group that wait for a read id.
+/// The maximum number of readers waiting for a read id, per group.
 pub const WAITING_READERS_MAX: usize = 16_384;
 
-/// How long a request waits by default.
+/// The default timeout of a request.
 pub const DEFAULT_DEADLINE: Duration = Duration::from_secs(4);
 
-/// What a caller is told to wait before it tries again.
-pub const RETRY_AFTER: Duration = Duration::from_secs(1);
-
-/// A pause between two tries to reach a leader.
+/// The pause between attempts to reach a leader.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// How often who fetches a read id lets others go first, as long as more readers come of it.
+/// The maximum number of times that the read id fetcher yields to let more readers join.
 pub const READERS_TURNS_MAX: usize = 8;
 
-/// How long one call for a read id may take before the leader is looked for anew.
+/// The timeout of one read id call, after which the leader is looked up again.
 pub const READ_ID_ATTEMPT: Duration = Duration::from_millis(1_000);
 
-/// How long one call with a proposal may take before the leader is looked for anew; the session makes sure that it takes effect once.
+/// The timeout of one proposal call, after which the leader is looked up again. The session ensures
+/// that the retry does not apply the command twice.
 pub const PROPOSAL_ATTEMPT: Duration = Duration::from_millis(2_000);
 
-/// So much before a reader gives up he is told why.
+/// The margin before a reader's deadline at which fetching stops, so that it learns the reason.
 pub const ANSWER_MARGIN: Duration = Duration::from_millis(50);
 
-/// Hints that are followed at once, without a pause.
+/// The number of leader redirects that are followed between pauses.
 pub const HOPS_MAX: u32 = 4;
 
-/// How long an append with entries may take: the receiver makes 4 MiB durable first. Heartbeats go on beside it.
+/// The timeout of an append with entries, which the receiver must first make durable. Heartbeats
+/// continue in parallel.
 pub const APPEND_DEADLINE: Duration = Duration::from_secs(5);
 
-/// How long a part of a snapshot may wait for the receiver, and the last answer for the installation.
+/// The timeout for transferring one part of a snapshot, and for the final installation.
 pub const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
 
-/// Bytes of a snapshot's part.
+/// The size of one part of a snapshot transfer.
 pub const SNAPSHOT_PART_BYTES: usize = 1024 * 1024;
 
-/// Files of a snapshot.
+/// The maximum number of files in a snapshot.
 pub const SNAPSHOT_FILES_MAX: usize = 100_000;
 
-/// A snapshot that nobody fetches is removed after this time; another can be made at any moment.
+/// The time after which an unused snapshot is removed. A new one can be built on demand.
 pub const SNAPSHOT_KEPT: Duration = Duration::from_secs(120);
 
-/// A learner this near to the leader's last entry may become a voter.
+/// The maximum lag at which a member counts as caught up, so that it may vote or lead.
 pub const CAUGHT_UP_ENTRIES: u64 = 1_000;
 
-/// How long one step of a membership change may take.
+/// The timeout of one step of a membership change.
 pub const CHANGE_DEADLINE: Duration = Duration::from_secs(8);
 
-/// How long the reconciler waits for another node's answer.
+/// The timeout of the reconciler's status calls to other nodes.
 pub const STATUS_DEADLINE: Duration = Duration::from_secs(2);
 
-/// A node that was heard this recently may be given a replica.
+/// The period within which a node must have answered to be assigned a replica.
 pub const ALIVE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Voters of the system group.
+/// The maximum number of voters in the system group.
 pub const SYSTEM_VOTERS_MAX: usize = 5;
 
-/// Voters of a datasource's group.
+/// The maximum number of voters in a datasource's group.
 pub const DATASOURCE_VOTERS_MAX: usize = 3;
 
-/// How long a leader waits for its successor when it hands over.
+/// The time that a leader waits for its successor to take over.
 pub const HAND_OVER_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Orders to the system group's replica that wait.
+/// The maximum number of queued recovery orders for the system replica.
 pub const ORDERS_MAX: usize = 4;
 
-/// How long a node may take to go on from its replica: it copies a state and applies a log.
+/// The timeout for recovering from a replica, which involves copying its state and applying its
+/// log.
 pub const RECOVERY_DEADLINE: Duration = Duration::from_secs(300);
 
-/// How long the nodes that answer are waited for, until they have taken a recovered group over.
+/// The time allowed for reachable nodes to adopt a recovered group.
 pub const ADOPTION_DEADLINE: Duration = Duration::from_secs(20);
 
-/// How long another node's clock is waited for: an answer that took longer says little.
+/// The timeout for reading a peer's clock. A slower reply would be too imprecise.
 pub const CLOCK_DEADLINE: Duration = Duration::from_secs(1);
 
-/// What was read of a clock counts so long.
+/// The time for which a clock reading stays valid.
 pub const CLOCK_READING_KEPT: Duration = Duration::from_secs(15);
 
-/// While no clocks were compared since the start of the process, they are read so often.
+/// The interval between clock readings until the cluster time is first known.
 pub const FIRST_CLOCK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// So long after the start of the process, a leader waits for clocks to compare before its first command: as long as a silent node is waited for, and a little.
+/// The time after process start until which a leader delays commands to learn the cluster time.
+/// This is slightly longer than [`CLOCK_DEADLINE`].
 pub const FIRST_CLOCK_DEADLINE: Duration = Duration::from_millis(1_500);
 
-/// A step of the clocks is followed when it has lasted for so many of the intervals at which they are read.
+/// The number of polling intervals for which a clock step must persist before it is followed.
 pub const CLOCK_STEP_INTERVALS: u32 = 15;
 
-/// A leader whose clock is further off its peers' median hands over, and a correction of the time that is larger is a step, microseconds.
+/// The maximum offset of a leader's clock from its peers' median. Larger corrections of the cluster
+/// time also count as steps.
 pub const LEADER_CLOCK_OFF_MICROS_MAX: u64 = 2_000_000;
 
-/// A leader with a wrong clock tries so often to find another.
+/// The pause between hand-over attempts of a leader whose clock is off.
 pub const CLOCK_HAND_OVER_PAUSE: Duration = Duration::from_secs(60);
 
-/// A leader without room tries so often to find another.
+/// The pause between hand-over attempts of a leader that is low on space.
 pub const SPACE_HAND_OVER_PAUSE: Duration = Duration::from_secs(60);
 
-/// How often free space is measured.
+/// The interval between measurements of free space.
 pub const SPACE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often a replica looks after its snapshots and what is left of old states.
+/// The interval at which a replica checks its snapshots and removes replaced states.
 pub const UPKEEP_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The cluster map is read anew at most so often.
+/// The minimum interval between reloads of the cluster map.
 pub const DIRECTORY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Uploads ended by one command.
+/// The maximum number of uploads that one command expires.
 pub const EXPIRED_UPLOADS_MAX: u32 = 256;
 
-/// How long a stopped replica waits until nobody uses its state any more.
+/// The time that a stopped replica waits for readers to release its state.
 pub const RELEASE_DEADLINE: Duration = Duration::from_secs(5);
 
-/// How often it looks.
+/// The polling interval while waiting for a state to be released.
 pub const RELEASE_PAUSE: Duration = Duration::from_millis(5);
-/// Rows that one step of pruning may delete.
+/// The maximum number of rows that one pruning step deletes.
 pub const PRUNED_ROWS_MAX: u32 = 1_000;
-/// Steps of one kind in a row, before others have their turn.
+/// The maximum number of consecutive steps of one kind, before other sweeps get a turn.
 pub const PRUNING_STEPS_MAX: usize = 100;
-/// Between two looks for condemned contents, at least.
+/// The minimum interval between checks for condemned contents.
 pub const COLLECT_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// Between two looks for condemned contents, at most.
+/// The maximum interval between checks for condemned contents.
 pub const COLLECT_INTERVAL_MAX: Duration = Duration::from_secs(10);
-/// Chunks released by one command that takes contents apart.
+/// The maximum number of chunks that one collection command releases.
 pub const RELEASED_CHUNKS_MAX: u32 = 1_000;
-/// How long the first command of a cluster waits for the first datasource.
+/// The time that cluster initialization waits for the first datasource to become available.
 pub const FIRST_DATASOURCE_WAIT: Duration = Duration::from_secs(30);
-/// Between two looks whether it answers.
+/// The polling interval while waiting for the first datasource.
 pub const FIRST_DATASOURCE_LOOK: Duration = Duration::from_millis(20);

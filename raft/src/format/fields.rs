@@ -1,14 +1,14 @@
-//! Reading fixed little-endian fields from a byte slice, without ever reading past its end.
+//! A bounds-checked reader for fixed-width little-endian fields.
 
-/// Bytes that are not what their format says.
+/// The bytes do not match the expected format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{problem}")]
 pub struct FormatError {
-    /// What is wrong with them.
+    /// A description of the problem.
     pub problem: &'static str,
 }
 
-/// The fields not read yet.
+/// A cursor over the unread part of a byte slice.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fields<'a> {
     rest: &'a [u8],
@@ -19,7 +19,7 @@ impl<'a> Fields<'a> {
         Self { rest: bytes }
     }
 
-    /// How many bytes are left.
+    /// Returns the number of unread bytes.
     pub(crate) fn left(&self) -> usize {
         self.rest.len()
     }
@@ -28,7 +28,7 @@ impl<'a> Fields<'a> {
         let (taken, rest) = self
             .rest
             .split_at_checked(length)
-            .ok_or(FormatError { problem: "the bytes end inside a field" })?;
+            .ok_or(FormatError { problem: "the input ends in the middle of a field" })?;
         self.rest = rest;
         Ok(taken)
     }
@@ -50,7 +50,7 @@ impl<'a> Fields<'a> {
         self.array().map(u64::from_le_bytes)
     }
 
-    /// A byte that is 0 or 1.
+    /// Reads a byte that must be 0 or 1.
     pub(crate) fn flag(&mut self) -> Result<bool, FormatError> {
         match self.u8()? {
             0 => Ok(false),
@@ -59,13 +59,14 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A count of things that take at least `each` bytes, so that a wrong one cannot ask for much memory.
+    /// Reads a count of items of at least `each` bytes. Checks it against the remaining input, so
+    /// that a corrupt count cannot cause a large allocation.
     pub(crate) fn count(&mut self, each: usize) -> Result<usize, FormatError> {
         let count = usize::try_from(self.u32()?)
             .map_err(|_too_large| FormatError { problem: "a count is too large" })?;
         match count.checked_mul(each) {
             Some(bytes) if bytes <= self.left() => Ok(count),
-            _ => Err(FormatError { problem: "a count is larger than the bytes that follow it" }),
+            _ => Err(FormatError { problem: "a count exceeds the remaining input" }),
         }
     }
 

@@ -1,7 +1,8 @@
-//! The bytes of openraft's types, in the log and between nodes: entries, votes, log ids, memberships.
+//! The encoding of openraft's entries, votes, log ids and memberships, on disk and on the wire.
 //!
-//! Every value begins with [`VERSION`]. All numbers are little-endian; a log id is (term, leader, index), 24 bytes; an optional value follows a
-//! flag; sets and maps are written in ascending order, so that equal values have equal bytes.
+//! Every value starts with [`VERSION`]. Numbers are little-endian. A log id is (term, leader,
+//! index) in 24 bytes, and a flag byte precedes an optional value. Sets and maps are written in
+//! ascending order, so that equal values have equal encodings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,7 @@ const KIND_BLANK: u8 = 0;
 const KIND_NORMAL: u8 = 1;
 const KIND_MEMBERSHIP: u8 = 2;
 
-/// Encodes what an entry carries, without its log id.
+/// Encodes an entry's payload, without its log id.
 #[must_use]
 pub fn encode_payload(payload: &Payload) -> Bytes {
     let mut bytes = vec![VERSION];
@@ -30,10 +31,10 @@ pub fn encode_payload(payload: &Payload) -> Bytes {
     bytes.into()
 }
 
-/// Decodes what an entry carries; a proposal shares the memory of `bytes`.
+/// Decodes an entry's payload. A proposal shares the memory of `bytes`.
 ///
 /// # Errors
-/// The bytes are no payload of a known version.
+/// The bytes are malformed or have an unknown version.
 pub fn decode_payload(bytes: &Bytes) -> Result<Payload, FormatError> {
     let mut fields = versioned(bytes)?;
     take_payload(&mut fields, bytes)
@@ -48,10 +49,10 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
     bytes.into()
 }
 
-/// Decodes a whole entry; a proposal shares the memory of `bytes`.
+/// Decodes a whole entry. A proposal shares the memory of `bytes`.
 ///
 /// # Errors
-/// The bytes are no entry of a known version.
+/// The bytes are malformed or have an unknown version.
 pub fn decode_entry(bytes: &Bytes) -> Result<Entry, FormatError> {
     let mut fields = versioned(bytes)?;
     let log_id = take_log_id(&mut fields)?;
@@ -72,7 +73,7 @@ pub fn encode_vote(vote: &Vote) -> Bytes {
 /// Decodes a vote.
 ///
 /// # Errors
-/// The bytes are no vote of a known version.
+/// The bytes are malformed or have an unknown version.
 pub fn decode_vote(bytes: &[u8]) -> Result<Vote, FormatError> {
     let mut fields = versioned(bytes)?;
     let leader_id = LeaderId { term: fields.u64()?, node_id: fields.u64()? };
@@ -92,7 +93,7 @@ pub fn encode_log_id(log_id: Option<&LogId>) -> Bytes {
 /// Decodes an optional log id.
 ///
 /// # Errors
-/// The bytes are no log id of a known version.
+/// The bytes are malformed or have an unknown version.
 pub fn decode_log_id(bytes: &[u8]) -> Result<Option<LogId>, FormatError> {
     let mut fields = versioned(bytes)?;
     let log_id = take_optional_log_id(&mut fields)?;
@@ -111,7 +112,7 @@ pub fn encode_membership(membership: &Membership) -> Bytes {
 /// Decodes a membership.
 ///
 /// # Errors
-/// The bytes are no membership of a known version.
+/// The bytes are malformed or have an unknown version.
 pub fn decode_membership(bytes: &[u8]) -> Result<Membership, FormatError> {
     let mut fields = versioned(bytes)?;
     let membership = take_membership(&mut fields)?;
@@ -119,7 +120,7 @@ pub fn decode_membership(bytes: &[u8]) -> Result<Membership, FormatError> {
     Ok(membership)
 }
 
-/// Encodes a membership with the entry that made it.
+/// Encodes a membership and the log id of its entry.
 #[must_use]
 pub fn encode_stored_membership(stored: &StoredMembership) -> Bytes {
     let mut bytes = vec![VERSION];
@@ -128,10 +129,10 @@ pub fn encode_stored_membership(stored: &StoredMembership) -> Bytes {
     bytes.into()
 }
 
-/// Decodes a membership with the entry that made it.
+/// Decodes a membership and the log id of its entry.
 ///
 /// # Errors
-/// The bytes are no such membership of a known version.
+/// The bytes are malformed or have an unknown version.
 pub fn decode_stored_membership(bytes: &[u8]) -> Result<StoredMembership, FormatError> {
     let mut fields = versioned(bytes)?;
     let stored = take_stored_membership(&mut fields)?;
@@ -139,7 +140,7 @@ pub fn decode_stored_membership(bytes: &[u8]) -> Result<StoredMembership, Format
     Ok(stored)
 }
 
-/// Encodes what a snapshot covers.
+/// Encodes a snapshot's metadata.
 #[must_use]
 pub fn encode_snapshot_meta(meta: &SnapshotMeta) -> Bytes {
     let mut bytes = vec![VERSION];
@@ -149,10 +150,10 @@ pub fn encode_snapshot_meta(meta: &SnapshotMeta) -> Bytes {
     bytes.into()
 }
 
-/// Decodes what a snapshot covers.
+/// Decodes a snapshot's metadata.
 ///
 /// # Errors
-/// The bytes are no such description of a known version.
+/// The bytes are malformed or have an unknown version.
 pub fn decode_snapshot_meta(bytes: &[u8]) -> Result<SnapshotMeta, FormatError> {
     let mut fields = versioned(bytes)?;
     let last_log_id = take_optional_log_id(&mut fields)?;
@@ -165,7 +166,7 @@ fn versioned(bytes: &[u8]) -> Result<Fields<'_>, FormatError> {
     let mut fields = Fields::new(bytes);
     match fields.u8()? {
         VERSION => Ok(fields),
-        _ => Err(FormatError { problem: "a version that this program does not know" }),
+        _ => Err(FormatError { problem: "unknown format version" }),
     }
 }
 
@@ -183,7 +184,7 @@ fn put_payload(bytes: &mut Vec<u8>, payload: &Payload) {
     }
 }
 
-/// The payload is the last field of what `whole` holds.
+/// Reads a payload, which must be the last field in `whole`.
 fn take_payload(fields: &mut Fields<'_>, whole: &Bytes) -> Result<Payload, FormatError> {
     let payload = match fields.u8()? {
         KIND_BLANK => EntryPayload::Blank,
@@ -194,9 +195,7 @@ fn take_payload(fields: &mut Fields<'_>, whole: &Bytes) -> Result<Payload, Forma
         }
         KIND_MEMBERSHIP => EntryPayload::Membership(take_membership(fields)?),
         _ => {
-            return Err(FormatError {
-                problem: "an entry of a kind that this program does not know",
-            });
+            return Err(FormatError { problem: "unknown entry kind" });
         }
     };
     fields.finish()?;
@@ -226,9 +225,7 @@ fn take_optional_log_id(fields: &mut Fields<'_>) -> Result<Option<LogId>, Format
 }
 
 fn put_count(bytes: &mut Vec<u8>, count: usize) {
-    bytes.put_u32_le(
-        u32::try_from(count).expect("a group has fewer than four thousand million members"),
-    );
+    bytes.put_u32_le(u32::try_from(count).expect("a group has fewer than 2^32 members"));
 }
 
 fn put_membership(bytes: &mut Vec<u8>, membership: &Membership) {
@@ -320,13 +317,14 @@ mod tests {
         assert_eq!(
             hex(&encode_membership(&membership())),
             "0102000000010000000100000000000000020000000100000000000000020000000000000003000000\
-             01000000000000000a0000000000000002000000000000000b0000000000000003000000000000000c00000000000000",
+             01000000000000000a0000000000000002000000000000000b00000000000000\
+             03000000000000000c00000000000000",
             "a membership"
         );
     }
 
     #[test]
-    fn what_is_encoded_is_decoded() {
+    fn values_round_trip() {
         for payload in [
             EntryPayload::Blank,
             EntryPayload::Normal(Proposal { payload: Bytes::from_static(b"x") }),
@@ -364,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn short_long_and_strange_bytes_are_refused() {
+    fn malformed_input_is_rejected() {
         let bytes =
             encode_stored_membership(&StoredMembership::new(Some(log_id(1, 1, 4)), membership()));
         for length in 0..bytes.len() {

@@ -1,7 +1,9 @@
-//! A batch: the records of one fdatasync, with length, number and a checksum seeded with its file's salt.
+//! The format of a batch: the records of one fdatasync, with a length, a sequence number and a
+//! checksum seeded with the segment's salt.
 //!
-//! It starts on a sector and is padded with zeros to the next. One that holds a vote is written twice; each copy says which it is. The checksum
-//! covers the head and the records, not the padding.
+//! A batch starts on a sector boundary and is padded with zeros to the next. A batch that contains
+//! a vote is written twice, and each copy is marked as first or second. The checksum covers the
+//! head and the records, but not the padding.
 
 use bytes::BufMut;
 
@@ -11,10 +13,10 @@ use crate::format::fields::{Fields, FormatError};
 /// The first bytes of every batch.
 const MAGIC: &[u8; 4] = b"SKBA";
 
-/// Bytes of a batch before its records: magic, length, number, copy, three zeros, checksum.
+/// The size of a batch's head: magic, length, number, copy, three zero bytes and checksum.
 pub(crate) const HEAD_BYTES: usize = 24;
 
-/// Which writing of its batch this is.
+/// Distinguishes the copies of a batch on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BatchCopy {
     Only = 0,
@@ -22,16 +24,16 @@ pub(crate) enum BatchCopy {
     Second = 2,
 }
 
-/// The records of a batch, encoded, before it has a number and a place.
+/// The encoded records of a batch that has no number or file offset yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BatchBody {
     pub(crate) records: Vec<u8>,
-    /// Written twice, because it holds a vote.
+    /// True if the batch contains a vote and must be written twice.
     pub(crate) twice: bool,
 }
 
 impl BatchBody {
-    /// Appends a record; returns where it starts, counted from the start of the batch.
+    /// Appends a record and returns its offset from the start of the batch.
     pub(crate) fn push(&mut self, key: GroupKey, record: &Record) -> usize {
         let start = HEAD_BYTES + self.records.len();
         record.encode(key, &mut self.records);
@@ -39,12 +41,12 @@ impl BatchBody {
         start
     }
 
-    /// How many bytes it takes in a file.
+    /// Returns the batch's size on disk.
     pub(crate) fn stored_bytes(&self, sector: u32) -> u64 {
         padded_bytes(self.records.len(), sector) * if self.twice { 2 } else { 1 }
     }
 
-    /// Encodes it as it is written: one copy or two, each padded.
+    /// Encodes the batch for writing, as one or two padded copies.
     pub(crate) fn frame(&self, number: u64, salt: u32, sector: u32) -> Vec<u8> {
         let copies: &[BatchCopy] =
             if self.twice { &[BatchCopy::First, BatchCopy::Second] } else { &[BatchCopy::Only] };
@@ -67,7 +69,7 @@ impl BatchBody {
         bytes
     }
 
-    /// Decodes its records, each with its start (counted from the start of the batch) and its length.
+    /// Decodes the records, each with its offset in the batch and its length.
     pub(crate) fn decode(&self) -> Result<Vec<PlacedRecord>, FormatError> {
         let mut fields = Fields::new(&self.records);
         let mut placed = Vec::new();
@@ -81,7 +83,7 @@ impl BatchBody {
     }
 }
 
-/// A record and where it lies in its batch, in bytes.
+/// A record with its byte offset and length in its batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PlacedRecord {
     pub(crate) key: GroupKey,
@@ -90,7 +92,7 @@ pub(crate) struct PlacedRecord {
     pub(crate) length: usize,
 }
 
-/// A batch whose checksum is right.
+/// A batch with a valid checksum.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FoundBatch<'a> {
     pub(crate) number: u64,
@@ -99,18 +101,18 @@ pub(crate) struct FoundBatch<'a> {
 }
 
 impl FoundBatch<'_> {
-    /// Bytes of this copy with its padding.
+    /// Returns the size of this copy, including padding.
     pub(crate) fn padded_bytes(&self, sector: u32) -> u64 {
         padded_bytes(self.records.len(), sector)
     }
 
-    /// Copies it out.
+    /// Copies the records into an owned body.
     pub(crate) fn to_body(self) -> BatchBody {
         BatchBody { records: self.records.to_vec(), twice: self.copy != BatchCopy::Only }
     }
 }
 
-/// Looks whether a valid batch starts where `bytes` does.
+/// Returns the batch at the start of `bytes`, or `None` if there is no valid one.
 pub(crate) fn find_batch(bytes: &[u8], salt: u32) -> Option<FoundBatch<'_>> {
     let mut fields = Fields::new(bytes);
     let head = fields.take(HEAD_BYTES).ok()?;
@@ -139,7 +141,7 @@ fn checksum(salt: u32, head: &[u8], records: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c_append(salt, head), records)
 }
 
-/// Bytes that a batch with so many bytes of records takes, up to the next sector.
+/// Returns the size of a batch with `records` bytes of records, rounded up to whole sectors.
 fn padded_bytes(records: usize, sector: u32) -> u64 {
     let length = u64::try_from(HEAD_BYTES + records).expect("a length fits into 64 bits");
     length.next_multiple_of(u64::from(sector))
@@ -188,22 +190,22 @@ mod tests {
     }
 
     #[test]
-    fn what_is_framed_is_found_and_decoded() {
+    fn batches_round_trip() {
         let frame = body().frame(9, SALT, 512);
         for (at, copy) in [(0, BatchCopy::First), (512, BatchCopy::Second)] {
-            let found = find_batch(&frame[at..], SALT).expect("it is whole");
+            let found = find_batch(&frame[at..], SALT).expect("the bytes are intact");
             assert_eq!(
                 (found.number, found.copy, found.to_body()),
                 (9, copy, body()),
                 "the copy at {at}"
             );
         }
-        let placed = body().decode().expect("it is whole");
+        let placed = body().decode().expect("the bytes are intact");
         assert_eq!(placed.len(), 6, "every record");
         for placed in &placed {
             let bytes = &frame[placed.start..placed.start + placed.length];
             let again = take_record(&mut Fields::new(bytes)).expect("a record can be read alone");
-            assert_eq!(again, (placed.key, placed.record.clone()), "where it lies");
+            assert_eq!(again, (placed.key, placed.record.clone()), "the record at its offset");
         }
         assert!(find_batch(&frame, SALT + 1).is_none(), "another file's salt");
     }

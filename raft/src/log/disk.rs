@@ -1,4 +1,4 @@
-//! The file trait on a real folder.
+//! The implementation of [`LogFiles`] on a real file system.
 
 use std::any::Any;
 use std::fs::{self, File, OpenOptions};
@@ -11,9 +11,9 @@ use rustix::fs::FlockOperation;
 
 use super::files::{LogFile, LogFiles};
 use super::limits;
-use super::set_aside::SetAside;
+use super::set_aside::SpaceReserve;
 
-/// The file whose lock says that a process uses the folder.
+/// The file that a process locks while it uses the folder.
 const LOCK: &str = "LOCK";
 
 /// A folder of the file system.
@@ -22,14 +22,14 @@ pub struct DiskFiles {
     path: PathBuf,
     folder: File,
     sector_bytes: u32,
-    set_aside: SetAside,
+    set_aside: SpaceReserve,
 }
 
 impl DiskFiles {
-    /// Opens a folder, creating it durably if there is none.
+    /// Opens a folder, creating it durably if it is missing.
     ///
     /// # Errors
-    /// The folder can neither be opened nor be created.
+    /// The folder cannot be opened or created.
     pub fn open(path: impl Into<PathBuf>) -> io::Result<Self> {
         let path = path.into();
         if !path.is_dir() {
@@ -41,7 +41,7 @@ impl DiskFiles {
         let folder = File::open(&path)?;
         let sector_bytes =
             physical_sector_bytes(&folder.metadata()?).unwrap_or(limits::SECTOR_BYTES_UNKNOWN);
-        let set_aside = SetAside::new(&path);
+        let set_aside = SpaceReserve::new(&path);
         Ok(Self { path, folder, sector_bytes, set_aside })
     }
 }
@@ -105,8 +105,8 @@ impl LogFiles for DiskFiles {
         self.set_aside.adjust()
     }
 
-    fn give_up_space(&self) -> io::Result<bool> {
-        self.set_aside.give_up_half()
+    fn release_space(&self) -> io::Result<bool> {
+        self.set_aside.release_half()
     }
 }
 
@@ -131,7 +131,8 @@ impl LogFile for DiskFile {
     }
 }
 
-/// Asks sysfs for the physical block size of the device a file lies on; a partition's is its disk's.
+/// Reads from sysfs the physical block size of the device that stores a file. For a partition, uses
+/// that of the parent disk.
 fn physical_sector_bytes(metadata: &fs::Metadata) -> Option<u32> {
     let device = format!(
         "/sys/dev/block/{}:{}",

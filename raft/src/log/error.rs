@@ -1,4 +1,4 @@
-//! What can go wrong with the log, each as a sentence that names the file, the place and what to do.
+//! The log's errors. Messages name the file and offset, and tell the operator what to do.
 
 use std::io;
 use std::sync::Arc;
@@ -7,129 +7,136 @@ use skep_placement::ids::{ClusterId, NodeId};
 
 use super::GroupKey;
 
-/// What to do about damage; part of every sentence that reports it.
-const ADVICE: &str = "Nothing was changed. Do not edit or delete the log: restore the file from an exact copy, or remove this node from the cluster and let it join anew with an empty folder";
+/// The advice appended to every report of corruption.
+const ADVICE: &str = "Nothing was changed. Do not edit or delete the log: restore the file from an \
+    exact copy, or remove this node from the cluster and let it join again with an empty folder";
 
 /// A failure of the log.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LogError {
-    /// The operating system refused an operation.
+    /// A system call failed.
     #[error(
-        "cannot {action} the log file {file}: {source}. The node stops, because it cannot know what is on the disk; check the device, then start the node again"
+        "cannot {action} the log file {file}: {source}. The node is stopping because the state on \
+         disk is unknown; check the device, then start the node again"
     )]
     Io {
-        /// What was tried, a verb.
+        /// The failed operation, as a verb.
         action: &'static str,
-        /// On which file.
+        /// The name of the file.
         file: String,
-        /// What the system said.
+        /// The operating system's error.
         source: Arc<io::Error>,
     },
-    /// The bytes of a segment are not what was written.
+    /// A segment is corrupt.
     #[error("the log file {file} is damaged at byte {offset}: {problem}. {ADVICE}")]
     Damaged {
-        /// Which file.
+        /// The name of the file.
         file: String,
-        /// Where in it, from its start.
+        /// The byte offset of the corruption.
         offset: u64,
-        /// What is wrong there.
+        /// A description of the corruption.
         problem: String,
     },
-    /// The folder is another cluster's.
+    /// The folder belongs to another cluster.
     #[error(
-        "the log file {file} belongs to cluster {found}, not to {expected}: this is the folder of another cluster; correct the configured folder"
+        "the log file {file} belongs to cluster {found}, not to {expected}: this is the folder of \
+         another cluster; correct the configured folder"
     )]
     WrongCluster {
-        /// Which file.
+        /// The name of the file.
         file: String,
-        /// Whose log was to be opened.
+        /// The configured cluster.
         expected: ClusterId,
-        /// Whose log it is.
+        /// The cluster in the segment's header.
         found: ClusterId,
     },
-    /// The folder is another node's.
+    /// The folder belongs to another node.
     #[error(
-        "the log file {file} belongs to node {found}, not to node {expected}: this is the folder of another node or a copy of it; correct the configured folder"
+        "the log file {file} belongs to node {found}, not to node {expected}: this is the folder \
+         of another node or a copy of it; correct the configured folder"
     )]
     WrongNode {
-        /// Which file.
+        /// The name of the file.
         file: String,
-        /// Whose log was to be opened.
+        /// The configured node.
         expected: NodeId,
-        /// Whose log it is.
+        /// The node in the segment's header.
         found: NodeId,
     },
-    /// The folder was written by a program this one does not understand.
+    /// A segment has an unsupported format version.
     #[error(
-        "the log file {file} has format version {found}, this program knows version {known}: start the version of skep that wrote it, or a newer one"
+        "the log file {file} has format version {found}, but this program supports version \
+         {known}: start the version of skep that wrote it, or a newer one"
     )]
     UnknownVersion {
-        /// Which file.
+        /// The name of the file.
         file: String,
-        /// The version it has.
+        /// The version in the segment's header.
         found: u32,
-        /// The newest version known here.
+        /// The newest supported version.
         known: u32,
     },
     /// Another process uses the folder.
     #[error("the log folder {folder} is in use by another process: stop it first")]
     Locked {
-        /// Which folder.
+        /// The path of the log folder.
         folder: String,
     },
-    /// A log was expected where none is.
+    /// The folder contains no log, although this is not the node's first start.
     #[error(
-        "the log folder {folder} holds no log, though this node had one: mount the right device or correct the configured folder. If the log is lost, remove this node from the cluster and let it join anew"
+        "the log folder {folder} holds no log, though this node had one: mount the right device or \
+         correct the configured folder. If the log is lost, remove this node from the cluster and \
+         let it join again"
     )]
     Missing {
-        /// Which folder.
+        /// The path of the log folder.
         folder: String,
     },
     /// An entry is too large to be stored.
-    #[error("an entry of {length} bytes is larger than the {limit} an entry may have")]
+    #[error("an entry of {length} bytes exceeds the limit of {limit} bytes")]
     TooLarge {
-        /// Its length in bytes.
+        /// The payload's length in bytes.
         length: usize,
         /// The limit in bytes.
         limit: usize,
     },
-    /// Entries of a group do not follow one another.
-    #[error("{key}: entry {found} does not follow, entry {expected} would")]
+    /// A group's entries would not be consecutive.
+    #[error("{key}: expected entry {expected}, but got entry {found}")]
     OutOfOrder {
-        /// Whose log.
+        /// The affected replica.
         key: GroupKey,
-        /// The index that would follow.
+        /// The expected next index.
         expected: u64,
-        /// The index that came.
+        /// The index that was submitted.
         found: u64,
     },
     /// The group's log was removed from this node.
     #[error("{key} was removed from this node's log")]
     Removed {
-        /// Which group.
+        /// The affected replica.
         key: GroupKey,
     },
-    /// The node holds more groups than it may.
-    #[error("the log holds {limit} groups already, as many as it may")]
+    /// The log already holds the maximum number of groups.
+    #[error("the log already holds the maximum of {limit} groups")]
     TooManyGroups {
-        /// The limit.
+        /// The maximum number of groups.
         limit: usize,
     },
-    /// The log was closed, or stopped after a failure; nothing is durable that was not acknowledged.
+    /// The log was closed or has failed. Only acknowledged requests are known to be durable.
     #[error("the log has stopped: {reason}")]
     Stopped {
-        /// Why it stopped.
+        /// The reason for stopping.
         reason: Arc<str>,
     },
 }
 
 impl LogError {
-    /// Makes the error of a refused operation.
+    /// Creates the error for a failed system call.
     pub(crate) fn io(action: &'static str, file: impl Into<String>, source: io::Error) -> Self {
         LogError::Io { action, file: file.into(), source: Arc::new(source) }
     }
 
-    /// Makes the error of a damaged place.
+    /// Creates the error for corruption at an offset of a file.
     pub(crate) fn damaged(
         file: impl Into<String>,
         offset: u64,

@@ -1,7 +1,8 @@
-//! The file trait: all the log asks of a file system, so that a simulator can run the real code.
+//! The file system interface of the log, which lets a simulator run the real code.
 //!
-//! A folder is flat. What a call promises is what POSIX promises: a write is readable at once and durable only after [`LogFile::sync_data`]; a
-//! change of the folder is durable only after [`LogFiles::sync_folder`]; a rename is all or nothing.
+//! The folder has no subfolders. The guarantees are those of POSIX: a write is readable immediately
+//! but durable only after [`LogFile::sync_data`], a change to the folder is durable only after
+//! [`LogFiles::sync_folder`], and a rename is atomic.
 
 use std::any::Any;
 use std::fmt;
@@ -10,78 +11,78 @@ use std::sync::Arc;
 
 /// One folder of files.
 pub trait LogFiles: fmt::Debug + Send + Sync {
-    /// Names the folder in messages.
+    /// Returns the folder's name for use in messages.
     fn folder(&self) -> String;
 
-    /// Takes the folder for this process until what it returns is dropped.
+    /// Locks the folder exclusively until the returned guard is dropped.
     ///
     /// # Errors
-    /// [`io::ErrorKind::WouldBlock`] if another process has it.
+    /// [`io::ErrorKind::WouldBlock`] if another process holds the lock.
     fn lock(&self) -> io::Result<Box<dyn Any + Send + Sync>>;
 
-    /// Returns the sector size of the device in bytes: what is never torn.
+    /// Returns the device's sector size in bytes, its unit of atomic writes.
     fn sector_bytes(&self) -> u32;
 
     /// Lists the names of all files.
     ///
     /// # Errors
-    /// As the system says.
+    /// Any I/O error.
     fn list(&self) -> io::Result<Vec<String>>;
 
-    /// Creates an empty file to read and write; an old one of that name is emptied.
+    /// Creates a file for reading and writing, truncating it if it exists.
     ///
     /// # Errors
-    /// As the system says.
+    /// Any I/O error.
     fn create(&self, name: &str) -> io::Result<Arc<dyn LogFile>>;
 
-    /// Opens a file to read.
+    /// Opens a file for reading.
     ///
     /// # Errors
-    /// As the system says.
+    /// Any I/O error.
     fn open(&self, name: &str) -> io::Result<Arc<dyn LogFile>>;
 
-    /// Gives a file another name.
+    /// Renames a file.
     ///
     /// # Errors
-    /// As the system says.
+    /// Any I/O error.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Removes a name; an open file can be read on.
+    /// Unlinks a file. Open handles remain readable.
     ///
     /// # Errors
-    /// As the system says.
+    /// Any I/O error.
     fn unlink(&self, name: &str) -> io::Result<()>;
 
-    /// Makes the changes of names durable.
+    /// Makes all creations, renames and unlinks durable.
     ///
     /// # Errors
-    /// As the system says; what is durable is then unknown.
+    /// Any I/O error. It is then unknown which changes are durable.
     fn sync_folder(&self) -> io::Result<()>;
 
-    /// Sets space aside while there is plenty, for the time when there is none.
+    /// Reserves space while there is plenty, for use when the disk is full.
     ///
     /// # Errors
-    /// As the system says.
+    /// Any I/O error.
     fn adjust_space(&self) -> io::Result<()> {
         Ok(())
     }
 
-    /// Gives up some of the space that was set aside; false if there is none.
+    /// Releases some reserved space. Returns false if none is left.
     ///
     /// # Errors
-    /// As the system says.
-    fn give_up_space(&self) -> io::Result<bool> {
+    /// Any I/O error.
+    fn release_space(&self) -> io::Result<bool> {
         Ok(false)
     }
 }
 
-/// Writes something, and again as long as the disk is full and space that was set aside can be given up.
+/// Runs `write`. While the disk is full, releases reserved space and retries.
 ///
-/// A write that finds no space may leave a part of itself. That is harmless: it is repeated at the same place, and nothing
-/// counts before it is synced. A sync that failed is never repeated.
+/// A write that runs out of space may be partial. That is harmless, because the retry overwrites
+/// the same range and nothing is acknowledged before the sync. A failed sync is never retried.
 ///
 /// # Errors
-/// As the write says.
+/// The error of the last write, or of releasing space.
 pub(crate) fn write_with_space<T>(
     files: &dyn LogFiles,
     mut write: impl FnMut() -> io::Result<T>,
@@ -89,7 +90,7 @@ pub(crate) fn write_with_space<T>(
     loop {
         match write() {
             Err(error)
-                if error.kind() == io::ErrorKind::StorageFull && files.give_up_space()? => {}
+                if error.kind() == io::ErrorKind::StorageFull && files.release_space()? => {}
             result => return result,
         }
     }
@@ -97,27 +98,27 @@ pub(crate) fn write_with_space<T>(
 
 /// One open file.
 pub trait LogFile: fmt::Debug + Send + Sync {
-    /// Writes all bytes at an offset; the file grows as needed.
+    /// Writes all bytes at an offset, extending the file as needed.
     ///
     /// # Errors
-    /// As the system says; what was written is then unknown.
+    /// Any I/O error. It is then unknown how much was written.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// Makes what was written durable, with the length needed to read it.
+    /// Makes the file's data and length durable.
     ///
     /// # Errors
-    /// As the system says; what is durable is then unknown, and calling again proves nothing.
+    /// Any I/O error. It is then unknown which writes are durable, even if a retry succeeds.
     fn sync_data(&self) -> io::Result<()>;
 
     /// Fills the buffer from an offset.
     ///
     /// # Errors
-    /// As the system says; [`io::ErrorKind::UnexpectedEof`] if the file ends before.
+    /// Any I/O error; [`io::ErrorKind::UnexpectedEof`] if the file is too short.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
 
     /// Returns the length in bytes.
     ///
     /// # Errors
-    /// As the system says.
+    /// Any I/O error.
     fn length(&self) -> io::Result<u64>;
 }

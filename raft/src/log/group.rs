@@ -1,6 +1,8 @@
-//! One group's log: what is asked takes effect in memory at once and on the disk in the order asked.
+//! One group's view of the log. Requests take effect in memory immediately and reach the disk in
+//! submission order.
 //!
-//! Every request may bring a [`Done`]; it is called on the writer's thread once the request and everything before it is durable, and must not block.
+//! A request may carry an [`OnDurable`] callback. It runs on the writer thread once the request and
+//! all earlier ones are durable, and must not block.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,16 +12,16 @@ use std::sync::Arc;
 use super::error::LogError;
 use super::files::LogFile;
 use super::limits;
-use super::memory::{Done, GroupMemory, Location, Memory, Place};
+use super::memory::{EntrySlot, GroupMemory, LogMemory, OnDurable, RecordLocation};
 use super::record::{GroupKey, LogEntry, LogPosition, Record, StoredVote, take_record};
 use super::segment;
-use super::shared::Shared;
+use super::shared::LogShared;
 use crate::format::fields::Fields;
 
-/// A handle on one group's log. Clones are the same log.
+/// A handle to one group's log. Clones refer to the same log.
 #[derive(Clone)]
 pub struct GroupLog {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<LogShared>,
     pub(super) key: GroupKey,
 }
 
@@ -30,7 +32,7 @@ impl fmt::Debug for GroupLog {
 }
 
 impl GroupLog {
-    /// Whose log it is.
+    /// Returns the replica that this log belongs to.
     #[must_use]
     pub fn key(&self) -> GroupKey {
         self.key
@@ -40,19 +42,20 @@ impl GroupLog {
     ///
     /// # Errors
     /// The group was removed or the log has stopped; nothing was changed and `done` is not called.
-    pub fn submit_vote(&self, vote: StoredVote, done: Done) -> Result<(), LogError> {
+    pub fn submit_vote(&self, vote: StoredVote, done: OnDurable) -> Result<(), LogError> {
         self.change(|memory, key| {
-            memory.group_mut(key)?.points.vote = Some(vote);
+            memory.group_mut(key)?.hard_state.vote = Some(vote);
             memory.enqueue(key, Some(Record::Vote(vote)), Some(done));
             Ok(())
         })
     }
 
-    /// Appends entries; they can be read when this returns.
+    /// Appends entries. They are readable as soon as this returns.
     ///
     /// # Errors
-    /// They do not follow the last one, one is too large, the group was removed or the log has stopped; nothing was changed and `done` is not called.
-    pub fn submit_append(&self, entries: Vec<LogEntry>, done: Done) -> Result<(), LogError> {
+    /// The indexes are not consecutive, an entry is too large, the group was removed or the log has
+    /// stopped; nothing was changed and `done` is not called.
+    pub fn submit_append(&self, entries: Vec<LogEntry>, done: OnDurable) -> Result<(), LogError> {
         self.change(|memory, key| {
             check_append(key, memory.group_mut(key)?, &entries)?;
             let mut done = Some(done);
@@ -68,11 +71,11 @@ impl GroupLog {
         })
     }
 
-    /// Drops the entries from an index on.
+    /// Removes the entries at and after index `from`.
     ///
     /// # Errors
     /// The group was removed or the log has stopped; nothing was changed and `done` is not called.
-    pub fn submit_truncate(&self, from: u64, done: Done) -> Result<(), LogError> {
+    pub fn submit_truncate(&self, from: u64, done: OnDurable) -> Result<(), LogError> {
         self.change(|memory, key| {
             memory.truncate(key, from)?;
             memory.enqueue(key, Some(Record::Truncate { from }), Some(done));
@@ -80,14 +83,16 @@ impl GroupLog {
         })
     }
 
-    /// Drops the entries up to one, which need not exist. Going back is no change.
+    /// Removes the entries up to and including `upto`, which need not exist. Does nothing if they
+    /// are already purged.
     ///
     /// # Errors
-    /// Entries would be missing between it and the first left, the group was removed or the log has stopped; nothing was changed and `done` is not called.
-    pub fn submit_purge(&self, upto: LogPosition, done: Done) -> Result<(), LogError> {
+    /// There would be a gap between `upto` and the first remaining entry, the group was removed or
+    /// the log has stopped; nothing was changed and `done` is not called.
+    pub fn submit_purge(&self, upto: LogPosition, done: OnDurable) -> Result<(), LogError> {
         self.change(|memory, key| {
             let group = memory.group_mut(key)?;
-            if group.points.purged.is_some_and(|purged| purged.index >= upto.index) {
+            if group.hard_state.purged.is_some_and(|purged| purged.index >= upto.index) {
                 memory.enqueue(key, None, Some(done));
                 return Ok(());
             }
@@ -105,43 +110,47 @@ impl GroupLog {
         })
     }
 
-    /// Notes how far entries are committed; it becomes durable with the next batch and forces none.
+    /// Records the commit position. It is written with the next batch, but does not trigger one.
     ///
     /// # Errors
     /// The group was removed or the log has stopped.
     pub fn note_committed(&self, committed: LogPosition) -> Result<(), LogError> {
         let mut memory = self.shared.memory();
         memory.check_running()?;
-        memory.group_mut(self.key)?.points.committed = Some(committed);
+        memory.group_mut(self.key)?.hard_state.committed = Some(committed);
         memory.commit(self.key, committed);
         Ok(())
     }
 
-    /// The newest vote.
+    /// Returns the latest vote.
     ///
     /// # Errors
     /// The group was removed.
     pub fn vote(&self) -> Result<Option<StoredVote>, LogError> {
-        self.shared.memory().group_mut(self.key).map(|group| group.points.vote)
+        self.shared.memory().group_mut(self.key).map(|group| group.hard_state.vote)
     }
 
-    /// How far entries are known to be committed.
+    /// Returns the last position known to be committed.
     ///
     /// # Errors
     /// The group was removed.
     pub fn committed(&self) -> Result<Option<LogPosition>, LogError> {
-        self.shared.memory().group_mut(self.key).map(|group| group.points.committed)
+        self.shared.memory().group_mut(self.key).map(|group| group.hard_state.committed)
     }
 
-    /// The entry purged up to, and the last entry or the same.
+    /// Returns the last purged position and the last position. They are equal if the log is empty.
     ///
     /// # Errors
     /// The group was removed.
     pub fn bounds(&self) -> Result<(Option<LogPosition>, Option<LogPosition>), LogError> {
-        self.shared.memory().group_mut(self.key).map(|group| (group.points.purged, group.last()))
+        self.shared
+            .memory()
+            .group_mut(self.key)
+            .map(|group| (group.hard_state.purged, group.last()))
     }
 
-    /// Reads the entries of a range that exist, from its start, up to so many bytes but at least one. Blocks if some are not in memory.
+    /// Reads the existing entries in `range`, up to `bytes_max` but at least one. Blocks on disk
+    /// I/O if some are not cached.
     ///
     /// # Errors
     /// The group was removed, or a segment is damaged or cannot be read.
@@ -149,29 +158,29 @@ impl GroupLog {
         self.plan_read(range, bytes_max)?.run()
     }
 
-    /// Decides what to read, as of now.
+    /// Captures the entries and files that a read needs, so that it can run without the lock.
     pub(super) fn plan_read(
         &self,
         range: Range<u64>,
         bytes_max: usize,
-    ) -> Result<ReadPlan, LogError> {
+    ) -> Result<LogReadPlan, LogError> {
         let mut memory = self.shared.memory();
         let group = memory.group_mut(self.key)?;
         let there = group.range();
-        let mut plan = ReadPlan { key: self.key, entries: Vec::new(), files: BTreeMap::new() };
+        let mut plan = LogReadPlan { key: self.key, entries: Vec::new(), files: BTreeMap::new() };
         let mut bytes = 0;
         for index in range.start.max(there.start)..range.end.min(there.end) {
             let (position, place, payload) = group.entry(index).expect("the index is in the range");
             let planned = match (payload, place) {
                 (Some(payload), _) => {
                     bytes += payload.len();
-                    Planned::Ready(LogEntry { position, payload })
+                    PlannedEntry::Ready(LogEntry { position, payload })
                 }
-                (None, Place::At(location)) => {
+                (None, EntrySlot::At(location)) => {
                     bytes += usize::try_from(location.length).expect("a record fits into memory");
-                    Planned::Stored(position, location)
+                    PlannedEntry::Stored(position, location)
                 }
-                (None, Place::Waiting(_)) => {
+                (None, EntrySlot::Queued(_)) => {
                     unreachable!("an entry that is not written has its payload in memory")
                 }
             };
@@ -181,7 +190,7 @@ impl GroupLog {
             plan.entries.push(planned);
         }
         for planned in &plan.entries {
-            if let Planned::Stored(_, location) = planned {
+            if let PlannedEntry::Stored(_, location) = planned {
                 let file = memory
                     .files
                     .get(&location.segment)
@@ -194,7 +203,7 @@ impl GroupLog {
 
     fn change(
         &self,
-        change: impl FnOnce(&mut Memory, GroupKey) -> Result<(), LogError>,
+        change: impl FnOnce(&mut LogMemory, GroupKey) -> Result<(), LogError>,
     ) -> Result<(), LogError> {
         let mut memory = self.shared.memory();
         memory.check_running()?;
@@ -225,33 +234,33 @@ fn check_append(key: GroupKey, group: &GroupMemory, entries: &[LogEntry]) -> Res
     Ok(())
 }
 
-/// An entry to return.
-enum Planned {
+/// An entry of a read: either cached or still to be read from a segment.
+enum PlannedEntry {
     Ready(LogEntry),
-    Stored(LogPosition, Location),
+    Stored(LogPosition, RecordLocation),
 }
 
-/// What a read returns, with the files that stay open for it though they may be unlinked meanwhile.
-pub(super) struct ReadPlan {
+/// The entries of a read. Keeps their segments open, since they may be unlinked meanwhile.
+pub(super) struct LogReadPlan {
     key: GroupKey,
-    entries: Vec<Planned>,
+    entries: Vec<PlannedEntry>,
     files: BTreeMap<u64, Arc<dyn LogFile>>,
 }
 
-impl ReadPlan {
-    /// Whether nothing must be read from a file.
+impl LogReadPlan {
+    /// Returns true if the read needs no disk I/O.
     pub(super) fn is_in_memory(&self) -> bool {
         self.files.is_empty()
     }
 
-    /// Reads what is not in memory; neighbours in a segment at once.
+    /// Reads the uncached entries, coalescing reads of nearby records.
     pub(super) fn run(self) -> Result<Vec<LogEntry>, LogError> {
         let mut entries = Vec::with_capacity(self.entries.len());
-        let mut span: Option<Span> = None;
+        let mut span: Option<SegmentSpan> = None;
         for (at, planned) in self.entries.iter().enumerate() {
             match planned {
-                Planned::Ready(entry) => entries.push(entry.clone()),
-                Planned::Stored(position, location) => {
+                PlannedEntry::Ready(entry) => entries.push(entry.clone()),
+                PlannedEntry::Stored(position, location) => {
                     if !span.as_ref().is_some_and(|span| span.holds(*location)) {
                         span = Some(self.read_span(at, *location)?);
                     }
@@ -267,11 +276,11 @@ impl ReadPlan {
     }
 
     /// Reads a record and those that follow it closely.
-    fn read_span(&self, at: usize, first: Location) -> Result<Span, LogError> {
+    fn read_span(&self, at: usize, first: RecordLocation) -> Result<SegmentSpan, LogError> {
         let mut end = first.offset + first.length;
         for planned in self.entries.get(at + 1..).unwrap_or_default() {
             match planned {
-                Planned::Stored(_, next)
+                PlannedEntry::Stored(_, next)
                     if next.segment == first.segment
                         && next.offset >= end
                         && next.offset - end <= limits::READ_GAP_BYTES_MAX =>
@@ -286,13 +295,13 @@ impl ReadPlan {
             vec![0; usize::try_from(end - first.offset).expect("a span fits into memory")];
         file.read_at(&mut bytes, u64::from(first.offset))
             .map_err(|error| LogError::io("read", segment::name(first.segment), error))?;
-        Ok(Span { segment: first.segment, offset: first.offset, bytes })
+        Ok(SegmentSpan { segment: first.segment, offset: first.offset, bytes })
     }
 
     fn decode(
         &self,
         position: LogPosition,
-        location: Location,
+        location: RecordLocation,
         record: &[u8],
     ) -> Result<LogEntry, LogError> {
         let damaged = |problem: String| {
@@ -312,19 +321,19 @@ impl ReadPlan {
     }
 }
 
-/// Bytes of a segment.
-struct Span {
+/// A contiguous range of bytes read from a segment.
+struct SegmentSpan {
     segment: u64,
     offset: u32,
     bytes: Vec<u8>,
 }
 
-impl Span {
-    fn holds(&self, location: Location) -> bool {
+impl SegmentSpan {
+    fn holds(&self, location: RecordLocation) -> bool {
         self.get(location).is_some()
     }
 
-    fn get(&self, location: Location) -> Option<&[u8]> {
+    fn get(&self, location: RecordLocation) -> Option<&[u8]> {
         let start = usize::try_from(location.offset.checked_sub(self.offset)?).ok()?;
         let length = usize::try_from(location.length).ok()?;
         if location.segment == self.segment { self.bytes.get(start..start + length) } else { None }

@@ -1,7 +1,8 @@
-//! The header of a segment: whose it is, its salt, the number of its first batch, and how every group stood before that batch.
+//! The header of a segment: its owner, its salt, the number of its first batch, and every group's
+//! hard state before that batch.
 //!
-//! The first 20 bytes are alike in every version: magic, version, length, CRC32C of all else. So a version that is not known and a header
-//! that is damaged are told apart.
+//! The first 20 bytes have the same layout in every version: magic, version, length and a CRC32C of
+//! the rest. This distinguishes an unknown version from a corrupt header.
 
 use std::collections::BTreeMap;
 
@@ -15,21 +16,21 @@ use super::record::{
 };
 use crate::format::fields::{Fields, FormatError};
 
-/// The version written.
+/// The format version of new segments.
 pub(crate) const VERSION: u32 = 1;
 
 const MAGIC: &[u8; 8] = b"skep-log";
 const CHECKSUM_AT: usize = 16;
-/// Bytes that are alike in every version.
+/// The length of the prefix that has the same layout in every version.
 const FIXED_BYTES: usize = 20;
 
 const HAS_VOTE: u8 = 1;
 const HAS_PURGED: u8 = 2;
 const HAS_COMMITTED: u8 = 4;
 
-/// What is known of a group beside its entries.
+/// A group's persistent state apart from its entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Points {
+pub(crate) struct HardState {
     pub(crate) vote: Option<StoredVote>,
     pub(crate) purged: Option<LogPosition>,
     pub(crate) committed: Option<LogPosition>,
@@ -37,7 +38,7 @@ pub(crate) struct Points {
 
 /// The content of a segment's header.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Header {
+pub(crate) struct SegmentHeader {
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
     /// The segment's number, as in its name.
@@ -45,14 +46,14 @@ pub(crate) struct Header {
     /// The number of its first batch.
     pub(crate) first: u64,
     pub(crate) salt: u32,
-    /// Batches start on multiples of this.
+    /// The sector size in bytes, to which batches are aligned.
     pub(crate) sector: u32,
-    /// As before the first batch.
-    pub(crate) points: BTreeMap<GroupKey, Points>,
+    /// Each group's hard state before the first batch.
+    pub(crate) hard_state: BTreeMap<GroupKey, HardState>,
 }
 
-impl Header {
-    /// Encodes it, padded to the sector on which the first batch starts.
+impl SegmentHeader {
+    /// Encodes the header, padded to a sector boundary.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut rest = Vec::new();
         rest.put_u32_le(self.salt);
@@ -61,10 +62,10 @@ impl Header {
         rest.put_u64_le(self.node.0);
         rest.put_u64_le(self.segment);
         rest.put_u64_le(self.first);
-        rest.put_u32_le(u32::try_from(self.points.len()).expect("a node has few groups"));
-        for (key, points) in &self.points {
+        rest.put_u32_le(u32::try_from(self.hard_state.len()).expect("a node has few groups"));
+        for (key, hard_state) in &self.hard_state {
             put_key(&mut rest, *key);
-            put_points(&mut rest, points);
+            put_hard_state(&mut rest, hard_state);
         }
         let mut bytes = Vec::new();
         bytes.put_slice(MAGIC);
@@ -77,24 +78,24 @@ impl Header {
         bytes
     }
 
-    /// Bytes it takes in the file, up to the sector on which the first batch starts.
+    /// Returns the header's size on disk, including padding.
     pub(crate) fn stored_bytes(&self) -> u64 {
         u64::try_from(self.encode().len()).expect("a length fits into 64 bits")
     }
 
-    /// Decodes the header of a file; returns it with the offset of the first batch.
+    /// Decodes a file's header and returns it with the offset of the first batch.
     ///
     /// # Errors
-    /// It is damaged, or of a version not known.
+    /// The header is corrupt or has an unknown version.
     pub(crate) fn decode(file: &str, bytes: &[u8]) -> Result<(Self, u64), LogError> {
         let damaged = |error: FormatError| {
-            LogError::damaged(file, 0, format!("the header of the segment is bad: {error}"))
+            LogError::damaged(file, 0, format!("invalid segment header: {error}"))
         };
         let mut fields = Fields::new(bytes);
         let fixed = fields.take(FIXED_BYTES).map_err(damaged)?;
         let mut fixed_fields = Fields::new(fixed);
         if fixed_fields.array::<8>().map_err(damaged)? != *MAGIC {
-            return Err(damaged(FormatError { problem: "it does not begin as a segment does" }));
+            return Err(damaged(FormatError { problem: "its magic number is wrong" }));
         }
         let version = fixed_fields.u32().map_err(damaged)?;
         let length = usize::try_from(fixed_fields.u32().map_err(damaged)?).unwrap_or(usize::MAX);
@@ -123,67 +124,67 @@ impl Header {
         let salt = fields.u32()?;
         let sector = fields.u32()?;
         if !sector.is_power_of_two() || !limits::SECTOR_BYTES.contains(&sector) {
-            return Err(FormatError { problem: "it names a sector size that no device has" });
+            return Err(FormatError { problem: "its sector size is invalid" });
         }
         let cluster = ClusterId(fields.array()?);
         let node = NodeId(fields.u64()?);
         let segment = fields.u64()?;
         let first = fields.u64()?;
-        let mut points = BTreeMap::new();
+        let mut hard_state = BTreeMap::new();
         for _ in 0..fields.count(17)? {
             let key = GroupKey { group: GroupId(fields.u64()?), raft: RaftId(fields.u64()?) };
-            points.insert(key, take_points(&mut fields)?);
+            hard_state.insert(key, take_hard_state(&mut fields)?);
         }
         fields.finish()?;
-        Ok(Self { cluster, node, segment, first, salt, sector, points })
+        Ok(Self { cluster, node, segment, first, salt, sector, hard_state })
     }
 }
 
-fn put_points(bytes: &mut Vec<u8>, points: &Points) {
+fn put_hard_state(bytes: &mut Vec<u8>, hard_state: &HardState) {
     let bit = |present: bool, bit: u8| if present { bit } else { 0 };
-    let present = bit(points.vote.is_some(), HAS_VOTE)
-        | bit(points.purged.is_some(), HAS_PURGED)
-        | bit(points.committed.is_some(), HAS_COMMITTED);
+    let present = bit(hard_state.vote.is_some(), HAS_VOTE)
+        | bit(hard_state.purged.is_some(), HAS_PURGED)
+        | bit(hard_state.committed.is_some(), HAS_COMMITTED);
     bytes.put_u8(present);
-    if let Some(vote) = points.vote {
+    if let Some(vote) = hard_state.vote {
         put_vote(bytes, vote);
     }
-    if let Some(position) = points.purged {
+    if let Some(position) = hard_state.purged {
         put_position(bytes, position);
     }
-    if let Some(position) = points.committed {
+    if let Some(position) = hard_state.committed {
         put_position(bytes, position);
     }
 }
 
-fn take_points(fields: &mut Fields<'_>) -> Result<Points, FormatError> {
+fn take_hard_state(fields: &mut Fields<'_>) -> Result<HardState, FormatError> {
     let present = fields.u8()?;
     if present & !(HAS_VOTE | HAS_PURGED | HAS_COMMITTED) != 0 {
-        return Err(FormatError { problem: "it says of a group what this program does not know" });
+        return Err(FormatError { problem: "a group has unknown flags" });
     }
     let vote = if present & HAS_VOTE == 0 { None } else { Some(take_vote(fields)?) };
     let purged = if present & HAS_PURGED == 0 { None } else { Some(take_position(fields)?) };
     let committed = if present & HAS_COMMITTED == 0 { None } else { Some(take_position(fields)?) };
-    Ok(Points { vote, purged, committed })
+    Ok(HardState { vote, purged, committed })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn header() -> Header {
+    fn header() -> SegmentHeader {
         let key = GroupKey { group: GroupId(1), raft: RaftId(2) };
         let vote = Some(StoredVote { term: 3, leader: 4, committed: true });
         let purged = Some(LogPosition { term: 5, leader: 6, index: 7 });
         let committed = Some(LogPosition { term: 8, leader: 9, index: 10 });
-        Header {
+        SegmentHeader {
             cluster: ClusterId([0xAB; 16]),
             node: NodeId(11),
             segment: 12,
             first: 13,
             salt: 0x0102_0304,
             sector: 512,
-            points: BTreeMap::from([(key, Points { vote, purged, committed })]),
+            hard_state: BTreeMap::from([(key, HardState { vote, purged, committed })]),
         }
     }
 
@@ -197,7 +198,7 @@ mod tests {
             "zeros up to the sector"
         );
         assert_eq!(
-            Header::decode("f", &bytes).expect("it is whole"),
+            SegmentHeader::decode("f", &bytes).expect("the bytes are intact"),
             (header(), 512),
             "it is read back"
         );
@@ -211,13 +212,13 @@ mod tests {
                 let mut damaged = bytes.clone();
                 damaged[at] ^= 1 << bit;
                 assert!(
-                    matches!(Header::decode("f", &damaged), Err(LogError::Damaged { .. })),
+                    matches!(SegmentHeader::decode("f", &damaged), Err(LogError::Damaged { .. })),
                     "byte {at}, bit {bit}"
                 );
             }
         }
         for length in 0..154 {
-            assert!(Header::decode("f", &bytes[..length]).is_err(), "cut to {length}");
+            assert!(SegmentHeader::decode("f", &bytes[..length]).is_err(), "cut to {length}");
         }
     }
 }

@@ -1,7 +1,11 @@
-//! What the log holds in memory: where each group's entries lie, how each group stands, the newest payloads, and what waits for the writer.
+//! The log's in-memory state: each group's entry index and hard state, the payload cache, and the
+//! writer's queue.
 //!
-//! Memory runs ahead of the disk: an entry can be read as soon as it was appended. The payloads in memory are always the last ones of a group, and
-//! an entry not yet written always has its payload here.
+//! Memory runs ahead of the disk, so an entry is readable as soon as it is appended. Invariants:
+//!
+//! - A group's entries have consecutive indexes.
+//! - The cached payloads are a suffix of the group's entries.
+//! - An entry stays cached until it has been written.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -11,31 +15,31 @@ use bytes::Bytes;
 
 use super::LogError;
 use super::files::LogFile;
-use super::header::Points;
+use super::header::HardState;
 use super::limits;
 use super::record::{GroupKey, LogEntry, LogPosition, Record};
 
-/// What is called when a request is durable, or can no longer become so.
-pub type Done = Box<dyn FnOnce(Result<(), LogError>) + Send>;
+/// A callback that runs when a request is durable or has failed.
+pub type OnDurable = Box<dyn FnOnce(Result<(), LogError>) + Send>;
 
-/// Where an entry is.
+/// The storage state of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
-    /// It waits for the writer, under this sequence.
-    Waiting(u64),
-    /// Its record lies in a segment.
-    At(Location),
+pub(crate) enum EntrySlot {
+    /// The entry is queued for the writer with this sequence number.
+    Queued(u64),
+    /// The entry is stored in a segment.
+    At(RecordLocation),
 }
 
-/// Where a record lies, in bytes from the start of its segment.
+/// The segment and byte range of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Location {
+pub(crate) struct RecordLocation {
     pub(crate) segment: u64,
     pub(crate) offset: u32,
     pub(crate) length: u32,
 }
 
-/// Entries of one leader, from an index to the next run.
+/// Consecutive entries from one leader, from index `start` up to the next run.
 #[derive(Clone, Copy, Debug)]
 struct LeaderRun {
     start: u64,
@@ -46,46 +50,46 @@ struct LeaderRun {
 /// The log of one group.
 #[derive(Debug, Default)]
 pub(crate) struct GroupMemory {
-    pub(crate) points: Points,
-    /// Index of the first place.
+    pub(crate) hard_state: HardState,
+    /// The log index of the first element of `places`.
     first: u64,
-    places: VecDeque<Place>,
+    places: VecDeque<EntrySlot>,
     leaders: VecDeque<LeaderRun>,
     /// Payloads of the last entries.
     cached: VecDeque<Bytes>,
 }
 
-/// What came of dropping a payload from memory.
+/// The result of trying to evict a payload from the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Eviction {
     Dropped(usize),
-    /// It was not there any more.
+    /// The payload was no longer cached.
     Gone,
     /// The entry is not on the disk yet.
-    Waiting,
+    Unwritten,
 }
 
 impl GroupMemory {
-    /// A group without entries.
-    pub(crate) fn new(points: Points) -> Self {
-        Self { points, ..Self::default() }
+    /// Creates a group without entries.
+    pub(crate) fn new(hard_state: HardState) -> Self {
+        Self { hard_state, ..Self::default() }
     }
 
-    /// Indexes of the entries there are.
+    /// Returns the index range of the entries.
     pub(crate) fn range(&self) -> Range<u64> {
         self.first..self.first + length_of(&self.places)
     }
 
-    /// The last entry, or where the group was purged to.
+    /// Returns the position of the last entry, or the purge position if there are no entries.
     pub(crate) fn last(&self) -> Option<LogPosition> {
         let range = self.range();
-        if range.is_empty() { self.points.purged } else { self.position(range.end - 1) }
+        if range.is_empty() { self.hard_state.purged } else { self.position(range.end - 1) }
     }
 
-    /// The index that the next entry must have; none if any will do.
+    /// Returns the index that the next entry must have, or `None` if any index is allowed.
     pub(crate) fn next_index(&self) -> Option<u64> {
         if self.places.is_empty() {
-            self.points.purged.map(|purged| purged.index + 1)
+            self.hard_state.purged.map(|purged| purged.index + 1)
         } else {
             Some(self.range().end)
         }
@@ -100,8 +104,8 @@ impl GroupMemory {
         Some(LogPosition { term: run.term, leader: run.leader, index })
     }
 
-    /// An entry's position, place, and payload if that is in memory.
-    pub(crate) fn entry(&self, index: u64) -> Option<(LogPosition, Place, Option<Bytes>)> {
+    /// Returns an entry's position, its location and, if cached, its payload.
+    pub(crate) fn entry(&self, index: u64) -> Option<(LogPosition, EntrySlot, Option<Bytes>)> {
         let at = usize::try_from(index.checked_sub(self.first)?).ok()?;
         let place = *self.places.get(at)?;
         let payload = (at + self.cached.len())
@@ -111,12 +115,12 @@ impl GroupMemory {
         Some((self.position(index)?, place, payload))
     }
 
-    /// Adds an entry at the end; the caller has checked that it follows.
-    pub(crate) fn push(&mut self, position: LogPosition, place: Place, payload: Option<Bytes>) {
+    /// Appends an entry. The caller must have checked that its index is the next one.
+    pub(crate) fn push(&mut self, position: LogPosition, place: EntrySlot, payload: Option<Bytes>) {
         if self.places.is_empty() {
             self.first = position.index;
         }
-        assert_eq!(position.index, self.range().end, "entries follow one another");
+        assert_eq!(position.index, self.range().end, "entry indexes must be consecutive");
         if self
             .leaders
             .back()
@@ -128,14 +132,19 @@ impl GroupMemory {
                 leader: position.leader,
             });
         }
+        assert!(
+            payload.is_some() || matches!(place, EntrySlot::At(_)),
+            "entry {} is neither cached nor on disk",
+            position.index
+        );
         self.places.push_back(place);
         match payload {
             Some(payload) => self.cached.push_back(payload),
-            None => assert!(self.cached.is_empty(), "the payloads in memory are the last ones"),
+            None => assert!(self.cached.is_empty(), "cached payloads must be a suffix of the log"),
         }
     }
 
-    /// Drops the entries from an index on; returns the bytes of payload freed.
+    /// Removes the entries at and after `from`. Returns the cached bytes freed.
     pub(crate) fn truncate(&mut self, from: u64) -> usize {
         let mut freed = 0;
         while self.range().end > from && self.places.pop_back().is_some() {
@@ -147,7 +156,7 @@ impl GroupMemory {
         freed
     }
 
-    /// Drops the entries up to one; returns the bytes of payload freed.
+    /// Removes the entries up to and including `upto`. Returns the cached bytes freed.
     pub(crate) fn purge(&mut self, upto: LogPosition) -> usize {
         let mut freed = 0;
         while self.first <= upto.index && self.places.pop_front().is_some() {
@@ -161,17 +170,17 @@ impl GroupMemory {
         {
             self.leaders.pop_front();
         }
-        self.points.purged = Some(upto);
+        self.hard_state.purged = Some(upto);
         freed
     }
 
-    /// Notes where a waiting entry was written, unless it has gone meanwhile.
-    fn locate(&mut self, index: u64, sequence: u64, location: Location) {
+    /// Records where a queued entry was written, unless it has since been removed or replaced.
+    fn locate(&mut self, index: u64, sequence: u64, location: RecordLocation) {
         let at = index.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
         if let Some(place) = at.and_then(|at| self.places.get_mut(at))
-            && *place == Place::Waiting(sequence)
+            && *place == EntrySlot::Queued(sequence)
         {
-            *place = Place::At(location);
+            *place = EntrySlot::At(location);
         }
     }
 
@@ -180,10 +189,10 @@ impl GroupMemory {
             return Eviction::Gone;
         }
         match self.entry(index) {
-            Some((_, Place::At(_), _)) => {
+            Some((_, EntrySlot::At(_), _)) => {
                 Eviction::Dropped(self.cached.pop_front().map_or(0, |payload| payload.len()))
             }
-            _ => Eviction::Waiting,
+            _ => Eviction::Unwritten,
         }
     }
 
@@ -196,44 +205,46 @@ fn length_of<T>(queue: &VecDeque<T>) -> u64 {
     u64::try_from(queue.len()).expect("a length fits into 64 bits")
 }
 
-/// One record on its way to the disk, or only somebody who waits for all before.
-pub(crate) struct Waiting {
+/// A request queued for the writer. Without a record, it only waits for all earlier requests.
+pub(crate) struct QueuedWrite {
     pub(crate) key: GroupKey,
     pub(crate) record: Option<Record>,
     pub(crate) sequence: u64,
-    pub(crate) done: Option<Done>,
+    pub(crate) done: Option<OnDurable>,
 }
 
-/// Everything in memory, behind one lock.
+/// All in-memory state of the log, guarded by one lock.
 #[derive(Default)]
-pub(crate) struct Memory {
+pub(crate) struct LogMemory {
     pub(crate) groups: BTreeMap<GroupKey, GroupMemory>,
-    pub(crate) waiting: VecDeque<Waiting>,
-    /// Committed ids that ride with the next batch after everything that came before them.
+    pub(crate) waiting: VecDeque<QueuedWrite>,
+    /// Unwritten commit positions with their sequence numbers. Each joins a batch once all earlier
+    /// requests have left the queue.
     committed: BTreeMap<GroupKey, (u64, LogPosition)>,
     next_sequence: u64,
-    /// Bytes of all payloads in memory, and their entries in the order appended (with some that have gone).
+    /// The total size of cached payloads. `cached_order` lists their entries in append order, and
+    /// may include entries that have since been removed.
     cached_bytes: usize,
     cached_order: VecDeque<(GroupKey, u64)>,
     cached_bytes_max: usize,
     /// Segments to read from.
     pub(crate) files: BTreeMap<u64, Arc<dyn LogFile>>,
     pub(crate) closing: bool,
-    /// Why nothing is written any more.
+    /// The reason why the log has stopped, if it has.
     pub(crate) stopped: Option<Arc<str>>,
 }
 
-impl std::fmt::Debug for Memory {
+impl std::fmt::Debug for LogMemory {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Memory")
+        f.debug_struct("LogMemory")
             .field("groups", &self.groups.len())
             .field("waiting", &self.waiting.len())
             .finish_non_exhaustive()
     }
 }
 
-impl Memory {
-    /// Memory of what was recovered, with a bound on the payloads it keeps.
+impl LogMemory {
+    /// Creates the state from the recovered groups and segments, with a limit for the cache.
     pub(crate) fn new(
         groups: BTreeMap<GroupKey, GroupMemory>,
         files: BTreeMap<u64, Arc<dyn LogFile>>,
@@ -242,7 +253,7 @@ impl Memory {
         Self { groups, files, cached_bytes_max, ..Self::default() }
     }
 
-    /// Refuses when the log has stopped or is about to.
+    /// Returns an error if the log has stopped or is closing.
     pub(crate) fn check_running(&self) -> Result<(), LogError> {
         match &self.stopped {
             Some(reason) => Err(LogError::Stopped { reason: Arc::clone(reason) }),
@@ -256,15 +267,15 @@ impl Memory {
         self.groups.get_mut(&key).ok_or(LogError::Removed { key })
     }
 
-    /// Queues one record, or only a wish to be told.
+    /// Queues a record, a callback or both. Returns the request's sequence number.
     pub(crate) fn enqueue(
         &mut self,
         key: GroupKey,
         record: Option<Record>,
-        done: Option<Done>,
+        done: Option<OnDurable>,
     ) -> u64 {
         let sequence = self.take_sequence();
-        self.waiting.push_back(Waiting { key, record, sequence, done });
+        self.waiting.push_back(QueuedWrite { key, record, sequence, done });
         sequence
     }
 
@@ -273,12 +284,12 @@ impl Memory {
         self.next_sequence
     }
 
-    /// Appends one entry that was checked, in memory and to what waits.
+    /// Appends a validated entry in memory and queues it for the writer.
     pub(crate) fn append(
         &mut self,
         key: GroupKey,
         entry: LogEntry,
-        done: Option<Done>,
+        done: Option<OnDurable>,
     ) -> Result<(), LogError> {
         let position = entry.position;
         let payload = entry.payload.clone();
@@ -286,18 +297,18 @@ impl Memory {
         let sequence = self.enqueue(key, Some(Record::Entry(entry)), done);
         self.cached_bytes += payload.len();
         self.cached_order.push_back((key, position.index));
-        self.group_mut(key)?.push(position, Place::Waiting(sequence), Some(payload));
+        self.group_mut(key)?.push(position, EntrySlot::Queued(sequence), Some(payload));
         Ok(())
     }
 
-    /// Drops a group's entries from an index on.
+    /// Removes a group's entries at and after `from`.
     pub(crate) fn truncate(&mut self, key: GroupKey, from: u64) -> Result<(), LogError> {
         let freed = self.group_mut(key)?.truncate(from);
         self.cached_bytes -= freed;
         Ok(())
     }
 
-    /// Drops a group's entries up to one.
+    /// Removes a group's entries up to and including `upto`.
     pub(crate) fn purge(&mut self, key: GroupKey, upto: LogPosition) -> Result<(), LogError> {
         let freed = self.group_mut(key)?.purge(upto);
         self.cached_bytes -= freed;
@@ -312,14 +323,14 @@ impl Memory {
         Ok(())
     }
 
-    /// Notes a committed id that rides with the next batch.
+    /// Records a commit position to be written with the next batch.
     pub(crate) fn commit(&mut self, key: GroupKey, position: LogPosition) {
         let sequence = self.take_sequence();
         self.committed.insert(key, (sequence, position));
     }
 
-    /// Takes what waits, up to the limit of a batch or one larger record.
-    pub(crate) fn take_batch(&mut self) -> Vec<Waiting> {
+    /// Dequeues requests up to the batch size limit, or a single larger one.
+    pub(crate) fn take_batch(&mut self) -> Vec<QueuedWrite> {
         let mut taken = Vec::new();
         let mut bytes = 0;
         while let Some(waiting) = self.waiting.front() {
@@ -332,7 +343,8 @@ impl Memory {
         taken
     }
 
-    /// Takes the committed ids that came before all that still waits, so that none is written before its entry.
+    /// Takes the commit positions that are older than every queued request, so that none is written
+    /// before its entry.
     pub(crate) fn take_committed(&mut self) -> Vec<(GroupKey, LogPosition)> {
         let before = self.waiting.front().map_or(u64::MAX, |waiting| waiting.sequence);
         let ready: Vec<_> = self
@@ -347,26 +359,41 @@ impl Memory {
         ready
     }
 
-    /// Whether committed ids wait for a batch.
+    /// Returns true if any group's first entry is stored in `segment`.
+    pub(crate) fn has_log_starting_in(&self, segment: u64) -> bool {
+        self.groups
+            .values()
+            .filter_map(|group| group.places.front())
+            .any(|place| matches!(place, EntrySlot::At(at) if at.segment == segment))
+    }
+
+    /// Returns true if there are unwritten commit positions.
     pub(crate) fn has_committed(&self) -> bool {
         !self.committed.is_empty()
     }
 
-    /// Notes where an entry was written.
-    pub(crate) fn locate(&mut self, key: GroupKey, index: u64, sequence: u64, location: Location) {
+    /// Records where an entry was written.
+    pub(crate) fn locate(
+        &mut self,
+        key: GroupKey,
+        index: u64,
+        sequence: u64,
+        location: RecordLocation,
+    ) {
         if let Some(group) = self.groups.get_mut(&key) {
             group.locate(index, sequence, location);
         }
     }
 
-    /// Drops the oldest payloads until the bounds are kept, as far as they are on the disk.
+    /// Evicts the oldest payloads until the cache is within its limits. Stops at an unwritten
+    /// entry.
     pub(crate) fn evict(&mut self) {
         while self.cached_bytes > self.cached_bytes_max
             || self.cached_order.len() > limits::CACHE_ENTRIES_MAX
         {
             let Some((key, index)) = self.cached_order.front().copied() else { return };
             match self.groups.get_mut(&key).map_or(Eviction::Gone, |group| group.evict(index)) {
-                Eviction::Waiting => return,
+                Eviction::Unwritten => return,
                 Eviction::Gone => {}
                 Eviction::Dropped(bytes) => self.cached_bytes -= bytes,
             }
@@ -390,13 +417,13 @@ mod tests {
         }
     }
 
-    fn location(index: u64) -> Location {
-        Location { segment: 1, offset: u32::try_from(index).expect("small"), length: 1 }
+    fn location(index: u64) -> RecordLocation {
+        RecordLocation { segment: 1, offset: u32::try_from(index).expect("small"), length: 1 }
     }
 
     #[test]
     fn payloads_leave_memory_oldest_first_and_never_before_they_are_written() {
-        let mut memory = Memory { cached_bytes_max: 35, ..Memory::default() };
+        let mut memory = LogMemory { cached_bytes_max: 35, ..LogMemory::default() };
         memory.groups.insert(KEY, GroupMemory::default());
         for index in 0..6 {
             memory.append(KEY, entry(index), None).expect("the group is there");
@@ -413,7 +440,7 @@ mod tests {
             );
         }
         memory.evict();
-        assert_eq!(memory.cached_bytes, 30, "the oldest half has left");
+        assert_eq!(memory.cached_bytes, 30, "the oldest half is evicted");
         let group = memory.groups.get(&KEY).expect("the group is there");
         let there: Vec<bool> =
             (0..6).map(|index| group.entry(index).expect("it exists").2.is_some()).collect();
@@ -422,7 +449,7 @@ mod tests {
 
     #[test]
     fn truncated_and_purged_entries_are_gone_with_their_leaders() {
-        let mut memory = Memory { cached_bytes_max: 1000, ..Memory::default() };
+        let mut memory = LogMemory { cached_bytes_max: 1000, ..LogMemory::default() };
         memory.groups.insert(KEY, GroupMemory::default());
         for index in 0..9 {
             memory.append(KEY, entry(index), None).expect("the group is there");
@@ -448,13 +475,17 @@ mod tests {
     }
 
     #[test]
-    fn a_committed_id_never_overtakes_what_came_before_it() {
-        let mut memory = Memory { cached_bytes_max: 1000, ..Memory::default() };
+    fn a_commit_position_is_never_written_before_its_entry() {
+        let mut memory = LogMemory { cached_bytes_max: 1000, ..LogMemory::default() };
         memory.groups.insert(KEY, GroupMemory::default());
         memory.append(KEY, entry(0), None).expect("the group is there");
         memory.commit(KEY, entry(0).position);
         assert!(memory.take_committed().is_empty(), "its entry still waits");
         assert_eq!(memory.take_batch().len(), 1, "the entry is taken");
-        assert_eq!(memory.take_committed(), vec![(KEY, entry(0).position)], "now it may ride");
+        assert_eq!(
+            memory.take_committed(),
+            vec![(KEY, entry(0).position)],
+            "it can be written now"
+        );
     }
 }

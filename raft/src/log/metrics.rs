@@ -11,7 +11,7 @@ pub const ENTRIES: &str = "skep_log_entries_total";
 /// Bytes written to segments, padding and second copies included.
 pub const BYTES: &str = "skep_log_bytes_total";
 
-/// Gives every counter its help text.
+/// Registers the help text of every counter.
 pub(crate) fn describe() {
     describe_counter!(BATCHES, "Batches of the log made durable, for all groups of this node.");
     describe_counter!(SYNCS, "Calls of fdatasync on the log.");

@@ -1,6 +1,7 @@
-//! What the log stores of a group: votes, entries, and what became of entries.
+//! The log's records: votes, entries, truncations, purges, commit positions and group removals.
 //!
-//! A record is kind, group, Raft id, then the fields of its kind, little-endian. An entry carries a checksum of its own, so that it can be read alone.
+//! A record consists of its kind, group, Raft id and kind-specific fields, all little-endian. An
+//! entry has its own checksum, so that it can be read without the rest of its batch.
 
 use std::fmt;
 
@@ -19,12 +20,12 @@ const KIND_REMOVED: u8 = 6;
 /// Bytes of an entry record before its payload: kind, group, Raft id, position, length, checksum.
 const ENTRY_OVERHEAD: usize = 1 + 16 + 24 + 4 + 4;
 
-/// One placement of one group on this node: whose log it is.
+/// Identifies a replica of a group on this node, and thereby its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupKey {
-    /// The group.
+    /// The replica's group.
     pub group: GroupId,
-    /// Its replica here; a group that comes back has another and starts empty.
+    /// The replica's id. If the group is placed here again, it gets a new id and an empty log.
     pub raft: RaftId,
 }
 
@@ -34,14 +35,14 @@ impl fmt::Display for GroupKey {
     }
 }
 
-/// The identity of an entry. Ordered as Raft orders them.
+/// The identity of an entry, ordered like Raft log ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogPosition {
     /// The leader's term.
     pub term: u64,
     /// The leader's Raft id.
     pub leader: u64,
-    /// The place in the group's log.
+    /// The index in the group's log.
     pub index: u64,
 }
 
@@ -52,37 +53,37 @@ pub struct StoredVote {
     pub term: u64,
     /// The Raft id voted for.
     pub leader: u64,
-    /// Whether a quorum granted it.
+    /// True if a quorum granted the vote.
     pub committed: bool,
 }
 
-/// An entry: where it stands, and what it carries, opaque here.
+/// A log entry with an opaque payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Where it stands.
+    /// The entry's term, leader and index.
     pub position: LogPosition,
-    /// What it carries.
+    /// The encoded payload, which the log does not interpret.
     pub payload: Bytes,
 }
 
-/// One step of a group's log.
+/// One change to a group's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Record {
     Vote(StoredVote),
     Entry(LogEntry),
-    /// Entries from this index on are gone.
+    /// Removes the entries at and after an index.
     Truncate {
         from: u64,
     },
-    /// Entries up to this one are gone.
+    /// Removes the entries up to and including a position.
     Purge(LogPosition),
     Committed(LogPosition),
-    /// The whole log of the group is gone.
+    /// Removes the group's whole log.
     Removed,
 }
 
 impl Record {
-    /// How many bytes its encoding takes.
+    /// Returns the encoded length in bytes.
     pub(crate) fn length(&self) -> usize {
         match self {
             Record::Vote(_) => 34,
@@ -93,7 +94,7 @@ impl Record {
         }
     }
 
-    /// Appends its encoding.
+    /// Appends the encoded record to `bytes`.
     pub(crate) fn encode(&self, key: GroupKey, bytes: &mut Vec<u8>) {
         let start = bytes.len();
         let kind = match self {
@@ -121,11 +122,11 @@ impl Record {
             Record::Purge(position) | Record::Committed(position) => put_position(bytes, *position),
             Record::Removed => {}
         }
-        assert_eq!(bytes.len() - start, self.length(), "a record takes the bytes it says");
+        assert_eq!(bytes.len() - start, self.length(), "encoded record has the wrong length");
     }
 }
 
-/// Takes the next record of a batch; `whole` is what `fields` reads, so that payloads can be copied only when wanted.
+/// Decodes the next record of a batch. Verifies an entry's checksum and copies its payload.
 pub(crate) fn take_record(fields: &mut Fields<'_>) -> Result<(GroupKey, Record), FormatError> {
     let whole = *fields;
     let kind = fields.u8()?;
@@ -149,9 +150,7 @@ pub(crate) fn take_record(fields: &mut Fields<'_>) -> Result<(GroupKey, Record),
         KIND_COMMITTED => Record::Committed(take_position(fields)?),
         KIND_REMOVED => Record::Removed,
         _ => {
-            return Err(FormatError {
-                problem: "a record of a kind that this program does not know",
-            });
+            return Err(FormatError { problem: "unknown record kind" });
         }
     };
     Ok((key, record))

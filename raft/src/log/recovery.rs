@@ -1,8 +1,9 @@
-//! What a start believes of the files it finds. It changes nothing.
+//! Rebuilds the log's state from its segments at startup, without modifying them.
 //!
-//! A bad batch is a torn tail only in the last segment and only if no later batch is valid; anything else is damage and refused. In a segment
-//! nothing counts from the first batch number of any later segment on. The last valid batch is held back, because the caller writes it again:
-//! it may never have been synced.
+//! - An invalid batch is a torn tail only if it is in the last segment and no valid batch follows
+//!   it. Anything else is corruption, and recovery fails.
+//! - A segment supersedes all batches in earlier segments from its own first batch number onwards.
+//! - The last valid batch may never have been synced, so it is held back for the caller to rewrite.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,30 +11,30 @@ use std::sync::Arc;
 use skep_placement::ids::{ClusterId, NodeId};
 
 use super::batch::{BatchBody, BatchCopy, HEAD_BYTES, PlacedRecord, find_batch};
+use super::durable::{DurableState, SegmentUse};
 use super::error::LogError;
 use super::files::{LogFile, LogFiles};
-use super::header::{Header, Points};
+use super::header::{HardState, SegmentHeader};
 use super::limits;
-use super::memory::{GroupMemory, Location, Place};
+use super::memory::{EntrySlot, GroupMemory, RecordLocation};
 use super::record::{GroupKey, Record};
 use super::segment;
-use super::written::{SegmentUse, Written};
 
-/// Bytes read to find a header: more than one with the most groups takes.
+/// The bytes read to decode a header. This covers a header with the maximum number of groups.
 const HEADER_BYTES_MAX: u64 = 1024 * 1024;
 
-/// Whose log it must be.
+/// The cluster and node that the log must belong to.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Identity {
+pub(crate) struct LogOwner {
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
 }
 
-/// What was found, all but the last batch taken in.
+/// The recovered state, with every batch but the last replayed.
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
     pub(crate) groups: BTreeMap<GroupKey, GroupMemory>,
-    pub(crate) written: Written,
+    pub(crate) durable: DurableState,
     pub(crate) files: BTreeMap<u64, Arc<dyn LogFile>>,
     /// The last valid batch.
     pub(crate) last: Option<HeldBatch>,
@@ -41,13 +42,14 @@ pub(crate) struct Recovery {
     pub(crate) next_number: u64,
     /// The number of the next segment.
     pub(crate) next_segment: u64,
-    /// A segment that counts was found.
+    /// True once a segment has been found that is not entirely superseded.
     begun: bool,
-    /// The header whose points are compared before the next batch is taken in.
-    unchecked: Option<(String, BTreeMap<GroupKey, Points>)>,
+    /// A segment's name and the hard states in its header, to be compared with the replayed state
+    /// before the segment's first batch is replayed.
+    unchecked: Option<(String, BTreeMap<GroupKey, HardState>)>,
 }
 
-/// A valid batch and where it starts.
+/// A valid batch that has not been replayed yet, and its location.
 #[derive(Clone, Debug)]
 pub(crate) struct HeldBatch {
     pub(crate) number: u64,
@@ -62,45 +64,46 @@ struct Segment {
     name: String,
     file: Arc<dyn LogFile>,
     length: u64,
-    header: Header,
+    header: SegmentHeader,
     start: u64,
 }
 
 /// Reads the whole log.
 ///
 /// # Errors
-/// It is damaged, another's, of an unknown version, or cannot be read.
-pub(crate) fn recover(files: &dyn LogFiles, identity: Identity) -> Result<Recovery, LogError> {
+/// The log is corrupt or unreadable, has an unknown version, or belongs to another node or cluster.
+pub(crate) fn recover(files: &dyn LogFiles, identity: LogOwner) -> Result<Recovery, LogError> {
     let segments = open_segments(files, identity)?;
     let mut recovery = Recovery { next_number: 1, next_segment: 1, ..Recovery::default() };
     for (place, segment) in segments.iter().enumerate() {
         let later = segments.get(place + 1..).unwrap_or_default();
-        // What a later segment begins with is written there again.
+        // Later segments supersede this one from their first batch number onwards.
         let end = later.iter().map(|later| later.header.first).min();
         recovery.read_segment(segment, end)?;
     }
     Ok(recovery)
 }
 
-fn open_segments(files: &dyn LogFiles, identity: Identity) -> Result<Vec<Segment>, LogError> {
+fn open_segments(files: &dyn LogFiles, identity: LogOwner) -> Result<Vec<Segment>, LogError> {
     let names =
         files.list().map_err(|error| LogError::io("list the folder of", files.folder(), error))?;
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment::number(name)).collect();
     numbers.sort_unstable();
-    // A number may be missing: a segment that a start made and the next start replaced, lost with the power. Batch numbers tell whether that matters.
+    // Segment numbers may have gaps: a power cut can lose a segment that one startup created and
+    // the next superseded. The batch numbers show whether any data is missing.
     numbers.into_iter().map(|number| open_segment(files, identity, number)).collect()
 }
 
 fn open_segment(
     files: &dyn LogFiles,
-    identity: Identity,
+    identity: LogOwner,
     number: u64,
 ) -> Result<Segment, LogError> {
     let name = segment::name(number);
     let file = files.open(&name).map_err(|error| LogError::io("open", &name, error))?;
     let length = file.length().map_err(|error| LogError::io("read", &name, error))?;
     let head = read(file.as_ref(), &name, length.min(HEADER_BYTES_MAX))?;
-    let (header, start) = Header::decode(&name, &head)?;
+    let (header, start) = SegmentHeader::decode(&name, &head)?;
     if header.cluster != identity.cluster {
         return Err(LogError::WrongCluster {
             file: name,
@@ -119,7 +122,7 @@ fn open_segment(
         return Err(LogError::damaged(
             name,
             0,
-            format!("its header says that it is segment {}", header.segment),
+            format!("its header belongs to segment {}", header.segment),
         ));
     }
     Ok(Segment { number, name, file, length, header, start })
@@ -132,15 +135,16 @@ fn read(file: &dyn LogFile, name: &str, length: u64) -> Result<Vec<u8>, LogError
 }
 
 impl Recovery {
-    /// Takes in a segment's batches up to `end`, which a later segment proves; none: up to a torn tail.
+    /// Replays a segment's batches before number `end`, which a later segment proves were durable.
+    /// If `end` is `None`, replays up to the end of the file or a torn tail.
     fn read_segment(&mut self, segment: &Segment, end: Option<u64>) -> Result<(), LogError> {
         self.next_segment = segment.number + 1;
         self.files.insert(segment.number, Arc::clone(&segment.file));
-        self.written
+        self.durable
             .segments
             .insert(segment.number, SegmentUse { bytes: segment.length, ..SegmentUse::default() });
         if end.is_some_and(|end| end <= segment.header.first) {
-            // A start came before its first batch: nothing in it counts.
+            // A restart superseded this segment from its first batch, so all of it is ignored.
             return Ok(());
         }
         if !self.begun {
@@ -153,7 +157,7 @@ impl Recovery {
             );
             return Err(LogError::damaged(&segment.name, 0, problem));
         }
-        self.unchecked = Some((segment.name.clone(), segment.header.points.clone()));
+        self.unchecked = Some((segment.name.clone(), segment.header.hard_state.clone()));
         let bytes = read(segment.file.as_ref(), &segment.name, segment.length)?;
         let mut offset = segment.start;
         while end.is_none_or(|end| self.next_number < end) {
@@ -179,32 +183,37 @@ impl Recovery {
         }
     }
 
-    /// Takes the header of the oldest segment that counts for what was before it.
-    fn begin(&mut self, header: &Header) {
+    /// Initialises the state from the header of the oldest segment that is not superseded.
+    fn begin(&mut self, header: &SegmentHeader) {
         self.begun = true;
         self.next_number = header.first;
-        self.written.points.clone_from(&header.points);
-        self.groups =
-            header.points.iter().map(|(key, points)| (*key, GroupMemory::new(*points))).collect();
+        self.durable.hard_state.clone_from(&header.hard_state);
+        self.groups = header
+            .hard_state
+            .iter()
+            .map(|(key, hard_state)| (*key, GroupMemory::new(*hard_state)))
+            .collect();
     }
 
-    /// Holds back the newest batch and takes in the one before.
+    /// Holds back the newest batch and replays the previous one.
     fn hold(&mut self, batch: HeldBatch) -> Result<(), LogError> {
         if let Some(held) = self.last.replace(batch) {
-            self.take_in(&held.body, held.segment, held.offset)?;
+            self.replay_batch(&held.body, held.segment, held.offset)?;
         }
         match self.unchecked.take() {
-            Some((name, points)) if points != self.written.points => Err(LogError::damaged(
-                name,
-                0,
-                "its header says otherwise how the groups stood than the batches before it",
-            )),
+            Some((name, hard_state)) if hard_state != self.durable.hard_state => {
+                Err(LogError::damaged(
+                    name,
+                    0,
+                    "the group states in its header do not match the preceding batches",
+                ))
+            }
             _ => Ok(()),
         }
     }
 
-    /// Takes in a batch that starts at an offset of a segment.
-    pub(crate) fn take_in(
+    /// Replays the batch that starts at `offset` in `segment`.
+    pub(crate) fn replay_batch(
         &mut self,
         body: &BatchBody,
         segment: u64,
@@ -212,7 +221,7 @@ impl Recovery {
     ) -> Result<(), LogError> {
         let damaged = |problem: String| LogError::damaged(segment::name(segment), offset, problem);
         let placed = body.decode().map_err(|error| {
-            damaged(format!("a batch with a right checksum cannot be read: {error}"))
+            damaged(format!("a batch with a valid checksum cannot be decoded: {error}"))
         })?;
         for placed in placed {
             let index = match &placed.record {
@@ -220,7 +229,7 @@ impl Recovery {
                 _ => 0,
             };
             let location = placed.location(segment, offset);
-            self.written.apply(segment, placed.key, &placed.record);
+            self.durable.apply(segment, placed.key, &placed.record);
             if !self.replay(placed.key, placed.record, location) {
                 return Err(damaged(format!(
                     "entry {index} of {} does not follow the one before it",
@@ -231,17 +240,17 @@ impl Recovery {
         Ok(())
     }
 
-    /// Does in memory what a record says; false if it contradicts what came before. Entries before the first segment are not known here, so a
-    /// group may begin anywhere; [`Self::finish`] looks at the end.
-    fn replay(&mut self, key: GroupKey, record: Record, location: Location) -> bool {
+    /// Applies a record in memory. Returns false if it contradicts earlier records. Older segments
+    /// may have been deleted, so a group may start at any index; [`Self::finish`] checks for gaps.
+    fn replay(&mut self, key: GroupKey, record: Record, location: RecordLocation) -> bool {
         if record == Record::Removed {
             self.groups.remove(&key);
             return true;
         }
         let group = self.groups.entry(key).or_default();
         match record {
-            Record::Vote(vote) => group.points.vote = Some(vote),
-            Record::Committed(position) => group.points.committed = Some(position),
+            Record::Vote(vote) => group.hard_state.vote = Some(vote),
+            Record::Committed(position) => group.hard_state.committed = Some(position),
             Record::Truncate { from } => {
                 group.truncate(from);
             }
@@ -251,34 +260,35 @@ impl Recovery {
             Record::Entry(entry) => {
                 let index = entry.position.index;
                 let follows = if group.range().is_empty() {
-                    group.points.purged.is_none_or(|purged| purged.index < index)
+                    group.hard_state.purged.is_none_or(|purged| purged.index < index)
                 } else {
                     group.range().end == index
                 };
                 if !follows {
                     return false;
                 }
-                group.push(entry.position, Place::At(location), None);
+                group.push(entry.position, EntrySlot::At(location), None);
             }
             Record::Removed => {}
         }
         true
     }
 
-    /// Takes in the last batch where it is going to be written again, and refuses a log with entries missing after a group's purge point.
+    /// Replays the last batch at the location where it will be rewritten. Fails if entries are
+    /// missing after a group's purge position.
     pub(crate) fn finish(
         &mut self,
         segment: u64,
         offset: u64,
     ) -> Result<Option<HeldBatch>, LogError> {
         let newest = self.files.last_key_value().map_or(segment, |(newest, _)| *newest);
-        self.written.segments.insert(segment, SegmentUse::default());
+        self.durable.segments.insert(segment, SegmentUse::default());
         let last = self.last.take();
         if let Some(last) = &last {
-            self.take_in(&last.body, segment, offset)?;
+            self.replay_batch(&last.body, segment, offset)?;
         }
         for (key, group) in &self.groups {
-            if let Some(purged) = group.points.purged
+            if let Some(purged) = group.hard_state.purged
                 && !group.range().is_empty()
                 && group.range().start != purged.index + 1
             {
@@ -295,10 +305,10 @@ impl Recovery {
 }
 
 impl PlacedRecord {
-    /// Where the record lies when its batch starts at an offset of a segment.
-    pub(crate) fn location(&self, segment: u64, offset: u64) -> Location {
+    /// Returns the record's location, given that its batch starts at `offset` in `segment`.
+    pub(crate) fn location(&self, segment: u64, offset: u64) -> RecordLocation {
         let start = u64::try_from(self.start).expect("a length fits into 64 bits");
-        Location {
+        RecordLocation {
             segment,
             offset: u32::try_from(offset + start).expect("a segment is smaller than 4 GiB"),
             length: u32::try_from(self.length).expect("a record is smaller than 4 GiB"),
@@ -306,14 +316,15 @@ impl PlacedRecord {
     }
 }
 
-/// A batch that counts, where the copy that was read starts, and where the next batch starts.
+/// A valid batch, the offset of the copy that was read, and the offset of the following batch.
 struct NextBatch {
     body: BatchBody,
     offset: u64,
     next: u64,
 }
 
-/// Reads the batch of a number at an offset; none: nothing valid is there or behind it.
+/// Reads batch number `expected` at `offset`. Returns `None` if there is no valid batch at or after
+/// that offset.
 fn next_batch(
     segment: &Segment,
     bytes: &[u8],
@@ -326,7 +337,7 @@ fn next_batch(
     if let Some(found) = at(offset).and_then(|bytes| find_batch(bytes, segment.header.salt)) {
         if found.number != expected || found.copy == BatchCopy::Second {
             return Err(damaged(format!(
-                "batch {} lies where batch {expected} belongs",
+                "found batch {} where batch {expected} was expected",
                 found.number
             )));
         }
@@ -336,7 +347,7 @@ fn next_batch(
     }
     let mut later = offset + u64::from(sector);
     while let Some(rest) = at(later).filter(|rest| rest.len() >= HEAD_BYTES) {
-        // A smaller number can only be content that looks like a batch.
+        // A lower number can only come from payload bytes that look like a batch.
         if let Some(found) =
             find_batch(rest, segment.header.salt).filter(|found| found.number >= expected)
         {
@@ -348,7 +359,7 @@ fn next_batch(
                 return Ok(Some(NextBatch { body: found.to_body(), offset: later, next }));
             }
             let problem = format!(
-                "batch {expected} is bad, but batch {} at byte {later} is valid, which was only written after it",
+                "batch {expected} is bad, but is followed by valid batch {} at byte {later}",
                 found.number
             );
             return Err(damaged(problem));
@@ -358,7 +369,7 @@ fn next_batch(
     Ok(None)
 }
 
-/// Refuses a folder without a log where one must be.
+/// Fails if the folder contains no log, unless `allow_empty` is set.
 pub(crate) fn check_present(
     files: &dyn LogFiles,
     recovery: &Recovery,
@@ -371,7 +382,7 @@ pub(crate) fn check_present(
     }
 }
 
-/// Checks that no more groups are held than may be.
+/// Checks that a log with `count` groups has room for another.
 pub(crate) fn check_group_count(count: usize) -> Result<(), LogError> {
     if count < limits::GROUPS_MAX {
         Ok(())

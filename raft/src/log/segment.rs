@@ -1,14 +1,14 @@
-//! Segment files: their names, and how one comes to be.
+//! Naming and creation of segment files.
 //!
-//! **A file under its final name has a good header**: it is written and synced under a temporary name, renamed, and the folder synced, before
-//! anything relies on it.
+//! **A file with its final name has a valid header.** Before a segment is used, it is written and
+//! synced under a temporary name, then renamed, and then the folder is synced.
 
 use std::sync::Arc;
 
 use super::batch::BatchBody;
 use super::error::LogError;
 use super::files::{LogFile, LogFiles, write_with_space};
-use super::header::Header;
+use super::header::SegmentHeader;
 
 const PREFIX: &str = "segment-";
 const SUFFIX: &str = ".log";
@@ -16,12 +16,12 @@ const TEMPORARY_SUFFIX: &str = ".new";
 /// Digits of the number in a name.
 const DIGITS: usize = 20;
 
-/// The name of a segment.
+/// Returns the file name of a segment.
 pub(crate) fn name(number: u64) -> String {
     format!("{PREFIX}{number:0DIGITS$}{SUFFIX}")
 }
 
-/// The number in a segment's name; none if it is no such name.
+/// Parses a segment's number from its file name. Returns `None` for other files.
 pub(crate) fn number(name: &str) -> Option<u64> {
     let digits = name.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)?;
     if digits.len() == DIGITS && digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -31,31 +31,31 @@ pub(crate) fn number(name: &str) -> Option<u64> {
     }
 }
 
-/// Whether a name is that of a segment which was never finished.
+/// Returns true for the temporary name of an unfinished segment.
 pub(crate) fn is_temporary(name: &str) -> bool {
     name.strip_suffix(TEMPORARY_SUFFIX).and_then(number).is_some()
 }
 
-/// The segment that is written to.
+/// The segment that the writer appends to.
 #[derive(Debug)]
 pub(crate) struct OpenSegment {
     pub(crate) number: u64,
     pub(crate) file: Arc<dyn LogFile>,
     pub(crate) salt: u32,
     pub(crate) sector: u32,
-    /// Where the first batch starts.
+    /// The offset of the first batch.
     pub(crate) start: u64,
-    /// Where the next batch starts.
+    /// The offset of the next batch.
     pub(crate) end: u64,
 }
 
-/// Makes a segment durably, with a batch repeated in it if there is one to repeat.
+/// Creates a segment durably, with `repeat` as its first batch if given.
 ///
 /// # Errors
-/// The file system refused a step; what is on the disk is then unknown.
+/// A system call failed. The state on disk is then unknown.
 pub(crate) fn create(
     files: &dyn LogFiles,
-    header: &Header,
+    header: &SegmentHeader,
     repeat: Option<&BatchBody>,
 ) -> Result<OpenSegment, LogError> {
     let name = name(header.segment);
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_numbers_belong_together() {
+    fn segment_names_round_trip() {
         assert_eq!(name(7), "segment-00000000000000000007.log", "twenty digits sort as text");
         assert_eq!(number(&name(u64::MAX)), Some(u64::MAX), "the largest");
         assert!(is_temporary("segment-00000000000000000007.log.new"), "never finished");

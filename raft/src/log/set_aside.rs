@@ -1,9 +1,10 @@
-//! Space that is set aside for the metadata: a file that is given up, half by half, when the disk is full.
+//! Reserved disk space for the metadata: a preallocated file that is halved whenever the disk is
+//! full.
 //!
-//! A deletion is a command that has to be written, and so is the vote by which a node begins to serve. On a disk without a
-//! free byte nobody could read, or delete anything to make room.
+//! A deletion must be written to the log, and so must the vote that lets a node start serving.
+//! Without a reserve, a full disk would prevent both reads and the deletions that free space.
 //!
-//! Whatever is written to the data folder profits from what is given up, not only the log.
+//! Released space benefits everything in the data folder, not only the log.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -14,32 +15,32 @@ use rustix::fs::FallocateFlags;
 use super::limits::{NEEDED_BYTES_FREE, SET_ASIDE_BYTES, SET_ASIDE_DIVISOR};
 
 const NAME: &str = "set-aside";
-/// The file has a multiple of this many bytes, and less than it is nothing.
+/// The reserve's size is rounded down to a multiple of this many bytes.
 const PIECE_BYTES: u64 = 256 * 1024;
 
-/// The file in the log's folder.
+/// The reserve file in the log's folder.
 #[derive(Debug)]
-pub(crate) struct SetAside {
+pub(crate) struct SpaceReserve {
     path: PathBuf,
 }
 
 /// Free and total bytes of a file system.
 #[derive(Clone, Copy, Debug)]
-struct Space {
+struct DiskUsage {
     free: u64,
     total: u64,
 }
 
-impl SetAside {
+impl SpaceReserve {
     pub(crate) fn new(log_folder: &Path) -> Self {
         Self { path: log_folder.join(NAME) }
     }
 
-    /// Gives up half of what is left; false if there was nothing.
+    /// Releases half of the reserve. Returns false if it was already empty.
     ///
     /// # Errors
-    /// As the system says.
-    pub(crate) fn give_up_half(&self) -> io::Result<bool> {
+    /// Any I/O error.
+    pub(crate) fn release_half(&self) -> io::Result<bool> {
         let length = self.length()?;
         if length == 0 {
             return Ok(false);
@@ -47,24 +48,28 @@ impl SetAside {
         let file = OpenOptions::new().write(true).open(&self.path)?;
         let left = length / 2 / PIECE_BYTES * PIECE_BYTES;
         file.set_len(left)?;
-        // Some file systems hand freed blocks out only after this.
+        // Some file systems reuse freed blocks only after a sync.
         file.sync_all()?;
-        tracing::warn!(file = %self.path.display(), left, "the disk is full: space that was set aside for the metadata is given up");
+        tracing::warn!(
+            file = %self.path.display(),
+            left,
+            "the disk is full: releasing space reserved for the metadata"
+        );
         Ok(true)
     }
 
-    /// Sets space aside if the disk has plenty, and gives some up if it has next to none.
+    /// Fills the reserve if the disk has plenty of space, and releases some if it is nearly full.
     ///
     /// # Errors
-    /// As the system says, also that it can't allocate space ahead.
+    /// Any I/O error, including a file system that does not support preallocation.
     pub(crate) fn adjust(&self) -> io::Result<()> {
         let space = self.space()?;
         if space.free < NEEDED_BYTES_FREE {
-            return self.give_up_half().map(|_some| ());
+            return self.release_half().map(|_some| ());
         }
         let wanted =
             SET_ASIDE_BYTES.min(space.total / SET_ASIDE_DIVISOR) / PIECE_BYTES * PIECE_BYTES;
-        // Not from what others are refused for.
+        // Do not reserve space while other writes may be rejected for lack of it.
         let has_plenty = space.free >= space.total / 8 + wanted;
         if self.length()? >= wanted || !has_plenty {
             return Ok(());
@@ -81,25 +86,25 @@ impl SetAside {
         }
     }
 
-    fn space(&self) -> io::Result<Space> {
+    fn space(&self) -> io::Result<DiskUsage> {
         let folder = File::open(self.path.parent().unwrap_or_else(|| Path::new(".")))?;
         let found = rustix::fs::fstatvfs(&folder)?;
         let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-        Ok(Space { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
+        Ok(DiskUsage { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
     }
 }
 
-/// Makes sure that a node has the little room that it needs to start, if something is set aside. Called before anything is
-/// written to its data folder.
+/// Releases reserved space until the node has enough to start. Call this before writing anything to
+/// the data folder.
 ///
 /// # Errors
-/// As the system says.
+/// Any I/O error.
 pub fn make_room(log_folder: &Path) -> io::Result<()> {
-    let set_aside = SetAside::new(log_folder);
+    let set_aside = SpaceReserve::new(log_folder);
     if set_aside.length()? == 0 {
         return Ok(());
     }
-    while set_aside.space()?.free < NEEDED_BYTES_FREE && set_aside.give_up_half()? {}
+    while set_aside.space()?.free < NEEDED_BYTES_FREE && set_aside.release_half()? {}
     Ok(())
 }
 
@@ -108,13 +113,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn space_is_given_up_half_by_half() {
+    fn the_reserve_is_released_in_halves() {
         let folder = tempfile::tempdir().expect("a folder");
-        let set_aside = SetAside::new(folder.path());
-        assert!(!set_aside.give_up_half().expect("a new folder"), "nothing is set aside yet");
+        let set_aside = SpaceReserve::new(folder.path());
+        assert!(!set_aside.release_half().expect("a new folder"), "nothing is set aside yet");
         std::fs::write(&set_aside.path, vec![0; 1024 * 1024]).expect("a file");
         let mut lengths = Vec::new();
-        while set_aside.give_up_half().expect("some is left") {
+        while set_aside.release_half().expect("some is left") {
             lengths.push(set_aside.length().expect("a length"));
         }
         assert_eq!(lengths, [512 * 1024, 256 * 1024, 0]);

@@ -1,4 +1,5 @@
-//! What the writer and the groups share: the memory of the log behind one lock, the bell that wakes the writer, and how the log stops.
+//! The state shared by the writer and the groups: the locked in-memory log, the condition variable
+//! that wakes the writer, and failure handling.
 
 use std::fmt;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -8,48 +9,49 @@ use tokio::sync::{Semaphore, watch};
 
 use super::error::LogError;
 use super::limits;
-use super::memory::{Done, Memory};
+use super::memory::{LogMemory, OnDurable};
 use super::record::GroupKey;
 
-/// Called once when the log has stopped for ever, before anybody else is told.
-pub type OnFatal = Box<dyn Fn(&LogError) + Send + Sync>;
+/// A hook that runs once when the log fails permanently, before any pending request is notified.
+pub type OnLogFailure = Box<dyn Fn(&LogError) + Send + Sync>;
 
-/// How full the log is.
+/// The log's disk usage and the resulting backpressure.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pressure {
-    /// Bytes of all segments.
+    /// The total size of all segments.
     pub kept_bytes: u64,
-    /// Proposals must be refused until segments have gone.
+    /// True if proposals must be rejected until segments have been deleted.
     pub full: bool,
-    /// Groups that must snapshot and purge so that the oldest segment can go; empty while there is room.
+    /// The groups that must snapshot and purge before the oldest segment can be deleted. Empty
+    /// while there is enough room.
     pub pinning: Vec<GroupKey>,
 }
 
-/// Shared by the writer and all groups.
-pub(crate) struct Shared {
-    memory: Mutex<Memory>,
-    /// Rung when something waits or the log closes.
+/// The state shared by the writer and all groups.
+pub(crate) struct LogShared {
+    memory: Mutex<LogMemory>,
+    /// Notified when a request is queued or the log closes.
     pub(crate) work: Condvar,
-    /// Bytes that may wait, in permits of one byte.
+    /// Bounds the writer's queue, with one permit per byte.
     pub(crate) room: Arc<Semaphore>,
     pub(crate) idle_delay: Duration,
     pub(crate) kept_bytes_max: u64,
     pressure: watch::Sender<Pressure>,
-    on_fatal: OnFatal,
+    on_fatal: OnLogFailure,
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for LogShared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared").field("memory", &self.memory).finish_non_exhaustive()
+        f.debug_struct("LogShared").field("memory", &self.memory).finish_non_exhaustive()
     }
 }
 
-impl Shared {
+impl LogShared {
     pub(crate) fn new(
-        memory: Memory,
+        memory: LogMemory,
         idle_delay: Duration,
         kept_bytes_max: u64,
-        on_fatal: OnFatal,
+        on_fatal: OnLogFailure,
     ) -> Self {
         Self {
             memory: Mutex::new(memory),
@@ -62,21 +64,22 @@ impl Shared {
         }
     }
 
-    /// Locks the memory.
+    /// Locks the in-memory state.
     ///
     /// # Panics
-    /// A thread panicked while it held the lock: what memory says is then not to be relied on.
-    pub(crate) fn memory(&self) -> MutexGuard<'_, Memory> {
+    /// Another thread panicked while holding the lock, so the state may be inconsistent.
+    pub(crate) fn memory(&self) -> MutexGuard<'_, LogMemory> {
         self.memory.lock().expect("no thread panics while it holds the log's memory")
     }
 
-    /// Tells in order all who waited for a batch that is durable.
-    pub(crate) fn acknowledge(&self, done: Vec<Done>) {
+    /// Runs the callbacks of a durable batch, in order.
+    pub(crate) fn acknowledge(&self, done: Vec<OnDurable>) {
         done.into_iter().for_each(|done| done(Ok(())));
     }
 
-    /// Stops the log for ever. The hook comes first, so that a process that it ends acknowledges nothing; then whoever waits gets an error.
-    pub(crate) fn fail(&self, error: &LogError, taken: Vec<Done>) {
+    /// Stops the log permanently and fails all pending requests. The fatal hook runs first, so that
+    /// no request is answered if it terminates the process.
+    pub(crate) fn fail(&self, error: &LogError, taken: Vec<OnDurable>) {
         let reason: Arc<str> = error.to_string().into();
         let waiting = {
             let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
@@ -92,7 +95,7 @@ impl Shared {
         }
     }
 
-    /// Lets the watchers know when what they must do has changed.
+    /// Publishes the pressure. Wakes watchers only if `full` or `pinning` has changed.
     pub(crate) fn publish(&self, pressure: Pressure) {
         self.pressure.send_if_modified(|current| {
             let changed = current.full != pressure.full || current.pinning != pressure.pinning;

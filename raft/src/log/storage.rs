@@ -1,7 +1,8 @@
-//! The log as openraft asks for it.
+//! The implementation of openraft's log storage traits.
 //!
-//! Entries and votes keep their order across kinds because a group's requests wait in one queue. `save_vote` returns when the vote is durable, `append`
-//! calls back when its entries are; `truncate_after` and `purge` take effect at once and reach the disk in their turn.
+//! All requests of a group share one queue, so entries and votes reach the disk in submission
+//! order. `save_vote` returns when the vote is durable, and `append` calls back when its entries
+//! are. `truncate_after` and `purge` take effect immediately and are written in queue order.
 
 use std::fmt::Debug;
 use std::io;
@@ -59,7 +60,7 @@ impl From<StoredVote> for Vote {
 }
 
 impl GroupLog {
-    /// Reads entries as of now; on a blocking thread if some are not in memory.
+    /// Reads the current entries in a range, on a blocking thread if some are not cached.
     async fn read_entries(&self, range: Range<u64>, bytes_max: usize) -> io::Result<Vec<Entry>> {
         let plan = self.plan_read(range, bytes_max)?;
         let entries = if plan.is_in_memory() {
@@ -79,7 +80,7 @@ fn encode(entry: &Entry) -> LogEntry {
     LogEntry { position: entry.log_id.into(), payload: encode_payload(&entry.payload) }
 }
 
-/// Reads what an entry of the log carries.
+/// Decodes a stored entry into an openraft entry.
 pub(crate) fn decode(entry: LogEntry) -> io::Result<Entry> {
     let payload = decode_payload(&entry.payload)
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
@@ -100,18 +101,18 @@ fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
     start..end
 }
 
-/// A range that is read piece by piece.
-struct Pieces {
+/// Streams a range of entries using reads of bounded size.
+struct EntryStream {
     log: GroupLog,
     range: Range<u64>,
-    /// From now on the next entry must be the first of the range.
+    /// True after the first read. Later reads must start exactly at `range.start`.
     begun: bool,
     ready: std::vec::IntoIter<Entry>,
-    /// Only while the saved vote says that this one leads.
+    /// If set, the stream fails unless the saved vote is a committed vote for this leader.
     leader: Option<LeaderId>,
 }
 
-impl Pieces {
+impl EntryStream {
     async fn next(mut self) -> Result<Option<(Entry, Self)>, LeaderBoundedStreamError<TypeConfig>> {
         loop {
             if let Some(entry) = self.ready.next() {
@@ -163,7 +164,7 @@ impl RaftLogReader<TypeConfig> for GroupLog {
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         let ready = Vec::new().into_iter();
-        Pieces {
+        EntryStream {
             log: self.clone(),
             range: bounds(&range),
             begun: false,
@@ -182,8 +183,13 @@ impl RaftLogReader<TypeConfig> for GroupLog {
     {
         use futures_util::TryStreamExt;
         let ready = Vec::new().into_iter();
-        let pieces =
-            Pieces { log: self.clone(), range: bounds(&range), begun: false, ready, leader: None };
+        let pieces = EntryStream {
+            log: self.clone(),
+            range: bounds(&range),
+            begun: false,
+            ready,
+            leader: None,
+        };
         pieces.stream().map_err(|error| match error {
             LeaderBoundedStreamError::IoError(error) => error,
             LeaderBoundedStreamError::LeaderChanged(changed) => io::Error::other(changed),
@@ -228,7 +234,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let (durable, wait) = oneshot::channel();
         let done = Box::new(move |result| {
-            // Whoever asked may have gone; the vote is saved all the same.
+            // The caller may have been cancelled. The vote is saved regardless.
             let _gone = durable.send(result);
         });
         self.submit_vote((*vote).into(), done)?;
@@ -248,7 +254,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         Ok(self.committed()?.map(LogId::from))
     }
 
-    /// Waits first while too much waits for the writer.
+    /// Appends entries, first waiting for room in the writer's queue.
     async fn append<I>(
         &mut self,
         entries: I,

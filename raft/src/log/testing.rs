@@ -1,8 +1,8 @@
-//! A file system in memory that loses power the way real ones do, and a log whose writer is driven step by step.
+//! An in-memory file system that simulates power loss, and a log whose writer is stepped manually.
 //!
-//! A power cut leaves every sector that was not synced old, new, half or garbage, and every change of the folder that was not synced done or not. A
-//! failed sync takes the pages for clean though they are not on the disk. A crash of the process alone loses nothing. Every choice comes from the
-//! caller, so a run repeats itself.
+//! After a power cut, each unsynced sector is old, new, half written or garbage, and each unsynced
+//! folder change is either kept or lost. A failed sync marks pages clean without writing them. A
+//! process crash alone loses nothing. The caller makes every choice, so runs are deterministic.
 
 mod stepped;
 
@@ -16,10 +16,10 @@ pub use stepped::SteppedLog;
 
 use super::files::{LogFile, LogFiles};
 
-/// Picks one of so many possibilities, from 0.
+/// Given `n`, picks a number in `0..n`.
 pub type Choose<'a> = &'a mut dyn FnMut(u32) -> u32;
 
-/// A folder in memory, as one process sees it. After a crash the old process's handles answer errors.
+/// One process's view of an in-memory folder. After a crash, writes through old handles fail.
 #[derive(Clone)]
 pub struct SimFiles {
     state: Arc<Mutex<SimState>>,
@@ -27,20 +27,20 @@ pub struct SimFiles {
     boot: u64,
 }
 
-/// What is to go wrong.
+/// The faults to inject.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Faults {
-    /// The sync after so many more fails.
+    /// Fails one sync after this many successful ones.
     pub fail_sync_in: Option<u32>,
-    /// The write after so many more fails.
+    /// Fails one write after this many successful ones.
     pub fail_write_in: Option<u32>,
-    /// The process ends before the change after so many more.
+    /// Crashes the process after this many more mutating operations.
     pub crash_in: Option<u32>,
-    /// Syncs do nothing and say that they did: a lying disk, to prove that a test would notice.
+    /// Makes syncs succeed without doing anything, to check that tests detect the data loss.
     pub ignore_syncs: bool,
-    /// The disk is full until space is given up, so often.
+    /// Keeps the disk full until reserved space has been released this many times.
     pub full_times: u32,
-    /// How often space can be given up.
+    /// The number of times that reserved space can be released.
     pub set_aside: u32,
 }
 
@@ -50,11 +50,11 @@ struct SimState {
     locked: bool,
     sector_bytes: u32,
     inodes: BTreeMap<u64, Inode>,
-    /// Names as processes see them, and as the disk holds them.
+    /// The folder as processes see it. `durable_names` is the folder on disk.
     names: BTreeMap<String, u64>,
     durable_names: BTreeMap<String, u64>,
-    /// Changes of names that are not synced.
-    changes: Vec<Change>,
+    /// The unsynced changes to the folder.
+    changes: Vec<FolderChange>,
     faults: Faults,
     operations: u64,
 }
@@ -67,23 +67,23 @@ struct Inode {
 }
 
 #[derive(Clone)]
-enum Change {
+enum FolderChange {
     Add(String, u64),
     Move(String, String, u64),
     Remove(String),
 }
 
-impl Change {
+impl FolderChange {
     fn apply(self, names: &mut BTreeMap<String, u64>) {
         match self {
-            Change::Add(name, inode) => {
+            FolderChange::Add(name, inode) => {
                 names.insert(name, inode);
             }
-            Change::Move(from, to, inode) => {
+            FolderChange::Move(from, to, inode) => {
                 names.remove(&from);
                 names.insert(to, inode);
             }
-            Change::Remove(name) => {
+            FolderChange::Remove(name) => {
                 names.remove(&name);
             }
         }
@@ -97,7 +97,7 @@ impl fmt::Debug for SimFiles {
 }
 
 impl SimFiles {
-    /// Makes an empty folder on a device with sectors of so many bytes.
+    /// Creates an empty folder on a device with the given sector size.
     #[must_use]
     pub fn new(sector_bytes: u32) -> Self {
         Self {
@@ -119,7 +119,7 @@ impl SimFiles {
         Self { state: Arc::new(Mutex::new(state)), boot }
     }
 
-    /// Ends the process: what it wrote stays readable. Returns the folder for the next process.
+    /// Crashes the process, leaving its writes readable. Returns the folder for the next process.
     #[must_use]
     pub fn crash(&self) -> Self {
         let mut state = self.state();
@@ -145,12 +145,12 @@ impl SimFiles {
         Self { state: Arc::clone(&self.state), boot: state.boot }
     }
 
-    /// Sets what is to go wrong from now on, until the process ends.
+    /// Sets the faults to inject until the next crash or power cut.
     pub fn set_faults(&self, faults: Faults) {
         self.state().faults = faults;
     }
 
-    /// How many changes were made so far.
+    /// Returns the number of mutating operations so far.
     #[must_use]
     pub fn operations(&self) -> u64 {
         self.state().operations
@@ -166,7 +166,7 @@ impl SimFiles {
         state.names.iter().map(|(name, inode)| (name.clone(), content(inode))).collect()
     }
 
-    /// Replaces a file's content durably, as damage does. An absent file is made.
+    /// Durably replaces or creates a file, to simulate corruption.
     pub fn overwrite(&self, name: &str, content: Vec<u8>) {
         let mut state = self.state();
         let number = state.names.get(name).copied().unwrap_or_else(|| state.next_inode());
@@ -178,7 +178,7 @@ impl SimFiles {
         state.durable_names.insert(name.to_owned(), number);
     }
 
-    /// Removes a file durably, as damage does.
+    /// Durably removes a file, to simulate its loss.
     pub fn erase(&self, name: &str) {
         let mut state = self.state();
         state.names.remove(name);
@@ -204,7 +204,7 @@ impl Inode {
                 .copy_from_slice(&self.cache[range.start..range.start + kept]);
             if garbage {
                 self.disk[range].iter_mut().enumerate().for_each(|(at, byte)| {
-                    *byte = u8::try_from(at % 251).unwrap_or_default() ^ 0xA5
+                    *byte = u8::try_from(at % 251).unwrap_or_default() ^ 0xA5;
                 });
             }
         }
@@ -227,7 +227,7 @@ impl SimState {
         self.inodes.last_key_value().map_or(1, |(last, _)| last + 1)
     }
 
-    /// Counts a change, unless the process has ended or ends here.
+    /// Counts a mutating operation. Fails if the process has crashed or is due to crash now.
     fn operate(&mut self, boot: u64) -> io::Result<()> {
         if boot != self.boot || self.faults.crash_in == Some(0) {
             return Err(io::Error::other("the process has ended"));
@@ -238,7 +238,7 @@ impl SimState {
     }
 }
 
-/// Counts a fault down; true when it is due.
+/// Decrements a fault's countdown. Returns true when the fault is due.
 fn due(fault: &mut Option<u32>) -> bool {
     match fault {
         Some(0) => {
@@ -287,7 +287,7 @@ impl LogFiles for SimFiles {
         let number = state.next_inode();
         state.inodes.insert(number, Inode::default());
         state.names.insert(name.to_owned(), number);
-        state.changes.push(Change::Add(name.to_owned(), number));
+        state.changes.push(FolderChange::Add(name.to_owned(), number));
         Ok(Arc::new(SimFile { files: self.clone(), number }))
     }
 
@@ -300,7 +300,7 @@ impl LogFiles for SimFiles {
         let mut state = self.state();
         state.operate(self.boot)?;
         let number = *state.names.get(from).ok_or_else(not_found)?;
-        let change = Change::Move(from.to_owned(), to.to_owned(), number);
+        let change = FolderChange::Move(from.to_owned(), to.to_owned(), number);
         change.clone().apply(&mut state.names);
         state.changes.push(change);
         Ok(())
@@ -310,7 +310,7 @@ impl LogFiles for SimFiles {
         let mut state = self.state();
         state.operate(self.boot)?;
         state.names.remove(name).ok_or_else(not_found)?;
-        state.changes.push(Change::Remove(name.to_owned()));
+        state.changes.push(FolderChange::Remove(name.to_owned()));
         Ok(())
     }
 
@@ -329,7 +329,7 @@ impl LogFiles for SimFiles {
         if failed { Err(io::Error::other("the device has failed")) } else { Ok(()) }
     }
 
-    fn give_up_space(&self) -> io::Result<bool> {
+    fn release_space(&self) -> io::Result<bool> {
         let faults = &mut self.state().faults;
         let had_some = faults.set_aside > 0;
         faults.set_aside = faults.set_aside.saturating_sub(1);
@@ -369,7 +369,7 @@ impl LogFile for SimFile {
         let is_full = state.faults.full_times > 0;
         let failed = due(&mut state.faults.fail_write_in) || is_full;
         let start = usize::try_from(offset).map_err(io::Error::other)?;
-        // A failed write leaves its first half.
+        // A failed write still writes the first half of its bytes.
         let bytes = if failed { &bytes[..bytes.len() / 2] } else { bytes };
         let end = start + bytes.len();
         let inode = state.inodes.get_mut(&self.number).ok_or_else(not_found)?;

@@ -1,7 +1,10 @@
-//! The writer: one thread that makes batches of what waits and makes them durable one after the other.
+//! The writer: a single thread that groups queued requests into batches and syncs them in order.
 //!
-//! **The next batch is written only after the last one is durable**, so a valid later batch proves every earlier one. After a failed write or sync
-//! nothing is written and nothing acknowledged any more; only a write that finds the disk full is repeated once space was given up for it.
+//! **A batch is written only after the previous one is durable.** A valid batch therefore *proves*
+//! that all earlier ones were durable, which lets recovery distinguish corruption from a torn tail.
+//!
+//! After a failed write or sync, nothing more is written or acknowledged. The only exception is a
+//! write that finds the disk full, which is retried after releasing reserved space.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,35 +14,35 @@ use std::time::Instant;
 use metrics::counter;
 
 use super::batch::BatchBody;
+use super::durable::{DurableState, SegmentUse};
 use super::error::LogError;
 use super::files::{LogFile, LogFiles, write_with_space};
-use super::header::Header;
-use super::memory::{Done, Location, Waiting};
+use super::header::SegmentHeader;
+use super::memory::{OnDurable, QueuedWrite, RecordLocation};
 use super::record::{GroupKey, Record};
-use super::recovery::Identity;
+use super::recovery::LogOwner;
 use super::segment::{self, OpenSegment};
-use super::shared::{Pressure, Shared};
-use super::written::{SegmentUse, Written};
+use super::shared::{LogShared, Pressure};
 use super::{Salt, limits, metrics as names};
 
-/// What the thread does next.
-enum Next {
-    /// Something waits.
+/// The writer thread's next action.
+enum WriterAction {
+    /// Requests are queued.
     Batch,
-    /// It is quiet, and the last batch is not proven yet.
+    /// The log is idle, and no later batch proves the last one yet.
     Settle,
-    /// Nothing waits and the log is closing, or has stopped.
+    /// The log has failed, or it is closing and the queue is empty.
     Stop,
 }
 
-/// Writes batches; nobody else writes.
+/// The only writer of the log's segments.
 pub(crate) struct Writer {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<LogShared>,
     pub(crate) files: Arc<dyn LogFiles>,
-    pub(crate) identity: Identity,
+    pub(crate) identity: LogOwner,
     pub(crate) salt: Salt,
     pub(crate) segment_bytes_max: u64,
-    pub(crate) written: Written,
+    pub(crate) durable: DurableState,
     pub(crate) segment: OpenSegment,
     pub(crate) next_number: u64,
     /// No later batch proves the last one yet.
@@ -56,7 +59,7 @@ impl std::fmt::Debug for Writer {
 }
 
 /// A record of the batch that is being written.
-struct Chosen {
+struct BatchedRecord {
     key: GroupKey,
     record: Record,
     sequence: u64,
@@ -65,7 +68,8 @@ struct Chosen {
 }
 
 impl Writer {
-    /// Writes until the log is closed or fails. A panic counts as a failure: whoever waits must not wait for ever.
+    /// Writes until the log is closed or fails. Treats a panic as a failure, so that pending
+    /// requests do not wait forever.
     pub(crate) fn run(mut self) {
         let shared = Arc::clone(&self.shared);
         if catch_unwind(AssertUnwindSafe(|| self.work())).is_err() {
@@ -76,10 +80,10 @@ impl Writer {
     fn work(&mut self) {
         loop {
             let written = match self.wait() {
-                Next::Batch => self.step().map(drop),
-                Next::Settle => self.settle(),
-                Next::Stop => {
-                    // A failure here is reported by the call itself.
+                WriterAction::Batch => self.step().map(drop),
+                WriterAction::Settle => self.settle(),
+                WriterAction::Stop => {
+                    // `settle` reports its own failure.
                     let _reported = self.settle();
                     return;
                 }
@@ -90,22 +94,22 @@ impl Writer {
         }
     }
 
-    fn wait(&self) -> Next {
+    fn wait(&self) -> WriterAction {
         let mut memory = self.shared.memory();
         let quiet_since = Instant::now();
         loop {
             if memory.stopped.is_some() {
-                return Next::Stop;
+                return WriterAction::Stop;
             }
             if !memory.waiting.is_empty() {
-                return Next::Batch;
+                return WriterAction::Batch;
             }
             if memory.closing {
-                return Next::Stop;
+                return WriterAction::Stop;
             }
             let left = self.shared.idle_delay.saturating_sub(quiet_since.elapsed());
             if self.unproven && left.is_zero() {
-                return Next::Settle;
+                return WriterAction::Settle;
             }
             memory = if self.unproven {
                 let (memory, _timed_out) = self
@@ -120,10 +124,10 @@ impl Writer {
         }
     }
 
-    /// Writes one batch of what waits; returns whether anything did.
+    /// Writes one batch of queued requests. Returns false if the queue was empty.
     ///
     /// # Errors
-    /// The log has stopped, now or before; whoever waited was told.
+    /// The log has failed, now or earlier. All pending requests have been notified.
     pub(crate) fn step(&mut self) -> Result<bool, LogError> {
         let taken = {
             let mut memory = self.shared.memory();
@@ -142,11 +146,11 @@ impl Writer {
         self.write(taken, true).map(|()| true)
     }
 
-    /// Follows the last batch by an empty one (with the committed ids that wait), if nothing has proven it yet or the log
-    /// closes with such ids.
+    /// Writes a batch that is empty except for pending commit positions. Does so only if the last
+    /// batch is unproven, or if the log is closing with such positions unwritten.
     ///
     /// # Errors
-    /// As [`Self::step`].
+    /// See [`Self::step`].
     pub(crate) fn settle(&mut self) -> Result<(), LogError> {
         let last_chance = {
             let memory = self.shared.memory();
@@ -158,13 +162,13 @@ impl Writer {
         if self.unproven || last_chance { self.write(Vec::new(), false) } else { Ok(()) }
     }
 
-    fn write(&mut self, taken: Vec<Waiting>, unproven: bool) -> Result<(), LogError> {
-        let (body, chosen, done) = self.choose(taken);
+    fn write(&mut self, taken: Vec<QueuedWrite>, unproven: bool) -> Result<(), LogError> {
+        let (body, batched, done) = self.encode_batch(taken);
         let written = self.write_batch(&body);
         match written {
             Ok(offset) => {
                 self.unproven = unproven;
-                self.take_in(chosen, offset);
+                self.index_batch(batched, offset);
                 self.shared.acknowledge(done);
                 self.remove_oldest().inspect_err(|error| self.shared.fail(error, Vec::new()))
             }
@@ -175,10 +179,17 @@ impl Writer {
         }
     }
 
-    /// Encodes what was taken, and the committed ids that may ride with it.
-    fn choose(&self, taken: Vec<Waiting>) -> (BatchBody, Vec<Chosen>, Vec<Done>) {
+    /// Encodes the dequeued requests and the commit positions that may be written with them.
+    fn encode_batch(
+        &self,
+        taken: Vec<QueuedWrite>,
+    ) -> (BatchBody, Vec<BatchedRecord>, Vec<OnDurable>) {
+        assert!(
+            taken.is_sorted_by_key(|request| request.sequence),
+            "requests must reach the disk in submission order"
+        );
         let mut body = BatchBody::default();
-        let mut chosen = Vec::with_capacity(taken.len());
+        let mut batched = Vec::with_capacity(taken.len());
         let mut done = Vec::new();
         let committed = self.shared.memory().take_committed();
         let records = taken
@@ -193,12 +204,12 @@ impl Writer {
         for (key, sequence, record) in records {
             let length = record.length();
             let start = body.push(key, &record);
-            chosen.push(Chosen { key, record, sequence, start, length });
+            batched.push(BatchedRecord { key, record, sequence, start, length });
         }
-        (body, chosen, done)
+        (body, batched, done)
     }
 
-    /// Makes a batch durable; returns where it starts.
+    /// Writes and syncs a batch. Returns its offset in the segment.
     fn write_batch(&mut self, body: &BatchBody) -> Result<u64, LogError> {
         let full =
             self.segment.end + body.stored_bytes(self.segment.sector) > self.segment_bytes_max;
@@ -206,6 +217,11 @@ impl Writer {
             self.roll()?;
         }
         let segment = &self.segment;
+        assert!(
+            segment.end.is_multiple_of(u64::from(segment.sector)),
+            "batch at byte {} would share a sector with acknowledged data",
+            segment.end
+        );
         let bytes = body.frame(self.next_number, segment.salt, segment.sector);
         let name = || segment::name(segment.number);
         fail::fail_point!("log-before-write");
@@ -224,71 +240,85 @@ impl Writer {
         Ok(offset)
     }
 
-    /// Begins the next segment, with the batch that comes next as its first.
+    /// Starts a new segment for the next batch.
     fn roll(&mut self) -> Result<(), LogError> {
-        let header = Header {
+        let header = SegmentHeader {
             cluster: self.identity.cluster,
             node: self.identity.node,
             segment: self.segment.number + 1,
             first: self.next_number,
             salt: (self.salt)(),
             sector: self.files.sector_bytes(),
-            points: self.written.points.clone(),
+            hard_state: self.durable.hard_state.clone(),
         };
+        assert!(
+            !self.durable.segments.contains_key(&header.segment),
+            "rolling over would overwrite segment {}",
+            header.segment
+        );
         self.segment = segment::create(self.files.as_ref(), &header, None)?;
         counter!(names::SYNCS).increment(1);
         self.shared.memory().files.insert(self.segment.number, Arc::clone(&self.segment.file));
-        self.written.segments.insert(
+        self.durable.segments.insert(
             self.segment.number,
             SegmentUse { bytes: self.segment.end, ..SegmentUse::default() },
         );
         Ok(())
     }
 
-    /// Notes what is durable now.
-    fn take_in(&mut self, chosen: Vec<Chosen>, offset: u64) {
+    /// Records the effects and entry locations of a batch that has become durable.
+    fn index_batch(&mut self, batched: Vec<BatchedRecord>, offset: u64) {
         let segment = self.segment.number;
         let mut memory = self.shared.memory();
         let mut entries = 0;
-        for chosen in chosen {
-            self.written.apply(segment, chosen.key, &chosen.record);
-            if let Record::Entry(entry) = &chosen.record {
+        for batched in batched {
+            self.durable.apply(segment, batched.key, &batched.record);
+            if let Record::Entry(entry) = &batched.record {
                 entries += 1;
-                let start = u64::try_from(chosen.start).expect("a length fits into 64 bits");
-                let location = Location {
+                let start = u64::try_from(batched.start).expect("a length fits into 64 bits");
+                let location = RecordLocation {
                     segment,
                     offset: u32::try_from(offset + start).expect("a segment is smaller than 4 GiB"),
-                    length: u32::try_from(chosen.length).expect("a record is smaller than 4 GiB"),
+                    length: u32::try_from(batched.length).expect("a record is smaller than 4 GiB"),
                 };
-                memory.locate(chosen.key, entry.position.index, chosen.sequence, location);
+                assert!(
+                    u64::from(location.offset) + u64::from(location.length) <= self.segment.end,
+                    "entry at {location:?} extends beyond the synced part of its segment"
+                );
+                memory.locate(batched.key, entry.position.index, batched.sequence, location);
             }
         }
         memory.evict();
         drop(memory);
-        if let Some(segment_use) = self.written.segments.get_mut(&segment) {
+        if let Some(segment_use) = self.durable.segments.get_mut(&segment) {
             segment_use.bytes = self.segment.end;
         }
         counter!(names::ENTRIES).increment(entries);
     }
 
-    /// Unlinks the segments that no group needs, oldest first, and tells who pins the oldest left.
+    /// Unlinks unneeded segments, oldest first, and publishes the resulting pressure.
     ///
     /// # Errors
-    /// The folder cannot be changed.
+    /// Unlinking a file or syncing the folder failed.
     pub(crate) fn remove_oldest(&mut self) -> Result<(), LogError> {
-        while let Some(oldest) = self.written.removable() {
+        while let Some(oldest) = self.durable.removable() {
+            assert!(oldest < self.segment.number, "cannot unlink the active segment {oldest}");
+            // Memory drops an entry before its removal is durable, so it never needs a segment that
+            // the durable state has released.
+            let in_use = self.shared.memory().has_log_starting_in(oldest);
+            assert!(!in_use, "cannot unlink segment {oldest}: it still has live entries");
             let name = segment::name(oldest);
             fail::fail_point!("log-before-unlink");
             self.files.unlink(&name).map_err(|error| LogError::io("unlink", &name, error))?;
             self.files
                 .sync_folder()
                 .map_err(|error| LogError::io("sync the folder of", &name, error))?;
-            self.written.segments.remove(&oldest);
+            self.durable.segments.remove(&oldest);
             self.shared.memory().files.remove(&oldest);
         }
-        let kept_bytes = self.written.kept_bytes();
+        let kept_bytes = self.durable.kept_bytes();
         let pressed = kept_bytes > self.shared.kept_bytes_max / limits::PRESSURE_DIVISOR;
-        let pinning = if pressed { self.written.pinning() } else { Vec::new() };
+        let pinning = if pressed { self.durable.pinning() } else { Vec::new() };
         self.shared.publish(Pressure {
             kept_bytes,
             full: kept_bytes >= self.shared.kept_bytes_max,
@@ -298,7 +328,8 @@ impl Writer {
     }
 }
 
-/// Makes a batch durable. Tests of power cuts leave it out to see that they would notice; others make it fail.
+/// Syncs a batch. Failpoints can fail the sync, or skip it to check that the power-cut tests detect
+/// data loss.
 fn sync(file: &dyn LogFile) -> io::Result<()> {
     fail::fail_point!("log-skip-sync", |_left_out| Ok(()));
     fail::fail_point!("log-fail-sync", |_failed| Err(io::Error::other(

@@ -1,12 +1,15 @@
-//! The state of one group in a RocksDB of its own. All groups of a node share block cache, write buffers and threads.
+//! Stores each group's state in its own RocksDB. All groups of a node share the block cache, write
+//! buffers and background threads.
 //!
-//! There is no write-ahead log: the Raft log is one. An entry is one write batch over all families, and families are flushed together, so
-//! what a crash leaves is the state after some whole entry, which names itself. Invariant: nothing is ever half an entry.
+//! RocksDB's write-ahead log is disabled, because the Raft log serves that purpose. Each Raft entry
+//! is one write batch across all column families, and the families are flushed atomically. **An
+//! entry is therefore never half applied**: a crash leaves the state after some complete entry,
+//! together with that entry's log id.
 
 mod owned_snapshot;
+mod read;
 
 use std::fmt;
-use std::ops::Bound;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -14,15 +17,14 @@ use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, ColumnFamily,
-    ColumnFamilyDescriptor, DB, DBCompressionType, DBRawIteratorWithThreadMode, Env, ErrorKind,
-    FlushOptions, LruCacheOptions, Options, ReadOptions, ReadTier, SliceTransform, WriteBatch,
-    WriteBufferManager, WriteOptions, properties,
+    ColumnFamilyDescriptor, DB, DBCompressionType, Env, ErrorKind, FlushOptions, LruCacheOptions,
+    Options, SliceTransform, WriteBatch, WriteBufferManager, WriteOptions, properties,
 };
+use skep_metadata::store::{Changes, Family, ReadState, StateError, StateStore};
 
 use self::owned_snapshot::OwnedSnapshot;
-use super::{Changes, Direction, Family, LastRow, ReadState, Row, Rows, StateError, StateStore};
 
-/// What all stores of a node share. Cheap to clone.
+/// The resources shared by all stores of a node. Cheap to clone.
 #[derive(Clone)]
 pub struct RocksShared {
     cache: Cache,
@@ -31,21 +33,21 @@ pub struct RocksShared {
     background_jobs: i32,
 }
 
-/// Kind and first id of a key of the tree: what is asked for in one scan mostly has these in common.
+/// The length of a tree key's kind and first id. Most scans stay within one such prefix.
 const PREFIX_BYTES: usize = 17;
-/// Of one family; all of a node's are bounded together.
+/// The write buffer size per column family. A node-wide limit bounds their total.
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
-/// Of a write buffer, for its filter: some 20 bits a key.
+/// The fraction of a write buffer used for its Bloom filter, about 20 bits per key.
 const MEMTABLE_FILTER_RATIO: f64 = 0.01;
-/// A part of the cache is not smaller.
+/// The minimum size of a block cache shard.
 const CACHE_SHARD_BYTES_MIN: usize = 32 << 20;
-/// And there are not more.
+/// The maximum number of block cache shards.
 const CACHE_SHARDS_MAX: usize = 64;
 
-/// Sizes of what all stores of a node share.
+/// The sizes of the resources shared by all stores of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RocksOptions {
-    /// Memory for blocks that were read, in bytes; write buffers are counted in it.
+    /// The block cache size in bytes. Write buffers are charged to it.
     pub block_cache_bytes: usize,
     /// Memory for changes that are not flushed yet, in bytes.
     pub write_buffer_bytes: usize,
@@ -59,8 +61,11 @@ impl Default for RocksOptions {
     }
 }
 
-/// Into how many parts the cache is divided, as a power of two. Write buffers are counted in it by entries of 256 KiB that fall on parts by chance: of RocksDB's own
-/// choice, parts of 2 MiB, some are full of them, and what belongs there is read and decompressed each time.
+/// Returns the base-2 logarithm of the number of cache shards.
+///
+/// Write buffers are charged to the cache as 256 KiB entries that land on random shards. With
+/// RocksDB's default of 2 MiB shards, they fill some shards completely, and the blocks of those
+/// shards are then read and decompressed on every access.
 fn shard_bits(cache_bytes: usize) -> i32 {
     let shards = (cache_bytes / CACHE_SHARD_BYTES_MIN).clamp(1, CACHE_SHARDS_MAX);
     i32::try_from(shards.ilog2()).expect("the logarithm of a small number")
@@ -75,10 +80,10 @@ impl fmt::Debug for RocksShared {
 }
 
 impl RocksShared {
-    /// Takes memory and threads.
+    /// Creates the shared cache, write buffer manager and thread pools.
     ///
     /// # Errors
-    /// The environment of the storage cannot be made.
+    /// RocksDB cannot create its environment.
     pub fn new(options: RocksOptions) -> Result<Self, StateError> {
         let mut cache = LruCacheOptions::default();
         cache.set_capacity(options.block_cache_bytes);
@@ -105,6 +110,8 @@ impl RocksShared {
         options.set_max_background_jobs(self.background_jobs);
         options.set_atomic_flush(true);
         options.set_paranoid_checks(true);
+        // The default of 4 MiB would use up the space that lets a node start on a full disk.
+        options.set_manifest_preallocation_size(0);
         options.set_max_open_files(512);
         options.set_keep_log_file_num(4);
         options.set_max_log_file_size(1 << 20);
@@ -131,10 +138,11 @@ impl RocksShared {
         options.set_block_based_table_factory(&blocks);
         options.set_write_buffer_size(WRITE_BUFFER_BYTES);
         options.set_level_compaction_dynamic_level_bytes(true);
-        // On all levels: ids and hashes, which are most of it, do not get smaller by more effort.
+        // Use LZ4 on all levels. The data is mostly ids and hashes, which stronger compression does
+        // not shrink.
         options.set_compression_type(DBCompressionType::Lz4);
         if matches!(family, Family::Tree | Family::Data) {
-            // What is made anew is looked for first: most reads of a commit find nothing.
+            // Commands check that a key is absent before creating it, so most of their reads miss.
             options.set_memtable_whole_key_filtering(true);
             options.set_memtable_prefix_bloom_ratio(MEMTABLE_FILTER_RATIO);
         }
@@ -142,7 +150,7 @@ impl RocksShared {
             options.set_prefix_extractor(SliceTransform::create_fixed_prefix(PREFIX_BYTES));
         }
         if family == Family::Inline {
-            // Bytes that people sent: moved by compactions as little as can be.
+            // Keep file contents in blob files, so that compactions rarely rewrite them.
             options.set_enable_blob_files(true);
             options.set_min_blob_size(256);
             options.set_blob_cache(&self.cache);
@@ -160,7 +168,7 @@ impl RocksShared {
     }
 }
 
-/// The state of a group on disk. Cheap to clone: all clones are one store.
+/// The state of a group on disk. Clones are cheap and share the database.
 #[derive(Clone)]
 pub struct RocksStore {
     db: Arc<DB>,
@@ -173,17 +181,18 @@ impl fmt::Debug for RocksStore {
 }
 
 impl RocksStore {
-    /// Opens a folder, or makes an empty store in it.
+    /// Opens the store in a folder, creating it if necessary.
     ///
     /// # Errors
-    /// [`StateError::Storage`]: the folder is used by another process, is damaged, or cannot be written.
+    /// [`StateError::Storage`]: the folder is used by another process, is damaged, or cannot be
+    /// written.
     pub fn open(dir: &Path, shared: &RocksShared) -> Result<Self, StateError> {
         let db = DB::open_cf_descriptors(&shared.database_options(), dir, shared.descriptors())
             .map_err(failed)?;
         Ok(Self { db: Arc::new(db) })
     }
 
-    /// Opens a checkpoint to read it; changes are refused.
+    /// Opens a checkpoint read-only.
     ///
     /// # Errors
     /// [`StateError::Storage`]: there is no store in the folder, or it is damaged.
@@ -198,7 +207,7 @@ impl RocksStore {
         Ok(Self { db: Arc::new(db) })
     }
 
-    /// Makes all changes so far durable; returns when they are.
+    /// Blocks until all changes so far are durable.
     ///
     /// # Errors
     /// [`StateError::Storage`]: the node must stop.
@@ -212,7 +221,8 @@ impl RocksStore {
         self.db.flush_cfs_opt(&families, &options).map_err(failed)
     }
 
-    /// Writes the state as it is now into a folder that must not exist yet, sharing files by hard links.
+    /// Writes the state as it is now into a folder that must not exist yet, sharing files by hard
+    /// links.
     ///
     /// # Errors
     /// [`StateError::Storage`]: the folder exists, or cannot be written.
@@ -223,10 +233,11 @@ impl RocksStore {
             .map_err(failed)
     }
 
-    /// How many flushes and compactions have failed since the store was opened. Any is a reason to stop the node.
+    /// Returns the number of failed flushes and compactions since the store was opened. The node
+    /// must stop if there are any.
     ///
     /// # Errors
-    /// [`StateError::Storage`]: the store does not say.
+    /// [`StateError::Storage`]: RocksDB does not report the number.
     pub fn background_errors(&self) -> Result<u64, StateError> {
         let count = self.db.property_int_value(properties::BACKGROUND_ERRORS).map_err(failed)?;
         count.ok_or_else(|| StateError::Storage {
@@ -241,7 +252,7 @@ impl StateStore for RocksStore {
     }
 
     fn commit(&self, changes: Changes) -> Result<(), StateError> {
-        // Of a row the batch holds, beside key and value, the family and two lengths.
+        // Besides its key and value, each row stores its family and two lengths.
         let bytes = changes
             .iter()
             .map(|(_, key, value)| key.len() + value.map_or(0, Bytes::len) + 12)
@@ -258,248 +269,6 @@ impl StateStore for RocksStore {
         options.disable_wal(true);
         self.db.write_opt(batch, &options).map_err(failed)
     }
-}
-
-impl ReadState for OwnedSnapshot {
-    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
-        get(self, ReadTier::All, family, key)
-    }
-
-    fn scan<'a>(
-        &'a self,
-        family: Family,
-        start: Bound<&[u8]>,
-        end: Bound<&[u8]>,
-        direction: Direction,
-    ) -> Rows<'a> {
-        scan(self, ReadTier::All, (family, start, end), direction)
-    }
-
-    /// By one iterator: to make one costs more than to move it.
-    fn last_rows<'a>(&'a self, family: Family) -> LastRow<'a> {
-        let mut iterator = None;
-        Box::new(move |start, end| {
-            let rows = match &mut iterator {
-                Some(rows) => rows,
-                none => match cursor(
-                    self,
-                    ReadTier::All,
-                    (family, Bound::Unbounded, Bound::Unbounded),
-                    Seek::Ordered,
-                )? {
-                    Some(rows) => none.insert(rows),
-                    None => return Ok(None),
-                },
-            };
-            rows.seek_for_prev(end);
-            if rows.key() == Some(end) {
-                rows.prev();
-            }
-            rows.status().map_err(failed)?;
-            Ok(rows
-                .item()
-                .filter(|(key, _)| *key >= start)
-                .map(|(key, value)| (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value))))
-        })
-    }
-
-    fn count(
-        &self,
-        family: Family,
-        start: Bound<&[u8]>,
-        end: Bound<&[u8]>,
-    ) -> Result<u64, StateError> {
-        let Some(mut rows) = cursor(self, ReadTier::All, (family, start, end), Seek::Ordered)?
-        else {
-            return Ok(0);
-        };
-        rows.seek_to_first();
-        let mut count = 0;
-        while rows.valid() {
-            count += 1;
-            rows.next();
-        }
-        rows.status().map_err(failed)?;
-        Ok(count)
-    }
-
-    fn in_memory<'a>(&'a self) -> Option<Box<dyn ReadState + 'a>> {
-        Some(Box::new(InMemory(self)))
-    }
-}
-
-/// What of a snapshot is in write buffers or in the cache.
-struct InMemory<'a>(&'a OwnedSnapshot);
-
-impl ReadState for InMemory<'_> {
-    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
-        get(self.0, ReadTier::BlockCache, family, key)
-    }
-
-    fn scan<'a>(
-        &'a self,
-        family: Family,
-        start: Bound<&[u8]>,
-        end: Bound<&[u8]>,
-        direction: Direction,
-    ) -> Rows<'a> {
-        scan(self.0, ReadTier::BlockCache, (family, start, end), direction)
-    }
-}
-
-/// Rows of a family between two bounds.
-type Part<'b> = (Family, Bound<&'b [u8]>, Bound<&'b [u8]>);
-
-fn get(
-    state: &OwnedSnapshot,
-    tier: ReadTier,
-    family: Family,
-    key: &[u8],
-) -> Result<Option<Bytes>, StateError> {
-    let mut options = ReadOptions::default();
-    options.set_read_tier(tier);
-    let handle = handle(state.database(), family)?;
-    Ok(state.snapshot().get_cf_opt(handle, key, options).map_err(failed)?.map(Bytes::from))
-}
-
-fn scan<'a>(
-    state: &'a OwnedSnapshot,
-    tier: ReadTier,
-    part: Part<'_>,
-    direction: Direction,
-) -> Rows<'a> {
-    let (family, start, end) = part;
-    let seek = match direction {
-        Direction::Forward if family == Family::Tree && have_one_prefix(start, end) => {
-            Seek::ByPrefix
-        }
-        Direction::Forward | Direction::Backward => Seek::Ordered,
-    };
-    let mut rows = match cursor(state, tier, part, seek) {
-        Ok(Some(rows)) => rows,
-        Ok(None) => return Box::new(std::iter::empty()),
-        Err(error) => return Box::new(std::iter::once(Err(error))),
-    };
-    match direction {
-        Direction::Forward => rows.seek_to_first(),
-        Direction::Backward => rows.seek_to_last(),
-    }
-    Box::new(RocksRows { rows, direction, at_row: true, ended: false })
-}
-
-/// How an iterator finds its first row.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Seek {
-    /// In the order of all keys.
-    Ordered,
-    /// Forward from the lower bound, within its prefix alone: files whose filter does not know the prefix are passed over.
-    ByPrefix,
-}
-
-/// Whether all keys between two bounds begin with the same prefix.
-fn have_one_prefix(start: Bound<&[u8]>, end: Bound<&[u8]>) -> bool {
-    let lower = least(start);
-    let (Some(prefix), Some(upper)) = (lower.get(..PREFIX_BYTES), least_above(end)) else {
-        return false;
-    };
-    upper.starts_with(prefix) || crate::keys::after_prefix(prefix) == upper
-}
-
-/// An iterator over a part, which stands nowhere yet; nothing if no key is between the bounds.
-fn cursor<'a>(
-    state: &'a OwnedSnapshot,
-    tier: ReadTier,
-    (family, start, end): Part<'_>,
-    seek: Seek,
-) -> Result<Option<DBRawIteratorWithThreadMode<'a, DB>>, StateError> {
-    let handle = handle(state.database(), family)?;
-    let (lower, upper) = (least(start), least_above(end));
-    if upper.as_ref().is_some_and(|upper| *upper <= lower) {
-        return Ok(None);
-    }
-    let mut options = ReadOptions::default();
-    options.set_read_tier(tier);
-    options.set_total_order_seek(seek == Seek::Ordered);
-    options.set_prefix_same_as_start(seek == Seek::ByPrefix);
-    options.set_iterate_lower_bound(lower);
-    if let Some(upper) = upper {
-        options.set_iterate_upper_bound(upper);
-    }
-    Ok(Some(state.snapshot().raw_iterator_cf_opt(handle, options)))
-}
-
-/// The rows of a scan. It steps on only when the next row is asked for: a step back may read a block.
-struct RocksRows<'a> {
-    rows: DBRawIteratorWithThreadMode<'a, DB>,
-    direction: Direction,
-    /// The iterator stands at a row that was not given yet.
-    at_row: bool,
-    ended: bool,
-}
-
-impl RocksRows<'_> {
-    fn step(&mut self) {
-        match self.direction {
-            Direction::Forward => self.rows.next(),
-            Direction::Backward => self.rows.prev(),
-        }
-    }
-}
-
-impl Iterator for RocksRows<'_> {
-    type Item = Result<Row, StateError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.nth(0)
-    }
-
-    /// Passes rows over without copying them.
-    fn nth(&mut self, passed: usize) -> Option<Self::Item> {
-        if self.ended {
-            return None;
-        }
-        for _ in 0..passed + usize::from(!self.at_row) {
-            if !self.rows.valid() {
-                break;
-            }
-            self.step();
-        }
-        self.at_row = false;
-        let row: Option<Row> = self
-            .rows
-            .item()
-            .map(|(key, value)| (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
-        if row.is_none() {
-            self.ended = true;
-            return self.rows.status().err().map(|error| Err(failed(error)));
-        }
-        row.map(Ok)
-    }
-}
-
-/// The least key that a bound from below admits.
-fn least(start: Bound<&[u8]>) -> Vec<u8> {
-    match start {
-        Bound::Included(key) => key.to_vec(),
-        Bound::Excluded(key) => next_key(key),
-        Bound::Unbounded => Vec::new(),
-    }
-}
-
-/// The least key that a bound from above does not admit; `None` if it admits all.
-fn least_above(end: Bound<&[u8]>) -> Option<Vec<u8>> {
-    match end {
-        Bound::Included(key) => Some(next_key(key)),
-        Bound::Excluded(key) => Some(key.to_vec()),
-        Bound::Unbounded => None,
-    }
-}
-
-/// The least key that is greater.
-fn next_key(key: &[u8]) -> Vec<u8> {
-    let mut next = key.to_vec();
-    next.push(0);
-    next
 }
 
 fn handle(db: &DB, family: Family) -> Result<&ColumnFamily, StateError> {

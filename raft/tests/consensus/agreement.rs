@@ -1,18 +1,23 @@
-//! Replicas of a group tell checksums of their states, which are the same at the same entries.
+//! Tests that the replicas of a group report equal state checksums at equal log indexes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::harness::{Cluster, DATA, Settings, later, make_folder, until};
 
-/// The checksums that replicas tell, by the index of the entry: each with the nodes that tell it.
-async fn told(cluster: &Cluster) -> BTreeMap<u64, BTreeMap<u32, BTreeSet<u64>>> {
-    let mut told: BTreeMap<u64, BTreeMap<u32, BTreeSet<u64>>> = BTreeMap::new();
+/// Returns the reporting nodes, grouped by log index and checksum.
+async fn checksums(cluster: &Cluster) -> BTreeMap<u64, BTreeMap<u32, BTreeSet<u64>>> {
+    let mut checksums: BTreeMap<u64, BTreeMap<u32, BTreeSet<u64>>> = BTreeMap::new();
     for node in cluster.nodes.values() {
         for mark in node.replica(DATA).await.expect("every node has a replica").marks {
-            told.entry(mark.index).or_default().entry(mark.checksum).or_default().insert(node.id.0);
+            checksums
+                .entry(mark.index)
+                .or_default()
+                .entry(mark.checksum)
+                .or_default()
+                .insert(node.id.0);
         }
     }
-    told
+    checksums
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -38,12 +43,15 @@ async fn replicas_agree_also_after_a_snapshot() {
             .expect("a quorum is there");
     }
     let all = BTreeSet::from([1, 2, 3]);
-    until("all tell the same of an entry", || async {
-        told(&cluster).await.values().any(|found| found.values().any(|nodes| *nodes == all))
+    until("all replicas report the same checksum", || async {
+        checksums(&cluster).await.values().any(|found| found.values().any(|nodes| *nodes == all))
     })
     .await;
-    let different =
-        told(&cluster).await.into_iter().filter(|(_, found)| found.len() > 1).collect::<Vec<_>>();
+    let different = checksums(&cluster)
+        .await
+        .into_iter()
+        .filter(|(_, found)| found.len() > 1)
+        .collect::<Vec<_>>();
     assert!(different.is_empty(), "{different:?}");
     cluster.close().await;
 }

@@ -1,21 +1,21 @@
-//! Clocks that are wrong: who leads by them, that stamps only grow, and that nothing is lost by them.
+//! Tests that skewed clocks move leadership, never make stamps decrease, and lose no data.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use skep_placement::ids::{GroupId, NodeId};
-use skep_raft::errors::ProposeError;
-use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     Actor, Command, DeleteEntry, EntryPath, LockKind, Query, SetLock, StatQuery, TreeCommand,
     answer, command, query, tree_command,
 };
+use skep_placement::ids::{GroupId, NodeId};
+use skep_raft::errors::ProposeError;
+use skep_raft::handle::Proposed;
 
 use super::harness::{Cluster, DATA, Settings, later, make_folder, now_micros, until};
 
 const DAY: i64 = 24 * 3_600 * 1_000_000;
 
-/// Whether the node has found out that its clock is about so far ahead.
+/// Returns true if the node has measured its own clock offset as roughly `ahead`.
 fn knows(cluster: &Cluster, node: NodeId, ahead: Duration) -> bool {
     let found = cluster.node(node.0).metadata.clock_offset_micros().unwrap_or(0);
     let ahead = i64::try_from(ahead.as_micros()).expect("a test's clock is not that wrong");
@@ -41,7 +41,7 @@ async fn a_leader_with_a_wrong_clock_hands_over() {
         assert!(next.stamp > last, "stamps grow though the clock goes back by seconds");
         last = next.stamp;
     }
-    assert_eq!(cluster.leader(DATA).await, heir, "leadership does not go round");
+    assert_eq!(cluster.leader(DATA).await, heir, "leadership is stable");
     let view = cluster.node(heir.0).metadata.clock_offset_micros_of(wrong).unwrap();
     assert!((4_000_000..6_000_000).contains(&view), "others see how far it is off: {view}");
     cluster.close().await;
@@ -66,14 +66,14 @@ async fn a_leader_within_two_seconds_stays() {
     );
     assert!(
         (1_000..2_000).contains(&replica.leader_clock_skew_ms),
-        "and says how far it is off: {}",
+        "it reports its skew: {}",
         replica.leader_clock_skew_ms
     );
     cluster.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_two_nodes_nobody_hands_over() {
+async fn clock_skew_between_two_nodes_does_not_move_leadership() {
     let cluster = Cluster::grown(2, Settings::default()).await;
     let leader = cluster.leader(DATA).await;
     let term = cluster.node(leader.0).replica(DATA).await.unwrap().term;
@@ -92,7 +92,7 @@ async fn of_two_nodes_nobody_hands_over() {
     cluster.close().await;
 }
 
-/// Whether a stamp is about the right time.
+/// Returns true if a stamp is close to the real time.
 fn is_right(stamp: u64) -> bool {
     stamp.abs_diff(now_micros()) < 10_000_000
 }
@@ -101,7 +101,7 @@ fn path(name: &str) -> Option<EntryPath> {
     Some(EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name.to_owned()] })
 }
 
-/// Has a user change the tree.
+/// Proposes a tree command as the given user.
 async fn change(
     cluster: &Cluster,
     user: u8,
@@ -127,7 +127,7 @@ async fn lock(cluster: &Cluster, name: &str, seconds: u64) {
     change(cluster, 1, tree_command::What::SetLock(lock)).await.expect("it can be locked");
 }
 
-/// Whether another user may delete a folder; it is gone then.
+/// Tries to delete a folder as another user. Returns true on success.
 async fn can_delete(cluster: &Cluster, name: &str) -> bool {
     let delete = DeleteEntry { path: path(name), permanently: true, ..DeleteEntry::default() };
     match change(cluster, 2, tree_command::What::DeleteEntry(delete)).await {
@@ -137,7 +137,7 @@ async fn can_delete(cluster: &Cluster, name: &str) -> bool {
     }
 }
 
-/// Whether a folder was there at an instant, by what is still known of it.
+/// Returns true if the retained history shows the folder at the given instant.
 async fn was_there(cluster: &Cluster, name: &str, at: u64) -> bool {
     let stat = Query {
         what: Some(query::What::Stat(StatQuery { path: path(name), at, ..StatQuery::default() })),
@@ -149,9 +149,11 @@ async fn was_there(cluster: &Cluster, name: &str, at: u64) -> bool {
     )
 }
 
-/// Sets the clock of whoever leads wrong for a while, as often as there are nodes; dates, locks and history must be as if nothing had happened.
+/// Briefly skews the leader's clock, once per node, and checks that stamps, locks and history are
+/// unaffected.
 async fn jumps_change_nothing(nodes: u64, error: i64) {
-    // The only clock of a cluster is believed after some of its intervals: here it is right again before that.
+    // A single node accepts a clock jump after a few intervals. Use a long interval, so that the
+    // clock is corrected before then.
     let clock_interval =
         if nodes == 1 { Duration::from_secs(2) } else { Duration::from_millis(50) };
     let settings = Settings {
@@ -199,7 +201,7 @@ async fn jumps_change_nothing(nodes: u64, error: i64) {
     assert!(was_there(&cluster, "deleted", before).await, "the history is there");
     let after =
         make_folder(cluster.node(1), "after", 2_000, later()).await.expect("a quorum is there");
-    assert!(is_right(after.stamp.0), "and what is made now has the date of now");
+    assert!(is_right(after.stamp.0), "new stamps are correct");
     cluster.close().await;
 }
 

@@ -1,17 +1,18 @@
-//! An entry that a leader appended and lost: it must never be called undone, because another leader may have committed it.
+//! Tests that an entry discarded by a deposed leader is never reported as failed, because another
+//! leader may have committed it.
 
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1::{Command, OpenSession, Proposal, command};
 use skep_placement::ids::NodeId;
 use skep_raft::options::Peers as _;
-use skep_raft::wire::meta::v1::{Command, OpenSession, Proposal, command};
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::{ProposalReply, ProposeRequest, Status};
 
 use super::envelope;
 use super::harness::{Cluster, DATA, Settings, later, make_folder, until};
 
-/// Has a node that keeps its connection ask a leader for a session.
+/// Asks the leader to open a session, from a node that is not cut off from it.
 async fn ask(cluster: &Cluster, from: NodeId, leader: NodeId) -> ProposalReply {
     let open = Some(command::What::OpenSession(OpenSession { node: from.0, boot: 1 }));
     let proposal = Proposal {
@@ -27,8 +28,9 @@ async fn ask(cluster: &Cluster, from: NodeId, leader: NodeId) -> ProposalReply {
     client.propose(request).await.expect("it answers").into_inner().replies.remove(0)
 }
 
-/// The consensus library answers `LogEntryDiscarded` then. An older one answered `ForwardToLeader`, as it does for what it never appended: with such a library
-/// a command that was done would be reported as surely not done.
+/// openraft returns `LogEntryDiscarded` in this case. Older versions returned `ForwardToLeader`, as
+/// they do for entries that were never appended, which would make Skep report an applied command as
+/// definitely failed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
     let cluster = Cluster::grown(4, Settings::default()).await;
@@ -43,16 +45,16 @@ async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
         let leader = cluster.leader(DATA).await;
         let others: Vec<NodeId> =
             cluster.nodes.keys().copied().filter(|id| *id != leader && *id != outside).collect();
-        cluster.world.cuts.cut(leader, &others);
+        cluster.world.partitions.cut(leader, &others);
         let (reply, is_appended) =
             tokio::join!(ask(&cluster, outside, leader), lose(&cluster, leader, &others));
         match reply.status() {
             Status::Unknown if is_appended => {
-                assert!(!reply.detail.is_empty(), "it was told, not left to wait");
+                assert!(!reply.detail.is_empty(), "the reply is an error, not a timeout");
                 cluster.close().await;
                 return;
             }
-            // It had arrived at the others before the cut, or the leader knew already that it had lost them.
+            // The entry was replicated before the partition, or the leader had already noticed it.
             Status::Ok => {}
             Status::NotLeader if !is_appended => {}
             other => panic!("{other:?}: {}", reply.detail),
@@ -61,7 +63,8 @@ async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
     panic!("no leader has lost an entry");
 }
 
-/// Has the others elect another leader once the lost one has appended something. Whether it has.
+/// Waits for the isolated leader to append an entry, lets the others elect a new leader, and heals
+/// the partition. Returns true if an entry was appended.
 async fn lose(cluster: &Cluster, leader: NodeId, others: &[NodeId]) -> bool {
     let last = || async {
         cluster.node(leader.0).replica(DATA).await.expect("it has a replica").last_log_index
@@ -75,6 +78,6 @@ async fn lose(cluster: &Cluster, leader: NodeId, others: &[NodeId]) -> bool {
             .await
             .expect("the others are a quorum");
     }
-    cluster.world.cuts.heal();
+    cluster.world.partitions.heal();
     is_appended
 }

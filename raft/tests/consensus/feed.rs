@@ -1,30 +1,30 @@
-//! The feed of a group whose leaders die: read on at any node it misses nothing and says nothing twice.
+//! Tests that the change feed has no gaps or duplicates when leaders die and readers switch nodes.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use skep_placement::ids::NodeId;
-use skep_raft::errors::ProposeError;
-use skep_raft::handle::Metadata;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     ChangesPage, ChangesQuery, Command, CopyEntry, CreateFolder, DeleteEntry, EntryPath, MoveEntry,
     Query, SetTimes, TreeCommand, WalkQuery, answer, command, query, tree_command,
 };
+use skep_placement::ids::NodeId;
+use skep_raft::errors::ProposeError;
+use skep_raft::handle::Metadata;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::harness::{Cluster, DATA, Settings, later, soon, until};
 use crate::replayed::Replayed;
 
-/// Commands of each round, of which each has one leader die.
+/// Commands per round. One leader is killed in each round.
 const COMMANDS: u64 = 300;
 const ROUNDS: u64 = 2;
 
-/// Numbers that look drawn; the same in each run.
-struct Drawn(u64);
+/// A deterministic pseudo-random generator.
+struct CommandGenerator(u64);
 
-impl Drawn {
+impl CommandGenerator {
     fn below(&mut self, end: u64) -> u64 {
         self.0 =
             self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -41,7 +41,7 @@ impl Drawn {
         Some(EntryPath { base: Bytes::from(vec![0; 16]), names })
     }
 
-    /// A change of a small tree, which may be refused.
+    /// Generates a change to a small tree, which may be rejected.
     fn command(&mut self, number: u64) -> Command {
         use tree_command::What;
         let entry = Bytes::copy_from_slice(&(u128::from(number) + 1).to_be_bytes());
@@ -78,7 +78,7 @@ impl Drawn {
     }
 }
 
-/// Follows the feed, each page by another node.
+/// Follows the feed, reading each page from a different node.
 struct Follower {
     nodes: Arc<Mutex<Vec<Metadata>>>,
     turn: usize,
@@ -94,8 +94,8 @@ impl Follower {
         nodes[self.turn % nodes.len()].clone()
     }
 
-    /// Reads on by one page; nothing from a node that has just died.
-    async fn read_on(&mut self) -> Option<ChangesPage> {
+    /// Reads the next page. Returns `None` if the chosen node has just died.
+    async fn read_page(&mut self) -> Option<ChangesPage> {
         let asked =
             ChangesQuery { after_index: self.at.0, after_sub: self.at.1, limit: 7, within: None };
         let asked = Query { what: Some(query::What::Changes(asked)) };
@@ -120,12 +120,12 @@ impl Follower {
         Some(page)
     }
 
-    /// Reads on until the feed tells all up to an index, which is known when the changes have ended.
+    /// Reads the feed up to the index that `end` publishes once all changes are applied.
     async fn run(mut self, mut end: watch::Receiver<Option<u64>>) -> Self {
         let limit = Instant::now() + std::time::Duration::from_secs(120);
         loop {
             assert!(Instant::now() < limit, "the feed does not come to its end");
-            let Some(page) = self.read_on().await else {
+            let Some(page) = self.read_page().await else {
                 tokio::task::yield_now().await;
                 continue;
             };
@@ -138,7 +138,7 @@ impl Follower {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn it_misses_nothing_and_says_nothing_twice_while_leaders_die() {
+async fn the_feed_has_no_gaps_or_duplicates_across_failovers() {
     let mut cluster = Cluster::grown(3, Settings::default()).await;
     let all = |cluster: &Cluster| {
         cluster.nodes.values().map(|node| node.metadata.clone()).collect::<Vec<_>>()
@@ -153,17 +153,17 @@ async fn it_misses_nothing_and_says_nothing_twice_while_leaders_die() {
         replayed: Replayed::default(),
     };
     let following = tokio::spawn(follower.run(ends_at));
-    let mut drawn = Drawn(42);
+    let mut generator = CommandGenerator(42);
     let mut last = 0;
     for round in 0..ROUNDS {
         let leader = cluster.leader(DATA).await;
         let commands: Vec<Command> =
-            (0..COMMANDS).map(|number| drawn.command(round * COMMANDS + number)).collect();
-        last = last.max(changed_while_dying(&mut cluster, leader, commands, &nodes).await);
+            (0..COMMANDS).map(|number| generator.command(round * COMMANDS + number)).collect();
+        last = last.max(propose_during_failover(&mut cluster, leader, commands, &nodes).await);
     }
     end.send_replace(Some(last));
     let followed = following.await.unwrap();
-    assert!(followed.pages >= 20, "only {} pages told of something", followed.pages);
+    assert!(followed.pages >= 20, "only {} pages had changes", followed.pages);
     let root = Bytes::from(vec![0; 16]);
     let told = followed.replayed.below(&root);
     assert!(told.entries.len() > 3, "the tree has grown: {told:?}");
@@ -173,8 +173,9 @@ async fn it_misses_nothing_and_says_nothing_twice_while_leaders_die() {
     cluster.close().await;
 }
 
-/// Has a node that lives carry the commands out while the leader dies and comes back. The index of the last one.
-async fn changed_while_dying(
+/// Proposes the commands through a follower while the leader is killed, then restarts it. Returns
+/// the last command's index.
+async fn propose_during_failover(
     cluster: &mut Cluster,
     leader: NodeId,
     commands: Vec<Command>,

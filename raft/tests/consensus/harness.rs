@@ -1,4 +1,5 @@
-//! Nodes in one process that talk over loopback. Instead of certificates each node has one port for every other node, so that it knows who calls.
+//! An in-process cluster that communicates over loopback. Instead of using certificates, each node
+//! identifies its callers by listening on a separate port for each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -13,17 +14,17 @@ use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId, RaftId};
-use skep_raft::consensus::stores::{ReplicaStore, StoreFactory};
-use skep_raft::errors::{PeerError, ProposeError};
-use skep_raft::handle::{Metadata, Proposed};
-use skep_raft::options::{FreeSpace, MetadataOptions, NodeIdentity, PeerIdentity, Peers};
-use skep_raft::store::{Changes, ReadState, StateError};
-use skep_raft::wire::meta::v1::{
+use skep_metadata::store::{Changes, ReadState, StateError};
+use skep_metadata::wire::meta::v1::{
     AddNode, ClusterCommand, ClusterRecord, Command, CreateFolder, DeviceRecord, EntryPath,
     InitCluster, MemberRole, NodeRecord, PlaceMember, Profile, PutJoinToken, Query, StatQuery,
     TreeCommand, UserRecord, answer, cluster_command, command, query, tree_command,
 };
+use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId, RaftId};
+use skep_raft::errors::{PeerError, ProposeError};
+use skep_raft::handle::{Metadata, Proposed};
+use skep_raft::options::{FreeSpace, MetadataOptions, NodeIdentity, PeerIdentity, Peers};
+use skep_raft::store::{ReplicaStore, StoreFactory};
 use skep_raft::wire::raft::v1::ReplicaStatus;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -34,30 +35,30 @@ use tonic::codegen::Service;
 use tonic::transport::{Channel, Endpoint};
 
 pub(crate) const CLUSTER: ClusterId = ClusterId([7; 16]);
-/// The group of the first datasource that every cluster begins with.
+/// The group of the first datasource, which every cluster has.
 pub(crate) const DATA: GroupId = GroupId(1);
-/// Nodes that a cluster may have.
+/// The maximum number of nodes in a test cluster.
 const NODES_MAX: u64 = 6;
 
-/// Where everybody listens, for whom.
+/// The address and channel for each pair of caller and callee.
 #[derive(Default)]
 pub(crate) struct Ports {
     by_pair: Mutex<BTreeMap<(NodeId, NodeId), (SocketAddr, Channel)>>,
 }
 
-/// The other nodes as one of them sees them.
-pub(crate) struct From {
+/// One node's connections to the others.
+pub(crate) struct LoopbackPeers {
     node: NodeId,
     ports: Arc<Ports>,
 }
 
-impl From {
+impl LoopbackPeers {
     pub(crate) fn new(node: NodeId, ports: Arc<Ports>) -> Self {
         Self { node, ports }
     }
 }
 
-impl Peers for From {
+impl Peers for LoopbackPeers {
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError> {
         let ports = self.ports.by_pair.lock().unwrap_or_else(PoisonError::into_inner);
         let found = ports.get(&(self.node, node)).map(|(_, channel)| channel.clone());
@@ -65,7 +66,7 @@ impl Peers for From {
     }
 }
 
-/// How far each node's clock is ahead of the machine's, in microseconds.
+/// Each node's clock offset from the real time, in microseconds.
 #[derive(Default)]
 pub(crate) struct Clocks {
     ahead: Mutex<BTreeMap<NodeId, i64>>,
@@ -79,7 +80,7 @@ impl Clocks {
         );
     }
 
-    /// Sets a clock that may also be behind.
+    /// Sets a clock offset, which may be negative.
     pub(crate) fn set_error(&self, node: NodeId, micros_ahead: i64) {
         self.ahead.lock().unwrap_or_else(PoisonError::into_inner).insert(node, micros_ahead);
     }
@@ -96,17 +97,17 @@ impl Clocks {
     }
 }
 
-/// Calls that do not arrive: from a node, to a node.
+/// The network partitions, as blocked pairs of caller and callee.
 #[derive(Default)]
-pub(crate) struct Cuts {
+pub(crate) struct Partitions {
     cut: watch::Sender<BTreeSet<(NodeId, NodeId)>>,
 }
 
-impl Cuts {
-    /// Cuts a node off from others, both ways; what is under way is broken off.
+impl Partitions {
+    /// Partitions a node from `others` in both directions and aborts calls in flight.
     pub(crate) fn cut(&self, node: NodeId, others: &[NodeId]) {
         self.cut.send_modify(|cut| {
-            cut.extend(others.iter().flat_map(|other| [(node, *other), (*other, node)]))
+            cut.extend(others.iter().flat_map(|other| [(node, *other), (*other, node)]));
         });
     }
 
@@ -115,7 +116,7 @@ impl Cuts {
     }
 }
 
-/// Which nodes' data folders are nearly full.
+/// The nodes whose data folders are nearly full.
 #[derive(Default)]
 pub(crate) struct Spaces {
     full: Mutex<BTreeSet<NodeId>>,
@@ -127,7 +128,7 @@ impl Spaces {
     }
 }
 
-/// One node's data folder.
+/// The simulated free space of one node's data folder.
 struct Space(NodeId, Arc<Spaces>);
 
 impl FreeSpace for Space {
@@ -137,8 +138,8 @@ impl FreeSpace for Space {
     }
 }
 
-/// States that say, once they are told to, that something failed behind their back.
-struct Failing {
+/// Opens stores that report a background failure once `failed` is set.
+struct FailingStores {
     stores: Arc<dyn StoreFactory>,
     failed: Arc<AtomicBool>,
 }
@@ -148,7 +149,7 @@ struct FailingReplica {
     failed: Arc<AtomicBool>,
 }
 
-impl StoreFactory for Failing {
+impl StoreFactory for FailingStores {
     fn open(&self, folder: &Path) -> Result<Arc<dyn ReplicaStore>, StateError> {
         Ok(Arc::new(FailingReplica {
             store: self.stores.open(folder)?,
@@ -181,15 +182,15 @@ impl ReplicaStore for FailingReplica {
     }
 }
 
-/// What all nodes of a cluster share.
+/// The simulated environment that all nodes share.
 #[derive(Clone, Default)]
 pub(crate) struct World {
-    /// Every node's states have failed.
+    /// Makes every store report a background failure.
     pub(crate) failed: Arc<AtomicBool>,
     pub(crate) spaces: Arc<Spaces>,
     pub(crate) ports: Arc<Ports>,
     pub(crate) clocks: Arc<Clocks>,
-    pub(crate) cuts: Arc<Cuts>,
+    pub(crate) partitions: Arc<Partitions>,
 }
 
 pub(crate) struct Node {
@@ -207,7 +208,7 @@ pub(crate) struct Settings {
     pub(crate) snapshot_commands: u64,
     pub(crate) kept_entries: u64,
     pub(crate) silent_voter: Duration,
-    /// Bytes of a segment of the log; eight are kept.
+    /// The size of a log segment in bytes. The log keeps eight segments.
     pub(crate) log_segment_bytes: u64,
     pub(crate) clock_interval: Duration,
     pub(crate) prune_interval: Duration,
@@ -240,7 +241,7 @@ pub(crate) fn later() -> Instant {
     Instant::now() + Duration::from_secs(30)
 }
 
-/// Waits for a condition, with a limit.
+/// Waits for a condition, and panics on timeout.
 pub(crate) async fn until<F, Fut>(what: &str, mut condition: F)
 where
     F: FnMut() -> Fut,
@@ -248,7 +249,7 @@ where
 {
     let limit = Instant::now() + Duration::from_secs(60);
     while !condition().await {
-        assert!(Instant::now() < limit, "in vain: {what}");
+        assert!(Instant::now() < limit, "timed out waiting until: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -256,7 +257,9 @@ where
 impl Node {
     async fn start(
         world: &World,
-        (id, raft, boot): (NodeId, RaftId, u64),
+        id: NodeId,
+        raft: RaftId,
+        boot: u64,
         folder: Arc<TempDir>,
         settings: Settings,
     ) -> Self {
@@ -270,13 +273,14 @@ impl Node {
         let fatal = Arc::new(Mutex::new(Vec::new()));
         let told = Arc::clone(&fatal);
         let on_fatal = Arc::new(move |why: &str| {
-            told.lock().unwrap_or_else(PoisonError::into_inner).push(why.to_owned())
+            told.lock().unwrap_or_else(PoisonError::into_inner).push(why.to_owned());
         });
         let clocks = Arc::clone(&world.clocks);
-        let states = Arc::new(Failing { stores: stores(), failed: Arc::clone(&world.failed) });
+        let states =
+            Arc::new(FailingStores { stores: stores(), failed: Arc::clone(&world.failed) });
         let mut options =
             MetadataOptions::new(identity, states, Arc::new(move || clocks.now(id)), on_fatal);
-        // Later the log itself says which replica this node has.
+        // After the first boot, the Raft id is read from the log.
         options.system_raft_id = (boot == 1).then_some(raft);
         options.first_start = boot == 1;
         options.free_space = Arc::new(Space(id, Arc::clone(&world.spaces)));
@@ -291,7 +295,7 @@ impl Node {
         options.silent_voter = settings.silent_voter;
         options.log_segment_bytes = settings.log_segment_bytes;
         options.log_kept_bytes = settings.log_segment_bytes * 8;
-        let peers = Arc::new(From::new(id, Arc::clone(ports)));
+        let peers = Arc::new(LoopbackPeers::new(id, Arc::clone(ports)));
         let metadata = Metadata::start(options, peers).await.expect("the node starts");
         let mut servers = JoinSet::new();
         for caller in (1..=NODES_MAX).map(NodeId).filter(|caller| *caller != id) {
@@ -299,9 +303,10 @@ impl Node {
             let address = listener.local_addr().expect("it is bound");
             servers.spawn(serve(
                 listener,
-                (caller, id),
+                caller,
+                id,
                 metadata.clone(),
-                world.cuts.cut.subscribe(),
+                world.partitions.cut.subscribe(),
             ));
             let endpoint =
                 Endpoint::from_shared(format!("http://{address}")).expect("an address is a URI");
@@ -327,39 +332,40 @@ impl Node {
         assert!(fatal.is_empty(), "node {} failed: {fatal:?}", self.id);
     }
 
-    /// Why this node cannot go on, in its words; forgotten then.
+    /// Takes the fatal errors that this node has reported.
     pub(crate) fn take_fatal(&self) -> Vec<String> {
         std::mem::take(&mut *self.fatal.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Where this node's data are.
+    /// Returns this node's data folder.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Bytes of this node's log.
+    /// Returns the size of this node's log.
     pub(crate) fn log_bytes(&self) -> u64 {
         let files =
             std::fs::read_dir(self.folder.path().join("log")).expect("the log has a folder");
-        // What is set aside for a full disk is no log.
+        // The reserve file is not part of the log.
         let segments = files
             .map(|file| file.expect("it can be read"))
             .filter(|file| file.file_name() != "set-aside");
         segments.map(|file| file.metadata().map_or(0, |metadata| metadata.len())).sum()
     }
 
-    /// This node's replica of a group.
+    /// Returns the status of this node's replica of a group.
     pub(crate) async fn replica(&self, group: GroupId) -> Option<ReplicaStatus> {
         self.metadata.replicas().await.into_iter().find(|replica| replica.group == group.0)
     }
 }
 
-/// Serves one caller until it is aborted, and with it all connections.
+/// Serves one caller. Aborting the task closes all its connections.
 async fn serve(
     listener: TcpListener,
-    (caller, own): (NodeId, NodeId),
+    caller: NodeId,
+    own: NodeId,
     metadata: Metadata,
-    mut cuts: watch::Receiver<BTreeSet<(NodeId, NodeId)>>,
+    mut partitions: watch::Receiver<BTreeSet<(NodeId, NodeId)>>,
 ) {
     let (raft, gateway) = (metadata.raft_service(), metadata.metadata_service());
     let service = service_fn(move |mut request: hyper::Request<Incoming>| {
@@ -377,35 +383,35 @@ async fn serve(
     loop {
         let stream = tokio::select! {
             accepted = listener.accept() => accepted.expect("a listener accepts").0,
-            changed = cuts.changed() => {
+            changed = partitions.changed() => {
                 changed.expect("the world outlives its nodes");
-                if cuts.borrow().contains(&(caller, own)) {
+                if partitions.borrow().contains(&(caller, own)) {
                     connections.shutdown().await;
                 }
                 continue;
             }
         };
-        if cuts.borrow().contains(&(caller, own)) {
+        if partitions.borrow().contains(&(caller, own)) {
             continue;
         }
         let connection = http2::Builder::new(TokioExecutor::new())
             .serve_connection(TokioIo::new(stream), service.clone());
-        // How a connection ends is its caller's concern.
+        // The client handles connection errors.
         connections.spawn(async move { drop(connection.await) });
     }
 }
 
 impl Cluster {
-    /// A cluster of one node.
+    /// Starts a single-node cluster.
     pub(crate) async fn begin(settings: Settings) -> Self {
         let world = World::default();
         let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-        let first = Node::start(&world, (NodeId(1), RaftId(1), 1), folder, settings).await;
+        let first = Node::start(&world, NodeId(1), RaftId(1), 1, folder, settings).await;
         first.metadata.init_cluster(init()).await.expect("an empty node can begin a cluster");
         Self { world, nodes: BTreeMap::from([(NodeId(1), first)]), settings }
     }
 
-    /// A cluster of so many nodes whose groups have grown to their sizes.
+    /// Starts `count` nodes and waits until the groups have reached their full size.
     pub(crate) async fn grown(count: u64, settings: Settings) -> Self {
         let mut cluster = Self::begin(settings).await;
         for _ in 1..count {
@@ -420,7 +426,7 @@ impl Cluster {
         cluster
     }
 
-    /// Waits until the groups have so many voters, as every node with a replica sees it.
+    /// Waits until all replicas of the system and data groups report the given numbers of voters.
     pub(crate) async fn settle(&self, system: usize, data: usize) {
         until("the groups grow", || async {
             for (group, voters) in [(GroupId::SYSTEM, system), (DATA, data)] {
@@ -486,7 +492,7 @@ impl Cluster {
                 .number,
         );
         let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-        let node = Node::start(&self.world, (id, raft, 1), folder, self.settings).await;
+        let node = Node::start(&self.world, id, raft, 1, folder, self.settings).await;
         self.nodes.insert(id, node);
         id
     }
@@ -502,7 +508,9 @@ impl Cluster {
     pub(crate) async fn restart(&mut self, node: Node) {
         let again = Node::start(
             &self.world,
-            (node.id, node.raft, node.boot + 1),
+            node.id,
+            node.raft,
+            node.boot + 1,
             Arc::clone(&node.folder),
             self.settings,
         )
@@ -510,7 +518,7 @@ impl Cluster {
         self.nodes.insert(node.id, again);
     }
 
-    /// The node that leads a group, by its own word.
+    /// Waits for a node that claims to lead the group.
     pub(crate) async fn leader(&self, group: GroupId) -> NodeId {
         let mut leader = None;
         let limit = Instant::now() + Duration::from_secs(30);
@@ -534,7 +542,7 @@ impl Cluster {
     }
 }
 
-/// What a production node opens.
+/// Returns RocksDB stores, as used in production.
 #[cfg(feature = "rocksdb")]
 fn stores() -> Arc<dyn StoreFactory> {
     let options = skep_raft::store::rocksdb::RocksOptions {
@@ -543,13 +551,13 @@ fn stores() -> Arc<dyn StoreFactory> {
         background_threads: 2,
     };
     let shared = skep_raft::store::RocksShared::new(options).expect("there is memory");
-    Arc::new(skep_raft::consensus::rocks::RocksStores::new(shared))
+    Arc::new(skep_raft::consensus::replica::rocks::RocksStores::new(shared))
 }
 
-/// States in memory, where RocksDB is not built.
+/// Returns in-memory stores, for builds without RocksDB.
 #[cfg(not(feature = "rocksdb"))]
 fn stores() -> Arc<dyn StoreFactory> {
-    Arc::new(skep_raft::consensus::memory::MemoryStores)
+    Arc::new(skep_raft::consensus::replica::memory::MemoryStores)
 }
 
 pub(crate) fn now_micros() -> u64 {
@@ -597,7 +605,7 @@ pub(crate) fn init() -> InitCluster {
     }
 }
 
-/// A command that succeeds once: a second application of it would be refused.
+/// Builds a command that would be rejected if it were applied a second time.
 pub(crate) fn create_folder(name: &str, number: u128) -> Command {
     let path = EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name.to_owned()] };
     let create = CreateFolder {
@@ -618,7 +626,7 @@ pub(crate) async fn make_folder(
     node.metadata.propose(DATA, create_folder(name, number), deadline).await
 }
 
-/// Whether a folder is there, by a linearizable read.
+/// Checks with a linearizable read whether a folder exists.
 pub(crate) async fn has_folder(
     node: &Node,
     name: &str,

@@ -1,31 +1,33 @@
-//! Groups that have lost their quorum for ever go on from what is left.
+//! Tests the recovery of groups that have permanently lost their quorum.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use skep_placement::ids::{GroupId, NodeId};
-use skep_raft::consensus::seed;
+use skep_raft::consensus::recovery::seed;
 use skep_raft::options::Peers as _;
 use skep_raft::recovery::{Choice, RecoverError, Survey};
 use skep_raft::wire::raft::v1::raft_client::RaftClient;
 use skep_raft::wire::raft::v1::{Envelope, VoteRequest};
 use tokio::sync::{Mutex, MutexGuard};
 
-use super::harness::{Cluster, DATA, From, Node, Settings, has_folder, later, make_folder, until};
+use super::harness::{
+    Cluster, DATA, LoopbackPeers, Node, Settings, has_folder, later, make_folder, until,
+};
 
-/// Failpoints are the whole process's: one of these tests runs at a time.
+/// Serialises these tests, because failpoints are global to the process.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 
-/// Ends all failpoints when the test ends, however it does.
-struct Alone(#[expect(dead_code, reason = "held to the end")] MutexGuard<'static, ()>);
+/// Holds the test lock and clears all failpoints when dropped, even after a panic.
+struct FailpointGuard(#[expect(dead_code, reason = "held to the end")] MutexGuard<'static, ()>);
 
-impl Alone {
+impl FailpointGuard {
     async fn begin() -> Self {
         Self(ONE_AT_A_TIME.lock().await)
     }
 }
 
-impl Drop for Alone {
+impl Drop for FailpointGuard {
     fn drop(&mut self) {
         for name in skep_raft::consensus::RECOVERY_FAILPOINTS {
             fail::remove(name);
@@ -33,13 +35,13 @@ impl Drop for Alone {
     }
 }
 
-async fn begin(count: u64) -> (Alone, Cluster) {
-    (Alone::begin().await, Cluster::grown(count, Settings::default()).await)
+async fn begin(count: u64) -> (FailpointGuard, Cluster) {
+    (FailpointGuard::begin().await, Cluster::grown(count, Settings::default()).await)
 }
 
 impl Cluster {
     /// Waits until all replicas of a group have all entries.
-    async fn even(&self, group: GroupId) {
+    async fn wait_for_replication(&self, group: GroupId) {
         until("all replicas have everything", || async {
             let mut ends = BTreeSet::new();
             for node in self.nodes.values() {
@@ -60,7 +62,7 @@ impl Cluster {
         killed
     }
 
-    /// The nodes with a voting replica of the datasource's group.
+    /// Returns the nodes with a voting replica of the group.
     async fn voters(&self, group: GroupId) -> BTreeSet<NodeId> {
         let mut found = BTreeSet::new();
         for node in self.nodes.values() {
@@ -75,7 +77,7 @@ impl Cluster {
         found
     }
 
-    /// Waits until exactly these vote, and all see it so.
+    /// Waits until all replicas agree that the group has exactly `count` voters.
     async fn settle_on(&self, group: GroupId, count: usize) {
         until("the group grows again", || async {
             let mut voting = 0;
@@ -96,12 +98,29 @@ impl Cluster {
     }
 }
 
-/// What a node finds of a group that may be recovered.
+/// Surveys a group and asserts that it can be recovered.
 async fn lost(node: &Node, group: GroupId) -> (Survey, Choice) {
     let survey = node.metadata.survey(group).await;
     assert_eq!(survey.refusal(), None, "it may be recovered: {survey:#?}");
     let choice = survey.choice.expect("somebody is left");
     (survey, choice)
+}
+
+/// Waits until the data replica `old_id` of node `id` has been removed.
+async fn wait_for_removal(cluster: &Cluster, id: NodeId, old_id: u64) {
+    until("the old replica is gone", || async {
+        let replica = cluster.node(id.0).replica(DATA).await;
+        replica.is_none_or(|replica| replica.raft_id != old_id)
+            && !cluster
+                .node(id.0)
+                .metadata
+                .survey(DATA)
+                .await
+                .nodes
+                .iter()
+                .any(|node| node.replicas.iter().any(|had| had.raft_id == old_id))
+    })
+    .await;
 }
 
 async fn recover(node: &Node, group: GroupId) {
@@ -112,19 +131,19 @@ async fn recover(node: &Node, group: GroupId) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_datasource_goes_on_from_the_only_replica_left() {
-    let (_alone, mut cluster) = begin(5).await;
+async fn a_datasource_recovers_from_its_last_replica() {
+    let (_guard, mut cluster) = begin(5).await;
     for number in 0..50 {
         make_folder(cluster.node(1), &format!("f{number}"), number, later()).await.unwrap();
     }
-    cluster.even(DATA).await;
+    cluster.wait_for_replication(DATA).await;
     let voters: Vec<NodeId> = cluster.voters(DATA).await.into_iter().collect();
     let survivor = voters[0];
     let old = cluster.node(survivor.0).replica(DATA).await.unwrap();
     let survey = cluster.node(1).metadata.survey(DATA).await;
     assert!(
         survey.refusal().unwrap().contains("has a quorum"),
-        "a group that is well is not recovered: {survey:#?}"
+        "a group that is healthy is not recovered: {survey:#?}"
     );
     let refused = cluster.node(1).metadata.recover(DATA, survey.choice.unwrap()).await;
     assert!(matches!(refused, Err(RecoverError::Refused(_))), "{refused:?}");
@@ -148,16 +167,16 @@ async fn a_datasource_goes_on_from_the_only_replica_left() {
             "what the survivor had is there"
         );
     }
-    make_folder(cluster.node(asked.0), "after", 100, later()).await.expect("and it goes on");
+    make_folder(cluster.node(asked.0), "after", 100, later()).await.expect("writes succeed again");
     cluster.settle_on(DATA, 3).await;
     let now = cluster.node(survivor.0).replica(DATA).await.unwrap();
     assert!(now.generation > old.generation, "of a higher generation");
-    // An old member that comes back is refused and has no place any more.
+    // A returning member of the old generation is rejected, and its replica is removed.
     let back = dead.remove(0);
     let id = back.id;
     let old_id = old.nodes.iter().find(|member| member.node == id.0).unwrap().raft_id;
     cluster.restart(back).await;
-    let channel = From::new(id, cluster.world.ports.clone()).channel(survivor).unwrap();
+    let channel = LoopbackPeers::new(id, cluster.world.ports.clone()).channel(survivor).unwrap();
     let envelope = Envelope {
         cluster: super::harness::CLUSTER.0.to_vec().into(),
         group: DATA.0,
@@ -170,19 +189,7 @@ async fn a_datasource_goes_on_from_the_only_replica_left() {
     let request = VoteRequest { envelope: Some(envelope), ..VoteRequest::default() };
     let status = RaftClient::new(channel).vote(request).await.unwrap_err();
     assert!(status.message().contains("another generation"), "{status}");
-    until("the old replica is gone", || async {
-        let replica = cluster.node(id.0).replica(DATA).await;
-        replica.is_none_or(|replica| replica.raft_id != old_id)
-            && !cluster
-                .node(id.0)
-                .metadata
-                .survey(DATA)
-                .await
-                .nodes
-                .iter()
-                .any(|node| node.replicas.iter().any(|had| had.raft_id == old_id))
-    })
-    .await;
+    wait_for_removal(&cluster, id, old_id).await;
     assert!(
         has_folder(cluster.node(id.0), "after", later()).await.unwrap(),
         "it reads what the group wrote without it"
@@ -191,18 +198,18 @@ async fn a_datasource_goes_on_from_the_only_replica_left() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cluster_goes_on_from_its_only_node() {
-    let (_alone, mut cluster) = begin(3).await;
+async fn a_cluster_recovers_from_its_last_node() {
+    let (_guard, mut cluster) = begin(3).await;
     for number in 0..50 {
         make_folder(cluster.node(1), &format!("f{number}"), number, later()).await.unwrap();
     }
-    // The second datasource's group too: with its only voter on node 1 it would keep its quorum.
+    // Wait for the second datasource too. With its only voter on node 1, it would keep its quorum.
     cluster.settle_on(GroupId(2), 3).await;
     for group in [GroupId::SYSTEM, DATA, GroupId(2)] {
-        cluster.even(group).await;
+        cluster.wait_for_replication(group).await;
     }
     let refused = cluster.node(2).metadata.survey(GroupId::SYSTEM).await.refusal();
-    assert!(refused.unwrap().contains("has a quorum"), "a cluster that is well");
+    assert!(refused.unwrap().contains("has a quorum"), "a cluster that is healthy");
     let mut dead = cluster.kill_all([NodeId(2), NodeId(3)]).await;
     let data = lost(cluster.node(1), DATA).await.1;
     let refused = cluster.node(1).metadata.recover(DATA, data).await;
@@ -220,14 +227,14 @@ async fn a_cluster_goes_on_from_its_only_node() {
     }
     assert!(
         has_folder(cluster.node(1), "f49", later()).await.unwrap(),
-        "what was acknowledged is there"
+        "acknowledged writes survive"
     );
-    make_folder(cluster.node(1), "after", 100, later()).await.expect("and it goes on");
-    // Of what was made nothing is lost by a restart.
+    make_folder(cluster.node(1), "after", 100, later()).await.expect("writes succeed again");
+    // The recovered state survives a restart.
     let alone = cluster.kill(NodeId(1)).await;
     cluster.restart(alone).await;
     assert!(has_folder(cluster.node(1), "after", later()).await.unwrap(), "also after a restart");
-    // An old member comes back with its older generation and gets a new place.
+    // A member of the old generation returns and gets a new replica.
     let old = dead.remove(0);
     cluster.restart(old).await;
     cluster.settle_on(GroupId::SYSTEM, 2).await;
@@ -258,9 +265,9 @@ async fn a_cluster_goes_on_from_its_only_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_two_survivors_the_one_that_has_more_goes_on() {
-    let (_alone, mut cluster) = begin(5).await;
-    cluster.even(GroupId::SYSTEM).await;
+async fn recovery_chooses_the_survivor_with_the_longer_log() {
+    let (_guard, mut cluster) = begin(5).await;
+    cluster.wait_for_replication(GroupId::SYSTEM).await;
     let late = cluster.kill(NodeId(1)).await;
     let id =
         cluster.node(2).metadata.propose(GroupId::SYSTEM, token(7), later()).await.unwrap().index;
@@ -274,7 +281,7 @@ async fn of_two_survivors_the_one_that_has_more_goes_on() {
     let (survey, choice) = lost(asked, GroupId::SYSTEM).await;
     assert_eq!(choice.node, 5, "it has an entry more: {survey:#?}");
     recover(asked, GroupId::SYSTEM).await;
-    let view = asked.metadata.system(later()).await.expect("the cluster is well");
+    let view = asked.metadata.system(later()).await.expect("the cluster is healthy");
     assert_eq!(
         view.join_token(&[7; 32]).unwrap().map(|token| token.used_by),
         Some(0),
@@ -291,15 +298,15 @@ async fn of_two_survivors_the_one_that_has_more_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_recovery_that_ends_at_any_step_is_finished_by_the_next_run() {
+async fn an_interrupted_recovery_resumes_from_any_step() {
     if !fail::has_failpoints() {
         return;
     }
     for point in seed::FAILPOINTS {
-        let (_alone, mut cluster) = begin(3).await;
+        let (_guard, mut cluster) = begin(3).await;
         make_folder(cluster.node(1), "before", 1, later()).await.unwrap();
-        cluster.even(DATA).await;
-        cluster.even(GroupId::SYSTEM).await;
+        cluster.wait_for_replication(DATA).await;
+        cluster.wait_for_replication(GroupId::SYSTEM).await;
         drop(cluster.kill_all([NodeId(2), NodeId(3)]).await);
         for group in [GroupId::SYSTEM, DATA] {
             fail::cfg(*point, "return").unwrap();
@@ -309,40 +316,40 @@ async fn a_recovery_that_ends_at_any_step_is_finished_by_the_next_run() {
                 cluster.node(1).metadata.recover(group, choice),
             )
             .await;
-            // A datasource's placement that has voted is started by the next look at what is placed here.
+            // Once a datasource replica has saved its vote, the next placement check starts it.
             let goes_on = group == DATA && *point == "recovery-before-start";
             assert!(
                 goes_on || !matches!(cut, Ok(Ok(_))),
-                "{point}: it does not come so far: {cut:?}"
+                "{point}: the recovery must be interrupted: {cut:?}"
             );
             let node = cluster.kill(NodeId(1)).await;
             fail::remove(point);
             cluster.restart(node).await;
-            // Nothing was done, or it goes on by itself.
+            // Either the recovery had no effect and must be repeated, or it resumes automatically.
             if cluster.node(1).metadata.survey(group).await.refusal().is_none() {
                 recover(cluster.node(1), group).await;
             }
-            until("the group is well", || async {
+            until("the group is healthy", || async {
                 cluster.node(1).metadata.is_leader(group).await
             })
             .await;
         }
         assert!(
             has_folder(cluster.node(1), "before", later()).await.unwrap(),
-            "{point}: what was acknowledged is there"
+            "{point}: acknowledged writes survive"
         );
-        make_folder(cluster.node(1), "after", 2, later()).await.expect("and it goes on");
+        make_folder(cluster.node(1), "after", 2, later()).await.expect("writes succeed again");
         cluster.close().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_was_told_of_a_new_generation_remembers_it() {
+async fn an_adopted_generation_survives_a_restart() {
     if !fail::has_failpoints() {
         return;
     }
-    let (_alone, mut cluster) = begin(3).await;
-    cluster.even(GroupId::SYSTEM).await;
+    let (_guard, mut cluster) = begin(3).await;
+    cluster.wait_for_replication(GroupId::SYSTEM).await;
     let mut dead = cluster.kill_all([NodeId(2), NodeId(3)]).await;
     recover(cluster.node(1), GroupId::SYSTEM).await;
     let generation = cluster.node(1).metadata.survey(GroupId::SYSTEM).await.generation;
@@ -365,10 +372,10 @@ async fn who_was_told_of_a_new_generation_remembers_it() {
     cluster.close().await;
 }
 
-fn token(byte: u8) -> skep_raft::wire::meta::v1::Command {
-    let put = skep_raft::wire::meta::v1::PutJoinToken {
+fn token(byte: u8) -> skep_metadata::wire::meta::v1::Command {
+    let put = skep_metadata::wire::meta::v1::PutJoinToken {
         hash: vec![byte; 32].into(),
         lifetime_seconds: 600,
     };
-    super::harness::cluster(skep_raft::wire::meta::v1::cluster_command::What::PutJoinToken(put))
+    super::harness::cluster(skep_metadata::wire::meta::v1::cluster_command::What::PutJoinToken(put))
 }

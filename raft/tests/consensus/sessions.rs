@@ -1,15 +1,16 @@
-//! A session that the group closed under a live node: its next command is *unknown*, never retried by us, and the one after works.
+//! Tests closing the session of a live node. Its next command has an *unknown* outcome and is not
+//! retried, and the command after that succeeds.
 
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1::{CloseSessions, Command, command};
 use skep_placement::ids::NodeId;
 use skep_raft::errors::ProposeError;
-use skep_raft::wire::meta::v1::{CloseSessions, Command, command};
 use tokio::time::Instant;
 
 use super::harness::{Cluster, DATA, Settings, has_folder, later, make_folder, until};
 
-/// Sessions are closed that were not used for so long.
+/// The idle time after which sessions are closed.
 const UNUSED_SECONDS: u64 = 1;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -36,7 +37,7 @@ async fn a_session_closed_under_a_live_node_makes_one_command_unknown() {
     let unknown = make_folder(node(idle), "unknown", 2, later()).await;
     assert!(
         matches!(unknown, Err(ProposeError::Unknown { .. })),
-        "who hears of it cannot know: {unknown:?}"
+        "the outcome must be unknown: {unknown:?}"
     );
     make_folder(node(idle), "after", 3, later()).await.expect("the next one opens another session");
     assert!(has_folder(node(closing), "after", later()).await.unwrap(), "it is there");

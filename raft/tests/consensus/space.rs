@@ -1,11 +1,11 @@
-//! Data folders that are nearly full: who leads by them, and what goes on.
+//! Tests leadership and permitted commands when data folders are nearly full.
 
 use bytes::Bytes;
-use skep_placement::ids::GroupId;
-use skep_raft::errors::ProposeError;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::wire::meta::v1::{
     Command, DeleteEntry, EntryPath, TreeCommand, command, tree_command,
 };
+use skep_placement::ids::GroupId;
+use skep_raft::errors::ProposeError;
 
 use super::harness::{Cluster, DATA, Settings, has_folder, later, make_folder, soon, until};
 
@@ -26,12 +26,12 @@ async fn a_leader_without_room_hands_over() {
     }
     make_folder(cluster.node(full.0), "after", 1, later())
         .await
-        .expect("writing goes on, also through the full node");
+        .expect("writes succeed, even through the full node");
     cluster.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn where_nobody_has_room_only_deleting_goes_on() {
+async fn only_deletions_succeed_when_all_nodes_are_full() {
     let cluster = Cluster::grown(3, Settings::default()).await;
     make_folder(cluster.node(1), "old", 1, later()).await.unwrap();
     for node in cluster.nodes.values() {
@@ -44,7 +44,12 @@ async fn where_nobody_has_room_only_deleting_goes_on() {
         async move { make_folder(node, &name, number, soon()).await == Err(ProposeError::NoSpace) }
     })
     .await;
-    cluster.node(2).metadata.propose(DATA, delete("old"), later()).await.expect("deleting goes on");
+    cluster
+        .node(2)
+        .metadata
+        .propose(DATA, delete("old"), later())
+        .await
+        .expect("deleting succeeds");
     assert!(!has_folder(cluster.node(3), "old", later()).await.unwrap(), "and is done");
     cluster.close().await;
 }

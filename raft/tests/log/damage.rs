@@ -1,11 +1,13 @@
-//! Damage at every byte: refused, or without effect, or the newest batch alone is gone; never anything acknowledged before it.
+//! Corrupts every byte of a log in turn. Recovery must fail, be unaffected, or lose only the newest
+//! batch. It must never silently lose an earlier one.
 
 use skep_raft::log::LogError;
 use skep_raft::log::testing::SimFiles;
 
 use crate::rig::{State, entry, group, ignore, open, position, state_of, vote};
 
-/// A small log of two segments with every kind of record. Returns the files, the state without the newest batch, and the whole state.
+/// Builds a log of two segments with every kind of record. Returns the files, the state without the
+/// newest batch, and the full state.
 fn small_log(settled: bool) -> (SimFiles, State, State) {
     let files = SimFiles::new(512);
     let mut log = open(&files).expect("it opens");
@@ -13,22 +15,22 @@ fn small_log(settled: bool) -> (SimFiles, State, State) {
     one.submit_vote(vote(1), ignore()).expect("it is running");
     log.step().expect("it is written");
     one.submit_append((1..=3).map(|index| entry(1, index, 200)).collect(), ignore())
-        .expect("it follows");
+        .expect("the append is valid");
     log.step().expect("it is written");
-    one.submit_append(vec![entry(1, 4, 200)], ignore()).expect("it follows");
+    one.submit_append(vec![entry(1, 4, 200)], ignore()).expect("the append is valid");
     log.step().expect("it is written");
     drop(log);
     let files = files.crash();
     let mut log = open(&files).expect("it opens");
     let one = group(&log.log);
     one.submit_truncate(4, ignore()).expect("it is running");
-    one.submit_append(vec![entry(2, 4, 50)], ignore()).expect("it follows");
+    one.submit_append(vec![entry(2, 4, 50)], ignore()).expect("the append is valid");
     one.note_committed(position(1, 3)).expect("it is running");
     log.step().expect("it is written");
     one.submit_purge(position(1, 1), ignore()).expect("it is running");
     log.step().expect("it is written");
     let mut before = state_of(&log.log);
-    one.submit_append(vec![entry(2, 5, 600)], ignore()).expect("it follows");
+    one.submit_append(vec![entry(2, 5, 600)], ignore()).expect("the append is valid");
     log.step().expect("it is written");
     let whole = state_of(&log.log);
     if settled {
@@ -38,7 +40,7 @@ fn small_log(settled: bool) -> (SimFiles, State, State) {
     (files.crash(), before, whole)
 }
 
-/// Where each batch lies: (start, end without padding, which copy).
+/// Returns (start, end without padding, copy) for each batch.
 fn batches(bytes: &[u8]) -> Vec<(usize, usize, u8)> {
     let starts = (0..bytes.len()).step_by(512).filter(|at| bytes[*at..].starts_with(b"SKBA"));
     starts
@@ -53,7 +55,7 @@ fn batches(bytes: &[u8]) -> Vec<(usize, usize, u8)> {
         .collect()
 }
 
-/// What a start says of a flipped byte, by the design.
+/// The expected result of recovery after a bit flip.
 #[derive(Debug, PartialEq, Eq)]
 enum Expected {
     Refused,
@@ -160,14 +162,14 @@ fn an_older_segment_that_is_cut_is_refused() {
         torn.overwrite(name, bytes[..length].to_vec());
         match open(&torn) {
             Err(LogError::Damaged { .. }) => {
-                assert!(length < repeated, "cut to {length}: what counts is whole")
+                assert!(length < repeated, "cut to {length}: all required batches are intact");
             }
             Ok(log) => {
                 let proven = batches(bytes)
                     .iter()
                     .filter(|(start, _, _)| *start < repeated)
                     .all(|(_, end, copy)| *end <= length || *copy == 2);
-                assert!(proven, "cut to {length}: something that counts is missing");
+                assert!(proven, "cut to {length}: a required batch is missing");
                 assert_eq!(state_of(&log.log), whole, "cut to {length}");
             }
             Err(error) => panic!("cut to {length}: {error}"),
@@ -180,7 +182,7 @@ fn a_missing_segment_is_refused() {
     let (files, _, _) = small_log(true);
     drop(open(&files).expect("it opens"));
     let names: Vec<String> = files.contents().into_keys().collect();
-    assert_eq!(names.len(), 3, "one segment a start");
+    assert_eq!(names.len(), 3, "one segment per startup");
     let gap = files.fork();
     gap.erase(&names[1]);
     assert!(matches!(open(&gap), Err(LogError::Damaged { .. })), "the middle one");
@@ -192,7 +194,7 @@ fn a_damaged_entry_is_refused_when_it_is_read() {
     let mut log = open(&files).expect("it opens");
     let one = group(&log.log);
     one.submit_append((1..=4).map(|index| entry(1, index, 1000)).collect(), ignore())
-        .expect("it follows");
+        .expect("the append is valid");
     log.step().expect("it is written");
     let contents = files.contents();
     let (name, bytes) = contents.last_key_value().expect("there is a segment");

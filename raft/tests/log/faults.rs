@@ -1,4 +1,4 @@
-//! Each correction that model checking made to the first rules, as a test of its own.
+//! One regression test for each flaw that model checking found in the log's design.
 
 use std::sync::Arc;
 
@@ -9,14 +9,16 @@ use crate::rig::{Answers, entry, group, ignore, only, open, options, position, v
 
 const OLD: u32 = 0;
 
-/// A log with entries 1 and 2, each in a batch of its own, and entry 3 asked for.
+/// Opens a log with entries 1 and 2 written in separate batches and entry 3 queued.
 fn with_three_entries(files: &SimFiles) -> SteppedLog {
     let mut log = open(files).expect("it opens");
     for index in 1..=2 {
-        group(&log.log).submit_append(vec![entry(1, index, 100)], ignore()).expect("it follows");
+        group(&log.log)
+            .submit_append(vec![entry(1, index, 100)], ignore())
+            .expect("the append is valid");
         log.step().expect("it is written");
     }
-    group(&log.log).submit_append(vec![entry(1, 3, 700)], ignore()).expect("it follows");
+    group(&log.log).submit_append(vec![entry(1, 3, 700)], ignore()).expect("the append is valid");
     log
 }
 
@@ -24,13 +26,13 @@ fn with_three_entries(files: &SimFiles) -> SteppedLog {
 fn a_tail_that_was_never_synced_is_synced_before_it_is_relied_on() {
     let files = SimFiles::new(512);
     let mut log = with_three_entries(&files);
-    // The process ends between write and sync.
+    // Crash between the write and the sync.
     files.set_faults(Faults { crash_in: Some(1), ..Faults::default() });
     log.step().expect_err("the process has ended");
     let files = files.crash();
     let log = open(&files).expect("it opens");
     assert_eq!(only(&log.log).entries.len(), 3, "the page cache has the third entry");
-    // Whoever saw it relied on it; now the power fails and nothing unsynced survives.
+    // Raft may now rely on the entry. Cut the power and lose everything unsynced.
     let files = files.power_cut(&mut |_choices| OLD);
     let log = open(&files).expect("it opens");
     assert_eq!(only(&log.log).entries.len(), 3, "the start made it durable");
@@ -47,12 +49,13 @@ fn a_batch_whose_sync_failed_is_written_again_at_the_start() {
     assert_eq!(only(&log.log).entries.len(), 3, "the page cache has it, and takes it for clean");
     let files = files.power_cut(&mut |_choices| OLD);
     let log = open(&files).expect("it opens");
-    assert_eq!(only(&log.log).entries.len(), 3, "it lies in the new segment");
+    assert_eq!(only(&log.log).entries.len(), 3, "it is in the new segment");
 }
 
-/// Opens after a crash before each change that a start makes and a power cut with each single kind of loss.
+/// Cuts the power before each file operation of startup, with each kind of loss, and reopens the
+/// log.
 #[test]
-fn a_start_may_be_cut_off_anywhere() {
+fn startup_survives_a_power_cut_at_any_point() {
     let files = SimFiles::new(512);
     drop(with_three_entries(&files));
     let before = files.crash();
@@ -72,7 +75,7 @@ fn a_start_may_be_cut_off_anywhere() {
 }
 
 #[test]
-fn a_segment_may_be_cut_off_anywhere_while_it_is_made() {
+fn segment_creation_survives_a_power_cut_at_any_point() {
     let small = || {
         let mut options: LogOptions = options();
         options.segment_bytes_max = 4096;
@@ -100,7 +103,7 @@ fn a_segment_may_be_cut_off_anywhere_while_it_is_made() {
             let there = only(&log.log).entries.len();
             assert!(
                 there >= answers.acknowledged().len(),
-                "crash {crash_in}, choice {choice}: what was acknowledged is there"
+                "crash {crash_in}, choice {choice}: acknowledged writes survive"
             );
         }
     }
@@ -123,7 +126,7 @@ fn a_torn_batch_leaves_the_one_before_it_whole() {
     }
 }
 
-/// Flips a byte in the first or second writing of the newest batch.
+/// Flips a bit in the given copy of the newest batch.
 fn flip_newest(files: &SimFiles, copy: u8) {
     let contents = files.contents();
     let (name, mut bytes) = contents
@@ -191,12 +194,12 @@ fn nothing_is_acknowledged_after_a_failure() {
             .submit_append(vec![entry(1, 2, 10)], answers.done(2))
             .expect_err("the log has stopped");
         assert!(matches!(error, LogError::Stopped { .. }), "{error}");
-        log.step().expect_err("for ever");
-        log.settle().expect_err("for ever");
+        log.step().expect_err("the failure is permanent");
+        log.settle().expect_err("the failure is permanent");
         assert_eq!(
             (answers.acknowledged(), answers.refused()),
             (vec![], vec![1]),
-            "the one that waited was told"
+            "the pending request failed"
         );
     }
 }
@@ -223,18 +226,20 @@ fn a_full_disk_takes_entries_as_long_as_space_is_set_aside() {
     files.set_faults(Faults { full_times: 2, set_aside: 1, ..Faults::default() });
     group(&log.log).submit_append(vec![entry(1, 1, 10)], answers.done(2)).expect("it is running");
     log.step().expect_err("nothing is left to give up");
-    assert_eq!(answers.refused(), [2], "whoever waited is told");
+    assert_eq!(answers.refused(), [2], "the pending request failed");
 }
 
 #[test]
-fn segments_go_oldest_first_once_no_group_needs_them() {
+fn unneeded_segments_are_deleted_oldest_first() {
     let files = SimFiles::new(512);
     let mut options = options();
     options.kept_bytes_max = 64 * 1024;
     let mut log = SteppedLog::open(options, Arc::new(files.clone())).expect("it opens");
     let pressure = log.log.pressure();
     for index in 1..=60 {
-        group(&log.log).submit_append(vec![entry(1, index, 1000)], ignore()).expect("it follows");
+        group(&log.log)
+            .submit_append(vec![entry(1, index, 1000)], ignore())
+            .expect("the append is valid");
         log.step().expect("it is written");
     }
     assert_eq!(log.log.pinning_groups(), vec![group(&log.log).key()], "it must snapshot");

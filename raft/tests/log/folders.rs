@@ -1,4 +1,4 @@
-//! Real folders and the real writer thread.
+//! Tests with real folders and the real writer thread.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use crate::rig::{
 };
 
 fn disk(folder: &tempfile::TempDir) -> Arc<dyn LogFiles> {
-    Arc::new(DiskFiles::open(folder.path()).expect("a folder can be made"))
+    Arc::new(DiskFiles::open(folder.path()).expect("a folder can be created"))
 }
 
 fn open(folder: &tempfile::TempDir) -> Result<Log, LogError> {
@@ -31,7 +31,7 @@ fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
 
 #[test]
 fn many_groups_write_at_once_and_all_is_there_after_a_restart() {
-    let folder = tempfile::tempdir().expect("a folder can be made");
+    let folder = tempfile::tempdir().expect("a folder can be created");
     let log = open(&folder).expect("it opens");
     let acknowledged = Arc::new(AtomicU64::new(0));
     std::thread::scope(|scope| {
@@ -47,7 +47,9 @@ fn many_groups_write_at_once_and_all_is_there_after_a_restart() {
                         result.expect("the disk is good");
                         acknowledged.fetch_add(1, Ordering::SeqCst);
                     });
-                    group.submit_append(vec![entry(number, index, 300)], done).expect("it follows");
+                    group
+                        .submit_append(vec![entry(number, index, 300)], done)
+                        .expect("the append is valid");
                 }
             });
         }
@@ -63,11 +65,11 @@ fn many_groups_write_at_once_and_all_is_there_after_a_restart() {
 }
 
 #[test]
-fn what_waits_at_the_end_is_written_before_the_log_closes() {
-    let folder = tempfile::tempdir().expect("a folder can be made");
+fn closing_flushes_queued_requests() {
+    let folder = tempfile::tempdir().expect("a folder can be created");
     let log = open(&folder).expect("it opens");
     let answers = Answers::default();
-    group(&log).submit_append(vec![entry(1, 1, 10)], answers.done(1)).expect("it follows");
+    group(&log).submit_append(vec![entry(1, 1, 10)], answers.done(1)).expect("the append is valid");
     group(&log).note_committed(position(1, 1)).expect("it is running");
     drop(log);
     assert_eq!(answers.acknowledged(), vec![1], "it was acknowledged");
@@ -81,29 +83,29 @@ fn what_waits_at_the_end_is_written_before_the_log_closes() {
 
 #[test]
 fn a_folder_is_used_by_one_process_and_one_node_of_one_cluster() {
-    let folder = tempfile::tempdir().expect("a folder can be made");
+    let folder = tempfile::tempdir().expect("a folder can be created");
     let log = open(&folder).expect("it opens");
     assert!(matches!(open(&folder), Err(LogError::Locked { .. })), "a second process");
     log.close();
     let other = |change: fn(&mut LogOptions)| {
         let mut options = options();
         change(&mut options);
-        Log::open(options, disk(&folder)).expect_err("it is another's")
+        Log::open(options, disk(&folder)).expect_err("the owner differs")
     };
     let error = other(|options| options.cluster = ClusterId([8; 16]));
     assert!(matches!(error, LogError::WrongCluster { .. }), "{error}");
     let error = other(|options| options.node = NodeId(4));
     assert!(matches!(error, LogError::WrongNode { .. }), "{error}");
-    let empty = tempfile::tempdir().expect("a folder can be made");
+    let empty = tempfile::tempdir().expect("a folder can be created");
     let mut options = options();
     options.allow_empty = false;
     let error = Log::open(options, disk(&empty)).expect_err("it must not be empty");
     assert!(matches!(error, LogError::Missing { .. }), "{error}");
-    open(&folder).expect("the right one may");
+    open(&folder).expect("the owner can open it");
 }
 
 #[test]
-fn a_version_of_the_future_is_refused_as_such() {
+fn a_newer_format_version_is_reported() {
     let files = SimFiles::new(512);
     drop(Log::open(options(), Arc::new(files.clone())).expect("it opens"));
     let contents = files.contents();
@@ -121,10 +123,10 @@ fn a_version_of_the_future_is_refused_as_such() {
 
 #[test]
 fn a_group_that_comes_back_starts_empty() {
-    let folder = tempfile::tempdir().expect("a folder can be made");
+    let folder = tempfile::tempdir().expect("a folder can be created");
     let log = open(&folder).expect("it opens");
     let old = group(&log);
-    old.submit_append(vec![entry(1, 1, 10)], ignore()).expect("it follows");
+    old.submit_append(vec![entry(1, 1, 10)], ignore()).expect("the append is valid");
     let answers = Answers::default();
     log.remove(GROUP, RAFT, answers.done(1)).expect("it is there");
     assert!(matches!(old.vote(), Err(LogError::Removed { .. })), "its handles know");
@@ -151,7 +153,7 @@ fn a_reader_stops_at_its_bound_but_returns_one_entry_at_least() {
     let one = group(&log);
     let answers = Answers::default();
     one.submit_append((1..=10).map(|index| entry(1, index, 1000)).collect(), answers.done(1))
-        .expect("it follows");
+        .expect("the append is valid");
     assert_eq!(only(&log).entries.len(), 10, "they can be read at once");
     wait_for("them", || answers.acknowledged() == vec![1]);
     assert_eq!(one.read(1..11, 3500).expect("it can be read").len(), 3, "three fit");
@@ -166,7 +168,7 @@ fn a_reader_stops_at_its_bound_but_returns_one_entry_at_least() {
 }
 
 #[test]
-fn the_hook_hears_of_a_failure_before_anybody_else() {
+fn the_fatal_hook_runs_before_any_callback() {
     let files = SimFiles::new(512);
     let heard = Answers::default();
     let mut options = options();
@@ -182,6 +184,6 @@ fn the_hook_hears_of_a_failure_before_anybody_else() {
     assert_eq!(
         (heard.acknowledged(), heard.refused()),
         (vec![0], vec![1]),
-        "the hook, then the one who waited"
+        "the hook runs before the callback"
     );
 }

@@ -1,4 +1,4 @@
-//! The segment log from outside: openraft's own suite, real folders, and every way a disk can fail.
+//! Black-box tests of the segment log: openraft's storage suite, real folders and disk faults.
 
 mod damage;
 mod faults;

@@ -1,5 +1,5 @@
-//! Random work, crashes, power cuts and failing disks: what was acknowledged is there afterwards, what is there is a prefix of what was asked, and
-//! nothing is refused, because nothing was damaged.
+//! Runs random requests with crashes, power cuts and I/O errors. Nothing is corrupted, so recovery
+//! must succeed and yield a prefix of the requests that includes all acknowledged ones.
 
 use proptest::prelude::*;
 use skep_placement::ids::{GroupId, RaftId};
@@ -8,7 +8,7 @@ use skep_raft::log::{GroupKey, LogPosition};
 
 use crate::rig::{Answers, GroupState, Random, State, entry, open, position, state_of, vote};
 
-/// One run.
+/// One randomised run: the log and its model.
 struct Run {
     random: Random,
     files: SimFiles,
@@ -62,7 +62,7 @@ impl Run {
                 _ => {
                     let newest = self.states.last().cloned().unwrap_or_default();
                     if state_of(&self.log.log) != newest {
-                        return Err("memory differs from what was asked".into());
+                        return Err("the in-memory state differs from the model".into());
                     }
                     true
                 }
@@ -84,7 +84,7 @@ impl Run {
         });
     }
 
-    /// Asks for one random change of one group.
+    /// Submits a random change to one group.
     fn request(&mut self) {
         let at = usize::try_from(self.random.below(3)).expect("it is small");
         let key = self.keys[at];
@@ -105,15 +105,12 @@ impl Run {
                 let count = u64::from(self.random.below(5));
                 let entries: Vec<_> = (first..first + count)
                     .map(|index| {
-                        entry(
-                            term,
-                            index,
-                            usize::try_from(self.random.below(1500)).expect("it is small"),
-                        )
+                        let length = usize::try_from(self.random.below(1500)).expect("it is small");
+                        entry(term, index, length)
                     })
                     .collect();
                 state.entries.extend(entries.iter().cloned());
-                group.submit_append(entries, done).expect("it follows");
+                group.submit_append(entries, done).expect("the append is valid");
             }
             12..14 => {
                 let committed =
@@ -160,7 +157,7 @@ impl Run {
         self.states.push(states);
     }
 
-    /// Ends the process or cuts the power until a start succeeds, and looks what is there then.
+    /// Crashes or cuts the power until a startup succeeds, then checks the recovered state.
     fn restart(&mut self) -> Result<(), String> {
         let acknowledged = self.answers.acknowledged();
         if !acknowledged.is_sorted() {
@@ -192,7 +189,7 @@ impl Run {
         }
         let found = state_of(&self.log.log);
         let Some(prefix) = self.states.iter().rposition(|state| *state == found) else {
-            return Err("what is there is no prefix of what was asked".into());
+            return Err("the recovered state is not a prefix of the requests".into());
         };
         if prefix < acknowledged {
             return Err(format!(
@@ -226,7 +223,7 @@ impl Run {
         }
         self.committed = kept;
         for at in 0..self.keys.len() {
-            // A removal that was lost brings the old replica back; it is used on.
+            // If a removal was lost, the old replica reappears. Keep using it.
             let group = self.keys[at].group;
             if let Some(key) = found.keys().rfind(|key| key.group == group) {
                 self.keys[at] = *key;
@@ -237,10 +234,14 @@ impl Run {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 1000,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
-    fn what_was_acknowledged_is_there(seed: u64) {
+    fn acknowledged_writes_survive(seed: u64) {
         let result = Run::new(seed, false).work(250);
         prop_assert!(result.is_ok(), "{:?}", result);
     }

@@ -1,4 +1,4 @@
-//! What the tests of the log share: options, repeatable chance, and a log's state as plain values.
+//! Shared fixtures of the log tests: options, seeded randomness, and a log's state as plain values.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use skep_placement::ids::{ClusterId, GroupId, NodeId, RaftId};
 use skep_raft::log::testing::{SimFiles, SteppedLog};
 use skep_raft::log::{
-    Done, GroupKey, GroupLog, Log, LogEntry, LogError, LogOptions, LogPosition, StoredVote,
+    GroupKey, GroupLog, Log, LogEntry, LogError, LogOptions, LogPosition, OnDurable, StoredVote,
 };
 
 pub(crate) const CLUSTER: ClusterId = ClusterId([7; 16]);
@@ -16,11 +16,11 @@ pub(crate) const NODE: NodeId = NodeId(3);
 pub(crate) const GROUP: GroupId = GroupId(1);
 pub(crate) const RAFT: RaftId = RaftId(11);
 
-/// Repeatable chance.
+/// A deterministic pseudo-random generator.
 pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    /// A number below `bound`.
+    /// Returns a number below `bound`.
     pub(crate) fn below(&mut self, bound: u32) -> u32 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
@@ -30,7 +30,7 @@ impl Random {
     }
 }
 
-/// Options for small segments; a failure is expected to reach the callers, so the hook does nothing.
+/// Returns options with small segments. The fatal hook does nothing, so failures reach the callers.
 pub(crate) fn options() -> LogOptions {
     static SALT: AtomicU32 = AtomicU32::new(1);
     let salt = || SALT.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9E37_79B9);
@@ -58,23 +58,23 @@ pub(crate) fn vote(term: u64) -> StoredVote {
     StoredVote { term, leader: RAFT.0, committed: false }
 }
 
-/// How requests ended, in the order they did.
+/// The results of requests, in completion order.
 #[derive(Clone, Default)]
 pub(crate) struct Answers(Arc<Mutex<Vec<(usize, bool)>>>);
 
 impl Answers {
-    pub(crate) fn done(&self, number: usize) -> Done {
+    pub(crate) fn done(&self, number: usize) -> OnDurable {
         let answers = self.clone();
         Box::new(move |result| {
-            answers.0.lock().expect("nobody panics here").push((number, result.is_ok()))
+            answers.0.lock().expect("the lock is not poisoned").push((number, result.is_ok()));
         })
     }
 
-    /// Numbers of the requests acknowledged.
+    /// Returns the numbers of the acknowledged requests.
     pub(crate) fn acknowledged(&self) -> Vec<usize> {
         self.0
             .lock()
-            .expect("nobody panics here")
+            .expect("the lock is not poisoned")
             .iter()
             .filter(|(_, ok)| *ok)
             .map(|(number, _)| *number)
@@ -84,7 +84,7 @@ impl Answers {
     pub(crate) fn refused(&self) -> Vec<usize> {
         self.0
             .lock()
-            .expect("nobody panics here")
+            .expect("the lock is not poisoned")
             .iter()
             .filter(|(_, ok)| !*ok)
             .map(|(number, _)| *number)
@@ -92,8 +92,8 @@ impl Answers {
     }
 }
 
-/// A callback that nobody needs.
-pub(crate) fn ignore() -> Done {
+/// Returns a callback that does nothing.
+pub(crate) fn ignore() -> OnDurable {
     Box::new(|_result| {})
 }
 
@@ -115,7 +115,7 @@ impl GroupState {
     }
 }
 
-/// All groups with anything in them.
+/// The state of all non-empty groups.
 pub(crate) type State = BTreeMap<GroupKey, GroupState>;
 
 pub(crate) fn state_of(log: &Log) -> State {
@@ -136,7 +136,7 @@ pub(crate) fn group(log: &Log) -> GroupLog {
     log.group(GROUP, RAFT).expect("there is room for it")
 }
 
-/// The only group's state.
+/// Returns the state of the default group.
 pub(crate) fn only(log: &Log) -> GroupState {
     state_of(log).remove(&GroupKey { group: GROUP, raft: RAFT }).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! openraft's own test suite of log storage, on real files, with the smallest state machine that it asks for.
+//! Runs openraft's log storage test suite on real files, with a minimal state machine.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -21,7 +21,7 @@ use crate::rig::{GROUP, RAFT, options};
 
 type MachineSnapshot = Snapshot<LeaderId, u64, MemberNode, ()>;
 
-/// Applies nothing but remembers how far.
+/// A state machine that only tracks the applied log id and membership.
 #[derive(Clone, Default)]
 struct Machine {
     applied: Option<LogId>,
@@ -35,7 +35,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Machine {
     async fn build_snapshot(&mut self) -> Result<MachineSnapshot, io::Error> {
         let meta =
             SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() };
-        *self.snapshot.lock().expect("nobody panics here") = Some(meta.clone());
+        *self.snapshot.lock().expect("the lock is not poisoned") = Some(meta.clone());
         Ok(Snapshot { meta, snapshot: () })
     }
 }
@@ -75,26 +75,26 @@ impl RaftStateMachine<TypeConfig> for Machine {
     ) -> Result<(), io::Error> {
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
-        *self.snapshot.lock().expect("nobody panics here") = Some(meta.clone());
+        *self.snapshot.lock().expect("the lock is not poisoned") = Some(meta.clone());
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<MachineSnapshot>, io::Error> {
-        let meta = self.snapshot.lock().expect("nobody panics here").clone();
+        let meta = self.snapshot.lock().expect("the lock is not poisoned").clone();
         Ok(meta.map(|meta| Snapshot { meta, snapshot: () }))
     }
 }
 
 struct Builder;
 
-/// Keeps log and folder until the test is over.
+/// Keeps the log and its folder alive until the test finishes.
 struct Guard {
     _log: Log,
     _folder: tempfile::TempDir,
 }
 
 fn build() -> (Guard, GroupLog) {
-    let folder = tempfile::tempdir().expect("a folder can be made");
+    let folder = tempfile::tempdir().expect("a folder can be created");
     let files = Arc::new(DiskFiles::open(folder.path()).expect("it can be opened"));
     let log = Log::open(options(), files).expect("it opens");
     let group = log.group(GROUP, RAFT).expect("there is room for it");

@@ -1,4 +1,4 @@
-//! Messages of sessions, tokens, users and rights.
+//! The messages for sessions, tokens, users and rights.
 
 use std::collections::BTreeMap;
 
@@ -7,49 +7,49 @@ use utoipa::ToSchema;
 
 use crate::rest::wire::number;
 
-/// `restFrontSessionRequest`
+/// A request to sign in or out.
 #[derive(Clone, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restFrontSessionRequest)]
 pub(crate) struct SessionRequest {
-    /// `type`: credentials; `login`; `password`.
+    /// The credentials: `login`, `password`, and `type`, which must be `credentials`.
     pub auth_info: BTreeMap<String, String>,
-    /// Not of use.
+    /// Ignored.
     #[serde(deserialize_with = "number")]
     pub client_time: i64,
-    /// Ends the session whose token comes with the request.
+    /// Closes the session whose token authenticates this request.
     pub logout: bool,
 }
 
-/// `restFrontSessionResponse`
+/// A new session. All fields are absent after signing out.
 #[derive(Clone, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restFrontSessionResponse)]
 pub(crate) struct SessionResponse {
-    /// The access token; opaque.
+    /// The opaque access token.
     #[serde(rename = "JWT", skip_serializing_if = "String::is_empty")]
     pub jwt: String,
-    /// Seconds since the Unix epoch.
+    /// The expiry time, in seconds since the Unix epoch.
     #[serde(skip_serializing_if = "is_zero")]
     pub expire_time: i32,
-    /// The same token once more.
+    /// The same token and expiry time, as an object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<AuthToken>,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands a reference")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn is_zero(number: &i32) -> bool {
     *number == 0
 }
 
-/// `authToken`
+/// An access token with its expiry time.
 #[derive(Clone, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = authToken)]
 pub(crate) struct AuthToken {
-    /// Opaque.
+    /// The opaque access token.
     pub access_token: String,
-    /// Seconds since the Unix epoch.
+    /// The expiry time, in seconds since the Unix epoch.
     pub expires_at: String,
 }
 
@@ -57,17 +57,17 @@ pub(crate) struct AuthToken {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct PersonalTokenRequest {
-    /// For people.
+    /// A human-readable label.
     pub label: String,
-    /// Whose; empty: the caller's. Others' by administrators only.
+    /// The owner's login, or empty for the caller. Only administrators may name another user.
     pub user_login: String,
-    /// Each use lets it live so many seconds again; 0: it ends at `ExpiresAt`.
+    /// The number of seconds for which each use renews the token, or 0 to expire at `ExpiresAt`.
     #[serde(deserialize_with = "number")]
     pub auto_refresh: i64,
-    /// Seconds since the Unix epoch; 0: never.
+    /// The expiry time in seconds since the Unix epoch, or 0 for never.
     #[serde(deserialize_with = "number")]
     pub expires_at: i64,
-    /// `node:<uuid>:r` or `:rw`.
+    /// The scopes to restrict the token to, each `node:<uuid>:r` or `node:<uuid>:rw`.
     pub scopes: Vec<String>,
 }
 
@@ -75,9 +75,9 @@ pub(crate) struct PersonalTokenRequest {
 #[derive(Clone, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct PersonalTokenResponse {
-    /// Shown this once.
+    /// The secret, which cannot be retrieved again.
     pub access_token: String,
-    /// For taking it back.
+    /// The token id, which is needed to revoke it.
     pub token_uuid: String,
 }
 
@@ -85,7 +85,7 @@ pub(crate) struct PersonalTokenResponse {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct TokensRequest {
-    /// A login; empty: the caller's.
+    /// The login whose tokens to list, or empty for the caller.
     pub by_user: String,
 }
 
@@ -93,7 +93,7 @@ pub(crate) struct TokensRequest {
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct TokensResponse {
-    /// Without their secrets.
+    /// The tokens, without their secrets.
     pub tokens: Vec<TokenMessage>,
 }
 
@@ -101,51 +101,52 @@ pub(crate) struct TokensResponse {
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct TokenMessage {
-    /// Its id.
+    /// The token id.
     pub uuid: String,
     /// Always PERSONAL.
     #[serde(rename = "Type")]
     pub kind: &'static str,
-    /// For people.
+    /// A human-readable label.
     pub label: String,
-    /// Whose.
+    /// The owner's user id.
     pub user_uuid: String,
-    /// Whose.
+    /// The owner's login.
     pub user_login: String,
-    /// What it is narrowed to.
+    /// The scopes that the token is restricted to.
     pub scopes: Vec<String>,
-    /// Seconds.
+    /// The number of seconds for which each use renews the token.
     pub auto_refresh_window: i32,
-    /// Seconds since the Unix epoch; 0: never.
+    /// The expiry time in seconds since the Unix epoch, or 0 for never.
     pub expires_at: String,
-    /// Seconds since the Unix epoch.
+    /// The creation time, in seconds since the Unix epoch.
     pub created_at: String,
 }
 
-/// `restRevokeResponse`, `restDeleteResponse`
+/// A success confirmation (`restRevokeResponse` and `restDeleteResponse` in Cells).
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct DoneResponse {
-    /// Always true: a failure is an error.
+    /// Always true, because failures are returned as errors.
     pub success: bool,
-    /// For people.
+    /// A human-readable confirmation.
     pub message: String,
 }
 
-/// `idmUser`
+/// A user account.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = idmUser)]
 pub(crate) struct UserMessage {
-    /// Its id.
+    /// The user id.
     pub uuid: String,
-    /// Its login.
+    /// The name that the user signs in with.
     pub login: String,
     /// Always `/`.
     pub group_path: String,
-    /// `displayName`, `email`, `profile`, `locks`; `skep:quota_bytes` and `skep:quota_entries` of each folder of the user's own.
+    /// `displayName`, `email`, `profile` and `locks`, and the quota of each personal folder in
+    /// `skep:quota_bytes` and `skep:quota_entries`.
     pub attributes: BTreeMap<String, String>,
-    /// The caller may change it.
+    /// True if the caller may change the account.
     pub policies_context_editable: bool,
 }
 
@@ -153,11 +154,12 @@ pub(crate) struct UserMessage {
 #[derive(Clone, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct PutUserRequest {
-    /// `displayName`, `email`, `profile` (admin or standard), `locks`, `skep:quota_bytes`, `skep:quota_entries`.
+    /// `displayName`, `email`, `profile` (admin or standard), `locks`, `skep:quota_bytes`,
+    /// `skep:quota_entries`.
     pub attributes: BTreeMap<String, String>,
     /// A new password.
     pub password: String,
-    /// The old one, when the account is the caller's.
+    /// The current password. Required when callers change their own password.
     pub old_password: String,
 }
 
@@ -166,28 +168,28 @@ pub(crate) struct PutUserRequest {
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restSearchUserRequest)]
 pub(crate) struct SearchUserRequest {
-    /// Any of these.
+    /// The filters. A user is listed if any of them matches.
     pub queries: Vec<UserQuery>,
 }
 
-/// `idmUserSingleQuery`
+/// A user filter (`idmUserSingleQuery` in Cells).
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct UserQuery {
-    /// A login; `*` at its end stands for anything.
+    /// A login, optionally ending with the wildcard `*`.
     pub login: String,
 }
 
-/// `restUsersCollection`
+/// A list of users.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restUsersCollection)]
 pub(crate) struct UsersCollection {
-    /// In the order of logins.
+    /// The users, sorted by login.
     pub users: Vec<UserMessage>,
-    /// None in this version.
+    /// Always empty, because user groups are not supported.
     pub groups: Vec<UserMessage>,
-    /// Users found.
+    /// The number of matching users.
     pub total: i32,
 }
 
@@ -195,10 +197,10 @@ pub(crate) struct UsersCollection {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct GrantRequest {
-    /// Of the user.
+    /// The user's login.
     pub login: String,
     /// The slug of the workspace.
     pub workspace: String,
-    /// `r`, `rw`, or empty to take it.
+    /// `r`, `rw`, or empty to revoke the right.
     pub permission: String,
 }

@@ -5,22 +5,22 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Where the feed stands, and what changed.
+/// A page of the change feed.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepChanges)]
 pub(crate) struct ChangesResponse {
-    /// To go on from, at any node.
+    /// The position to resume from. It is valid on every node.
     pub position: String,
-    /// In commit order.
+    /// The changes, in commit order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub changes: Option<Vec<ChangeMessage>>,
-    /// More are there already.
+    /// True if more changes are already available.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub more: Option<bool>,
 }
 
-/// A change as Cells' clients know it.
+/// A change event in the format of Cells.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = treeNodeChangeEvent)]
@@ -28,43 +28,46 @@ pub(crate) struct ChangeMessage {
     /// CREATE, UPDATE_CONTENT, UPDATE_PATH, UPDATE_META, UPDATE_USER_META or DELETE.
     #[serde(rename = "Type")]
     pub kind: &'static str,
-    /// The node where it was; only where it left that place.
+    /// The node at its old path. Present only if it was moved or deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<ChangedNode>,
-    /// The node where and as it is now.
+    /// The node after the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<ChangedNode>,
-    /// `EventWorkspaceId`, `skep:login` and `skep:time` (seconds); `skep:namespace` of a note; `skep:list` where a folder came in with what lies in it:
-    /// list it.
+    /// `EventWorkspaceId`, `skep:login` and `skep:time` (in seconds), plus `skep:namespace` if a
+    /// note changed. `skep:list` means that a folder arrived with its members, and that the client
+    /// should list it.
     pub metadata: BTreeMap<String, String>,
-    /// Behind this change; of the feed, not of events.
+    /// The feed position just after this change. Absent in WebSocket events.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub position: Option<String>,
 }
 
-/// A node of a change.
+/// The source or target node of a change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepChangedNode)]
 pub(crate) struct ChangedNode {
-    /// Its id; in the feed of a target, or of a source without target.
+    /// The node id. In the feed, a source has it only if there is no target.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub uuid: Option<String>,
-    /// `slug/dir/file`, by the folders' names at the change, whatever they are called now; the slug alone where the workspace's root itself was changed.
+    /// The path as `slug/dir/file`, with the folder names at the time of the change. For a change
+    /// to the workspace root, this is only the slug.
     pub path: String,
-    /// The id of the folder that it is in. Whoever builds a tree out of changes puts nodes below their folders by it.
+    /// The id of the parent folder. Clients that build a tree from changes should use it to place
+    /// the node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent_uuid: Option<String>,
     /// LEAF or COLLECTION.
     #[serde(rename = "Type")]
     pub kind: &'static str,
-    /// Bytes of a file.
+    /// The size of a file, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
-    /// Seconds since the Unix epoch.
+    /// The modification time, in seconds since the Unix epoch.
     #[serde(rename = "MTime", skip_serializing_if = "Option::is_none")]
     pub mtime: Option<String>,
-    /// Of a file: the id of its current version.
+    /// The id of a file's current version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etag: Option<String>,
 }

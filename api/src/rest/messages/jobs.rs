@@ -1,68 +1,68 @@
-//! Messages of jobs.
+//! The messages for starting, listing and stopping jobs.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::rest::wire::number;
 
-/// `jobsListJobsRequest`
+/// The filters of a job listing.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = jobsListJobsRequest)]
 pub(crate) struct ListJobsRequest {
-    /// A login; `*`: everybody's, for administrators.
+    /// The owner's login. Administrators may send `*` for all users.
     pub owner: String,
-    /// Only these; empty: all.
+    /// The ids of the jobs to list, or empty for all.
     #[serde(rename = "JobIDs")]
     pub job_ids: Vec<String>,
-    /// Only jobs with a task in this state; Any or empty: all.
+    /// Selects jobs with a task in this state. `Any` or empty selects all.
     pub load_tasks: String,
-    /// Not of use: a job has one task.
+    /// Ignored, because a job has exactly one task.
     #[serde(deserialize_with = "number")]
     pub tasks_limit: i64,
-    /// Only jobs begun by events: there are none.
+    /// Selects jobs triggered by events. Skep has none.
     pub events_only: bool,
-    /// Only jobs begun by a timer: there are none.
+    /// Selects jobs triggered by a timer. Skep has none.
     pub timers_only: bool,
 }
 
-/// `restUserJobsCollection`
+/// A list of jobs.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restUserJobsCollection)]
 pub(crate) struct JobsCollection {
-    /// Newest first.
+    /// The jobs, newest first.
     pub jobs: Vec<JobMessage>,
 }
 
-/// `jobsJob`
+/// A background job.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = jobsJob)]
 pub(crate) struct JobMessage {
-    /// With a prefix by its kind.
+    /// The job id, prefixed with the kind of job.
     #[serde(rename = "ID")]
     pub id: String,
-    /// The login of who asked.
+    /// The login of the user who started the job.
     pub owner: String,
-    /// For people.
+    /// A human-readable label.
     pub label: String,
-    /// Seconds since the Unix epoch.
+    /// The creation time, in seconds since the Unix epoch.
     pub created_at: i32,
-    /// Seconds since the Unix epoch.
+    /// The time of the last update, in seconds since the Unix epoch.
     pub modified_at: i32,
     /// Always true.
     pub auto_start: bool,
-    /// The one task.
+    /// The job's only task.
     pub tasks: Vec<TaskMessage>,
 }
 
-/// `jobsTask`
+/// The execution state of a job.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = jobsTask)]
 pub(crate) struct TaskMessage {
-    /// Its id.
+    /// The task id.
     #[serde(rename = "ID")]
     pub id: String,
     /// The job's id.
@@ -70,21 +70,21 @@ pub(crate) struct TaskMessage {
     pub job_id: String,
     /// Queued, Running, Finished, Error or Interrupted.
     pub status: &'static str,
-    /// For people.
+    /// A human-readable progress or error message.
     pub status_message: String,
-    /// The login of who asked.
+    /// The login of the user who started the job.
     pub trigger_owner: String,
-    /// Seconds since the Unix epoch.
+    /// The start time, in seconds since the Unix epoch.
     pub start_time: i32,
-    /// Seconds since the Unix epoch; 0: has not ended.
+    /// The end time in seconds since the Unix epoch, or 0 if the task has not finished.
     pub end_time: i32,
-    /// Can be stopped.
+    /// True until the task has finished.
     pub can_stop: bool,
-    /// Cannot be paused.
+    /// Always false.
     pub can_pause: bool,
     /// Always true.
     pub has_progress: bool,
-    /// 0 to 1.
+    /// The completed fraction, from 0 to 1.
     pub progress: f32,
 }
 
@@ -92,11 +92,11 @@ pub(crate) struct TaskMessage {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct StartJobRequest {
-    /// A JSON text.
+    /// The job's parameters, as a JSON-encoded object.
     pub json_parameters: String,
 }
 
-/// `restUserJobResponse`
+/// The response to starting a job.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restUserJobResponse)]
@@ -105,24 +105,24 @@ pub(crate) struct StartJobResponse {
     pub job_uuid: String,
 }
 
-/// `jobsCtrlCommand`
+/// A request to stop a job.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = jobsCtrlCommand)]
 pub(crate) struct ControlJobRequest {
-    /// Stop; others are refused.
+    /// `Stop` or `Delete`, both of which stop the job. Other commands are rejected.
     pub cmd: String,
     /// The job's id.
     pub job_id: String,
-    /// Not of use: a job has one task.
+    /// Ignored, because a job has exactly one task.
     pub task_id: String,
 }
 
-/// `jobsCtrlCommandResponse`
+/// The response to stopping a job.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = jobsCtrlCommandResponse)]
 pub(crate) struct ControlJobResponse {
-    /// For people.
+    /// A human-readable confirmation.
     pub msg: String,
 }

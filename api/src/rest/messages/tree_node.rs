@@ -1,6 +1,7 @@
-//! A file, folder or workspace as REST shows it.
+//! The REST representation of a file, folder or workspace.
 //!
-//! Answers hold thousands of nodes that agree in most of their texts: those are shared, not copied.
+//! A response can hold thousands of nodes with mostly identical strings, so these strings are
+//! shared instead of copied.
 
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -10,7 +11,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use utoipa::ToSchema;
 
-/// A text of one node, or one that many nodes share.
+/// A string that is owned by one node, shared between nodes, or static.
 #[derive(Clone, Debug)]
 pub(crate) enum Text {
     Own(String),
@@ -19,7 +20,7 @@ pub(crate) enum Text {
 }
 
 impl Text {
-    /// The same text for many nodes.
+    /// Creates a string that is cheap to clone.
     pub(crate) fn shared(text: &str) -> Self {
         Self::Shared(Arc::from(text))
     }
@@ -79,12 +80,12 @@ impl Serialize for Text {
     }
 }
 
-/// JSON texts by key; a key stands once. There are few: they are looked for one after the other.
+/// A map from unique keys to JSON values. It is small, so lookups use a linear search.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct MetaStore(Vec<(Cow<'static, str>, Text)>);
 
 impl MetaStore {
-    /// Sets what stands under a key.
+    /// Sets the value of a key, replacing any previous value.
     pub(crate) fn insert(&mut self, key: impl Into<Cow<'static, str>>, value: impl Into<Text>) {
         let (key, value) = (key.into(), value.into());
         match self.0.iter_mut().find(|(had, _)| *had == key) {
@@ -93,13 +94,13 @@ impl MetaStore {
         }
     }
 
-    /// What stands under a key.
+    /// Returns the value of a key.
     #[cfg(test)]
     pub(crate) fn get(&self, key: &str) -> Option<&Text> {
         self.0.iter().find_map(|(had, value)| (had == key).then_some(value))
     }
 
-    /// All that stands there.
+    /// Returns all values.
     #[cfg(test)]
     pub(crate) fn values(&self) -> impl Iterator<Item = &Text> {
         self.0.iter().map(|(_, value)| value)
@@ -125,24 +126,24 @@ impl Serialize for MetaStore {
 #[serde(rename_all = "PascalCase")]
 #[schema(as = treeNode)]
 pub(crate) struct TreeNode {
-    /// Its id.
+    /// The node id.
     #[schema(value_type = String)]
     pub uuid: Text,
-    /// `slug/dir/file` as the caller sees it; the root is empty.
+    /// The path as the caller sees it, `slug/dir/file`. Empty for the virtual root.
     pub path: String,
     /// LEAF or COLLECTION.
     #[serde(rename = "Type")]
     pub kind: &'static str,
-    /// Bytes, of a folder with all below it.
+    /// The size in bytes. For a folder, this is the total of all descendants.
     pub size: String,
-    /// Seconds since the Unix epoch.
+    /// The modification time, in seconds since the Unix epoch.
     #[serde(rename = "MTime")]
     pub mtime: String,
     /// Unix permission bits.
     pub mode: i32,
-    /// Changes with the content.
+    /// An entity tag that changes whenever the content does.
     pub etag: String,
-    /// JSON texts by key.
+    /// Metadata, as JSON-encoded values by key.
     #[schema(value_type = std::collections::BTreeMap<String, String>)]
     pub meta_store: MetaStore,
     /// The workspaces in which the caller sees it.
@@ -155,15 +156,15 @@ pub(crate) struct TreeNode {
 #[serde(rename_all = "PascalCase")]
 #[schema(as = treeWorkspaceRelativePath)]
 pub(crate) struct AppearsIn {
-    /// Its id.
+    /// The workspace id.
     #[schema(value_type = String)]
     pub ws_uuid: Text,
-    /// Its label.
+    /// The display name of the workspace.
     #[schema(value_type = String)]
     pub ws_label: Text,
-    /// The path below it.
+    /// The node's path within the workspace.
     pub path: String,
-    /// Its slug.
+    /// The name of the workspace in paths.
     #[schema(value_type = String)]
     pub ws_slug: Text,
     /// ADMIN, ROOM or LINK.
@@ -176,7 +177,7 @@ mod tests {
     use super::{MetaStore, Text};
 
     #[test]
-    fn a_key_stands_once_and_keeps_the_last_value() {
+    fn insert_replaces_the_previous_value() {
         let mut meta = MetaStore::default();
         meta.insert("name", "\"noted\"");
         meta.insert("tags".to_owned(), "\"x\"".to_owned());

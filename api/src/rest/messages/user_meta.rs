@@ -1,79 +1,79 @@
-//! Messages of metadata that people keep: namespaces, values, bookmarks, tags.
+//! The messages for user metadata: namespaces, values, bookmarks and tags.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::TreeNode;
 
-/// `serviceResourcePolicy`
+/// An access rule of a namespace.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = serviceResourcePolicy)]
 pub(crate) struct PolicyMessage {
-    /// What it is about.
+    /// The name of the namespace that the rule applies to.
     pub resource: String,
     /// READ, WRITE, OWNER or ANY.
     pub action: String,
     /// `*`, `profile:<name>`, `user:<login or id>` or `role:<id>`.
     pub subject: String,
-    /// allow or deny; a denial wins.
+    /// `allow` or `deny`. A denial takes precedence.
     pub effect: String,
 }
 
-/// `idmUserMetaNamespace`
+/// The definition of a metadata namespace.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = idmUserMetaNamespace)]
 pub(crate) struct NamespaceMessage {
-    /// Its name; of one that is defined it begins with `usermeta-`.
+    /// The name. Custom namespaces start with `usermeta-`.
     pub namespace: String,
-    /// For people.
+    /// The display name.
     pub label: String,
-    /// Its place among others.
+    /// The sort position among the namespaces.
     pub order: i32,
-    /// Entries are found by its values; those noted before it was set once they are noted again.
+    /// Makes entries searchable by value. Existing values are indexed in the background.
     pub indexable: bool,
-    /// A JSON text: `{"type": …, "data": …}`.
+    /// The type of the values, JSON-encoded as `{"type": …, "data": …}`.
     pub json_definition: String,
-    /// Who may do what; none sent: every user reads, administrators write.
+    /// The access rules. By default, all users may read and administrators may write.
     pub policies: Vec<PolicyMessage>,
-    /// The caller may change it.
+    /// True if the caller may change the namespace.
     pub policies_context_editable: bool,
 }
 
-/// `restUserMetaNamespaceCollection`
+/// A list of namespaces.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restUserMetaNamespaceCollection)]
 pub(crate) struct NamespaceCollection {
-    /// Those that the caller may read.
+    /// The namespaces that the caller may read.
     pub namespaces: Vec<NamespaceMessage>,
 }
 
-/// `idmUpdateUserMetaNamespaceRequest`
+/// A request to create, update or delete namespaces.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = idmUpdateUserMetaNamespaceRequest)]
 pub(crate) struct UpdateNamespacesRequest {
     /// PUT or DELETE.
     pub operation: String,
-    /// Which ones; to delete the name is enough.
+    /// The namespaces to change. DELETE needs only their names.
     pub namespaces: Vec<NamespaceMessage>,
 }
 
-/// `idmUserMeta` as sent.
+/// A metadata value in a request (`idmUserMeta` in Cells).
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct SentUserMeta {
     /// The entry's id.
     pub node_uuid: String,
-    /// Under which name.
+    /// The namespace of the value.
     pub namespace: String,
-    /// A JSON text; an empty one takes the value away.
+    /// The JSON-encoded value, or empty to remove it.
     pub json_value: String,
 }
 
-/// `idmUserMeta`
+/// A metadata value on an entry.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = idmUserMeta)]
@@ -82,80 +82,81 @@ pub(crate) struct UserMetaMessage {
     pub uuid: String,
     /// The entry's id.
     pub node_uuid: String,
-    /// Under which name.
+    /// The namespace of the value.
     pub namespace: String,
-    /// A JSON text.
+    /// The JSON-encoded value.
     pub json_value: String,
-    /// The policies of its namespace hold for each value.
+    /// Always empty, because the namespace's policies apply to all of its values.
     pub policies: Vec<PolicyMessage>,
-    /// Never: they are changed with the namespace.
+    /// Always false, because policies are changed on the namespace.
     pub policies_context_editable: bool,
-    /// The entry.
+    /// The entry that has the value. Present in search results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resolved_node: Option<TreeNode>,
 }
 
-/// `idmUpdateUserMetaRequest`
+/// A request to set or remove metadata values.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = idmUpdateUserMetaRequest)]
 pub(crate) struct UpdateUserMetaRequest {
     /// PUT or DELETE.
     pub operation: String,
-    /// All of one datasource.
+    /// The values. Their entries must all be in the same datasource.
     pub meta_datas: Vec<SentUserMeta>,
 }
 
-/// `idmUpdateUserMetaResponse`
+/// The response to a metadata update.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = idmUpdateUserMetaResponse)]
 pub(crate) struct UpdateUserMetaResponse {
-    /// As they are now.
+    /// The values after the update.
     pub meta_datas: Vec<UserMetaMessage>,
 }
 
-/// `idmSearchUserMetaRequest`
+/// A search for metadata values.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = idmSearchUserMetaRequest)]
 pub(crate) struct SearchUserMetaRequest {
-    /// Ids of values.
+    /// The ids of the values to return.
     pub meta_uuids: Vec<String>,
-    /// Ids of entries: their values, of the namespace if one is named.
+    /// The ids of the entries whose values to return, limited to `Namespace` if that is set.
     pub node_uuids: Vec<String>,
-    /// Without ids: all values of a searchable namespace, or the caller's own of a private one.
+    /// The namespace to search. Without ids, this selects all values of a searchable namespace, or
+    /// the caller's own values of a private one.
     pub namespace: String,
-    /// Only this exact value, a JSON text; of this server alone.
+    /// Selects only this exact JSON-encoded value. This is a Skep extension.
     pub json_value: String,
-    /// Not supported but for the caller.
+    /// The owner of the values. Must be empty or the caller.
     pub resource_subject_owner: String,
 }
 
-/// `restUserMetaCollection`
+/// The result of a metadata search.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restUserMetaCollection)]
 pub(crate) struct UserMetaCollection {
-    /// What was found.
+    /// The matching values.
     pub metadatas: Vec<UserMetaMessage>,
 }
 
-/// `restUserBookmarksRequest`
+/// A request for the caller's bookmarks.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restUserBookmarksRequest)]
 pub(crate) struct BookmarksRequest {
-    /// Of no effect: all are given.
+    /// Ignored, because all bookmarks are always returned.
     pub all: bool,
 }
 
-/// `restListUserMetaTagsResponse`
+/// The tag list of a namespace.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restListUserMetaTagsResponse)]
 pub(crate) struct TagsResponse {
-    /// In byte order.
+    /// The tags, in byte order.
     pub tags: Vec<String>,
 }
 
@@ -164,44 +165,44 @@ pub(crate) struct TagsResponse {
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restPutUserMetaTagRequest)]
 pub(crate) struct PutTagRequest {
-    /// Without a comma.
+    /// The tag, which must not contain a comma.
     pub tag: String,
 }
 
-/// `restPutUserMetaTagResponse`, `restDeleteUserMetaTagsResponse`
+/// The response to adding or removing tags.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restPutUserMetaTagResponse)]
 pub(crate) struct TagsChangedResponse {
-    /// Always true: a failure is an error.
+    /// Always true, because failures are returned as errors.
     pub success: bool,
 }
 
-/// Names of what is noted.
+/// A request to read or remove the values of some namespaces.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restMetaNamespaceRequest)]
 pub(crate) struct MetaNamesRequest {
-    /// Of a look: none named are all.
+    /// The namespaces. When reading, an empty list selects all.
     pub namespace: Vec<String>,
 }
 
-/// `restMetaCollection`
+/// A request to set values on one node.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restMetaCollection)]
 pub(crate) struct MetaValuesRequest {
-    /// What to note.
+    /// The values to set.
     pub metadatas: Vec<MetaValue>,
 }
 
-/// `restMetadata`
+/// A value with its namespace.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restMetadata)]
 pub(crate) struct MetaValue {
-    /// Under which name.
+    /// The namespace of the value.
     pub namespace: String,
-    /// A JSON text.
+    /// The JSON-encoded value.
     pub json_meta: String,
 }

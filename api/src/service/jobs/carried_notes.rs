@@ -1,42 +1,43 @@
-//! Notes that go with entries which a job builds anew: what everybody sees, and on a move what the user who asked has marked. What other users have marked
-//! stays with the source, and ends with it.
+//! Copies notes to the entries that a job stages: all shared notes and, for a move, the job owner's
+//! bookmarks. Other users' bookmarks stay on the source and are deleted with it.
 
 use bytes::Bytes;
-use skep_placement::ids::EntryId;
-use skep_raft::state::namespace::{BOOKMARK, is_reserved};
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::state::namespace::{BOOKMARK, is_reserved};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     EntryPath, FoundMeta, MetaQuery, Query, SetMeta, answer, query, tree_command,
 };
+use skep_placement::ids::EntryId;
 
-use super::ends::Ends;
-use super::running::Running;
+use super::claimed_job::ClaimedJob;
+use super::endpoints::TransferEndpoints;
 use super::transfer_job::step;
 use crate::error_code::Failure;
 use crate::service::id_bytes;
 
-/// Entries whose notes are asked for at once; each may hold much.
-const ENTRIES_ASKED: usize = 100;
+/// The number of entries per query. It is small because each entry may have large notes.
+const ENTRIES_PER_QUERY: usize = 100;
 
-/// Notes at what was built what is noted at its sources. Safe to do twice.
+/// Copies the notes of each source entry to its staged path. Idempotent.
 pub(super) async fn carry(
-    running: &Running,
-    ends: &Ends,
+    running: &ClaimedJob,
+    endpoints: &TransferEndpoints,
     entries: Vec<(EntryId, EntryPath)>,
 ) -> Result<(), Failure> {
     let view = running.service().metadata().system(running.context().deadline()).await?;
-    for some in entries.chunks(ENTRIES_ASKED) {
+    for some in entries.chunks(ENTRIES_PER_QUERY) {
         let ids: Vec<Bytes> = some.iter().map(|(entry, _)| id_bytes(entry.0)).collect();
         let mut found =
-            ask(running, ends, MetaQuery { entries: ids.clone(), ..MetaQuery::default() }).await?;
-        if ends.leaving.is_some() {
+            ask(running, endpoints, MetaQuery { entries: ids.clone(), ..MetaQuery::default() })
+                .await?;
+        if endpoints.removal.is_some() {
             let own = MetaQuery {
                 entries: ids,
                 namespace: BOOKMARK.to_owned(),
-                user: ends.source.actor().user,
+                user: endpoints.source.actor().user,
                 ..MetaQuery::default()
             };
-            found.extend(ask(running, ends, own).await?);
+            found.extend(ask(running, endpoints, own).await?);
         }
         for note in found.into_iter().filter(|note| !is_reserved(&note.namespace)) {
             let Some((_, path)) =
@@ -45,7 +46,7 @@ pub(super) async fn carry(
                 continue;
             };
             let command = command_of(note, path.clone(), &view)?;
-            step(running, &ends.target, tree_command::What::SetMeta(command)).await?;
+            step(running, &endpoints.target, tree_command::What::SetMeta(command)).await?;
         }
     }
     Ok(())
@@ -58,12 +59,12 @@ fn command_of(note: FoundMeta, path: EntryPath, view: &SystemView) -> Result<Set
 }
 
 async fn ask(
-    running: &Running,
-    ends: &Ends,
+    running: &ClaimedJob,
+    endpoints: &TransferEndpoints,
     question: MetaQuery,
 ) -> Result<Vec<FoundMeta>, Failure> {
     let question = Query { what: Some(query::What::Meta(question)) };
-    let group = ends.source.subject().group();
+    let group = endpoints.source.subject().group();
     match running
         .service()
         .metadata()

@@ -1,4 +1,4 @@
-//! Where a copy or a move stands, as its record keeps it: the next owner goes on from there.
+//! The checkpoint stored in a job's record, from which the next owner resumes.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -6,52 +6,53 @@ use skep_placement::ids::EntryId;
 
 use crate::service::id_bytes;
 
-/// A place in a job's work. Fields are only ever added.
+/// A job's checkpoint. This is a stored format, so fields may only be added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Position {
-    /// The item worked on, from 0.
+pub(crate) struct JobPosition {
+    /// The index of the current item.
     pub item: usize,
-    /// The target's path of this item, once decided.
+    /// The item's target path, once chosen.
     pub target: Option<String>,
-    /// Id of the item's source entry, once seen.
+    /// The id of the item's source entry, once known.
     pub source: Option<String>,
-    /// ETag of the item's source when the work on it began.
+    /// The source's ETag when work on the item started.
     pub source_etag: Option<String>,
-    /// The stamp of its datasource then: a folder that is built entry by entry is built as it was at this instant.
+    /// The source datasource's stamp at that time. A staged folder is a snapshot of this instant.
     pub at: u64,
-    /// A later instant that what was built is being brought to; 0: none.
+    /// The later instant that the staged copy is catching up to, or 0.
     pub until: u64,
-    /// Of that folder: bytes and entries, as [`Work`](super::work::Work) counts them.
+    /// The item's total work, in the units of [`ItemProgress`](super::work::ItemProgress).
     pub work: u64,
-    /// How much of it is done.
+    /// The amount of `work` completed.
     pub work_done: u64,
-    /// The item is built entry by entry in a hidden folder; of a restoration: in parts, of which `item` counts those that are built.
+    /// True if the item is staged entry by entry in a hidden folder. For a restore, true if it is
+    /// staged in parts, and `item` then counts the finished parts.
     pub stepwise: bool,
-    /// Names below the source of the last entry built.
+    /// The path of the last staged entry, relative to the source.
     pub after: Vec<String>,
-    /// The copy is complete and linked; only the source is left to remove.
+    /// True once the copy is complete and linked, so that only the source remains to be removed.
     pub linked: bool,
-    /// ETag of the copy when it was linked.
+    /// The copy's ETag when it was linked.
     pub copy_etag: Option<String>,
-    /// The source of a move has left its place, and is left to delete.
+    /// True once a move's source is hidden and only remains to be deleted.
     pub taken: bool,
-    /// Entries built of this item.
+    /// The number of entries staged for this item.
     pub built: u64,
 }
 
-impl Position {
-    /// Reads a stored position; an empty text is the beginning.
+impl JobPosition {
+    /// Parses a stored position. An empty string is the start of the job.
     pub(crate) fn parse(text: &str) -> Result<Self, serde_json::Error> {
         if text.is_empty() { Ok(Self::default()) } else { serde_json::from_str(text) }
     }
 
-    /// The stored form.
+    /// Serializes the position for storage.
     pub(crate) fn to_json(&self) -> String {
         serde_json::to_string(self).expect("plain fields have a JSON form")
     }
 
-    /// The beginning of the next item.
+    /// Returns the position at the start of the next item.
     pub(crate) fn next_item(&self) -> Self {
         Self { item: self.item + 1, ..Self::default() }
     }
@@ -63,28 +64,28 @@ impl Position {
         )
     }
 
-    /// True if an owner before has begun this item.
-    pub(crate) fn is_begun(&self) -> bool {
+    /// Returns true if work on this item has already started, possibly on another node.
+    pub(crate) fn is_started(&self) -> bool {
         self.source.is_some()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Position;
+    use super::JobPosition;
 
     #[test]
     fn positions_survive_storing_and_unknown_fields() {
-        let position = Position {
+        let position = JobPosition {
             item: 3,
             source: Some("x".to_owned()),
             after: vec!["a".to_owned()],
-            ..Position::default()
+            ..JobPosition::default()
         };
-        assert_eq!(Position::parse(&position.to_json()).expect("read"), position);
-        assert_eq!(Position::parse("").expect("read"), Position::default());
-        assert_eq!(Position::parse(r#"{"item":2,"later":true}"#).expect("read").item, 2);
-        assert!(Position::parse("[").is_err());
-        assert!(position.is_begun() && !position.next_item().is_begun());
+        assert_eq!(JobPosition::parse(&position.to_json()).expect("read"), position);
+        assert_eq!(JobPosition::parse("").expect("read"), JobPosition::default());
+        assert_eq!(JobPosition::parse(r#"{"item":2,"later":true}"#).expect("read").item, 2);
+        assert!(JobPosition::parse("[").is_err());
+        assert!(position.is_started() && !position.next_item().is_started());
     }
 }

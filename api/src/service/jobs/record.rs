@@ -1,30 +1,30 @@
-//! What a job's record says in words: its kind, its name for clients, its parameters.
+//! Interprets the text fields of a job record: its kind, its client-facing name and its parameters.
 
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::JobRecord;
 use skep_placement::ids::RecordId;
-use skep_raft::wire::meta::v1::JobRecord;
 
-use super::submitted::{Condition, Submitted};
+use super::submitted::{StoredConditions, StoredPrecondition};
 use crate::error_code::{ErrorCode, Failure};
 
-/// The kinds of jobs that this version works on.
+/// The kinds of job that this version can run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobKind {
     /// Copies entries.
     Copy,
     /// Moves entries.
     Move,
-    /// Notes a deletion that has taken effect.
+    /// Records a deletion that has already happened.
     Delete,
-    /// Notes a restoration from the recycle bin that has taken effect.
+    /// Records a restore from the recycle bin that has already happened.
     Recycled,
-    /// Brings a file or folder back to an instant.
+    /// Restores a file or folder to a past instant.
     Restore,
 }
 
 impl JobKind {
-    /// As stored.
+    /// Returns the name stored in the job record.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Copy => "copy",
@@ -42,9 +42,9 @@ impl JobKind {
     }
 }
 
-/// The id by which clients know a job: a prefix by its kind, then the UUID.
+/// Returns a job's client-facing id: a prefix for its kind, followed by its UUID.
 ///
-/// Public: a pure function of a record that the caller may see.
+/// Public: it is a pure function of a record that the caller may see.
 #[must_use]
 pub fn job_name(job: &JobRecord) -> String {
     let prefix = match JobKind::of(job) {
@@ -56,9 +56,9 @@ pub fn job_name(job: &JobRecord) -> String {
     format!("{prefix}-{}", RecordId::try_from(job.id.as_ref()).unwrap_or_default())
 }
 
-/// Reads an id as clients know it.
+/// Parses a client-facing job id.
 ///
-/// Public: a pure function of a text.
+/// Public: it is a pure function.
 #[must_use]
 pub fn parse_job_name(name: &str) -> Option<RecordId> {
     let start = name.len().checked_sub(36)?;
@@ -66,44 +66,45 @@ pub fn parse_job_name(name: &str) -> Option<RecordId> {
     uuid.parse().ok()
 }
 
-/// The parameters of copies, moves and deletions, in the form clients send them and records keep them.
+/// The parameters of copies, moves and deletions, in the form clients send them and records keep
+/// them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferParameters {
-    /// Paths of what is copied, moved or was deleted.
+    /// The paths to copy or move, or the paths that were deleted.
     #[serde(default)]
     pub nodes: Vec<String>,
-    /// The path it goes to.
+    /// The target path.
     #[serde(default)]
     pub target: String,
-    /// The target is the folder to put it into.
+    /// True if `target` is the folder to put the items into.
     #[serde(default, rename = "targetParent")]
     pub target_parent: bool,
-    /// What stands at the target gives way, by the command that puts the item there.
+    /// Replaces an existing target atomically.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub overwrite: bool,
-    /// What must hold for the source.
+    /// The precondition on the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub condition: Option<Condition>,
-    /// What must hold for the target.
+    pub condition: Option<StoredPrecondition>,
+    /// The precondition on the target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub target_condition: Option<Condition>,
-    /// What the request said of locks and states.
-    #[serde(default, skip_serializing_if = "Submitted::is_nothing")]
-    pub(crate) submitted: Submitted,
+    pub target_condition: Option<StoredPrecondition>,
+    /// The lock tokens and state conditions of the original request.
+    #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
+    pub(crate) submitted: StoredConditions,
 }
 
 impl TransferParameters {
-    /// The stored form.
+    /// Serializes the parameters for storage.
     pub(crate) fn to_json(&self) -> String {
         serde_json::to_string(self).expect("plain strings and a bool have a JSON form")
     }
 
-    /// Reads the stored form.
+    /// Parses the parameters from JSON.
     ///
-    /// Public: a pure function of a text.
+    /// Public: it is a pure function.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] naming what is wrong.
+    /// [`ErrorCode::BadRequest`] with the parse error.
     pub fn from_json(text: &str) -> Result<Self, Failure> {
         serde_json::from_str(text).map_err(|error| {
             Failure::new(ErrorCode::BadRequest, format!("JsonParameters: {error}"))
@@ -111,25 +112,25 @@ impl TransferParameters {
     }
 }
 
-/// The parameters of a restoration to an instant, as records keep them.
+/// The stored parameters of a restore to a past instant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreParameters {
-    /// Its path.
+    /// The path to restore.
     pub node: String,
-    /// A stamp.
+    /// The stamp to restore it to.
     pub at: u64,
-    /// What the request said of locks and states.
-    #[serde(default, skip_serializing_if = "Submitted::is_nothing")]
-    pub(crate) submitted: Submitted,
+    /// The lock tokens and state conditions of the original request.
+    #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
+    pub(crate) submitted: StoredConditions,
 }
 
 impl RestoreParameters {
-    /// The stored form.
+    /// Serializes the parameters for storage.
     pub(crate) fn to_json(&self) -> String {
         serde_json::to_string(self).expect("a string and a number have a JSON form")
     }
 
-    /// Reads the stored form.
+    /// Parses stored parameters.
     pub(crate) fn from_json(text: &str) -> Result<Self, Failure> {
         serde_json::from_str(text).map_err(|error| {
             Failure::new(
@@ -140,7 +141,7 @@ impl RestoreParameters {
     }
 }
 
-/// An id derived from a job and one of its steps: whoever takes the step again makes the same one.
+/// Derives an id from a job and one of its steps, so that a retry produces the same id.
 pub(crate) fn derived_id(job: RecordId, item: usize, purpose: &str, about: &[u8]) -> [u8; 16] {
     let mut text = Vec::with_capacity(64);
     text.extend_from_slice(b"skep job id 1");
@@ -161,8 +162,8 @@ pub(crate) fn derived_id(job: RecordId, item: usize, purpose: &str, about: &[u8]
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use skep_metadata::wire::meta::v1::JobRecord;
     use skep_placement::ids::RecordId;
-    use skep_raft::wire::meta::v1::JobRecord;
 
     use super::{TransferParameters, derived_id, job_name, parse_job_name};
 

@@ -1,52 +1,53 @@
-//! What a request said of locks, states and conditions, as the record of the job that it began keeps it: the job's commands say it again, so that it is decided
-//! where they are applied.
+//! The stored form of a request's lock tokens and conditions. A job keeps them in its record and
+//! attaches them to its commands, so that they are evaluated when those are applied.
 
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::{EntryPath, Precondition, StateList, StateTest};
 use skep_placement::ids::EntryId;
-use skep_raft::wire::meta::v1::{EntryPath, Precondition, StateList, StateTest};
 
+use crate::request_conditions::{RequestConditions, shown, token_of};
 use crate::service::id_bytes;
-use crate::stated::{Stated, shown, token_of};
 
-/// Tokens, the fence and lists of states. Fields are only ever added.
+/// Lock tokens, a fencing number and state lists. This is a stored format, so fields may only be
+/// added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Submitted {
-    /// Of locks, as they are shown.
+pub(crate) struct StoredConditions {
+    /// The lock tokens, as URIs.
     tokens: Vec<String>,
-    /// 0: none.
+    /// The fencing number, or 0.
     fence: u64,
-    lists: Vec<Listed>,
+    lists: Vec<StoredStateList>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct Listed {
-    /// The id that the names begin at; none: nothing that the group knows.
+struct StoredStateList {
+    /// The id that `names` is relative to. `None` for a resource outside the group.
     base: Option<String>,
     names: Vec<String>,
-    tests: Vec<Tested>,
+    tests: Vec<StoredStateTest>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct Tested {
+struct StoredStateTest {
     negated: bool,
-    /// As it is shown; empty: none.
+    /// The lock token as a URI, or empty.
     token: String,
     etag: String,
 }
 
-/// A record that may hold what was submitted.
+/// Extracts the `submitted` field from any kind of job parameters.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Holder {
-    submitted: Submitted,
+struct AnyJobParameters {
+    submitted: StoredConditions,
 }
 
-impl Submitted {
-    pub(crate) fn of(stated: &Stated) -> Self {
-        let lists = stated.lists.iter().map(|list| Listed {
+impl StoredConditions {
+    pub(crate) fn of(conditions: &RequestConditions) -> Self {
+        let lists = conditions.lists.iter().map(|list| StoredStateList {
             base: list
                 .path
                 .as_ref()
@@ -55,23 +56,24 @@ impl Submitted {
             tests: list.tests.iter().map(tested).collect(),
         });
         Self {
-            tokens: stated.tokens.iter().map(|token| shown(token)).collect(),
-            fence: stated.fence,
+            tokens: conditions.tokens.iter().map(|token| shown(token)).collect(),
+            fence: conditions.fence,
             lists: lists.collect(),
         }
     }
 
-    /// Reads it out of a job's parameters, whose own reader says what is wrong with them.
+    /// Reads the conditions from a job's parameters. Errors are ignored here, because the job
+    /// reports them when it parses its parameters.
     pub(crate) fn in_parameters(parameters_json: &str) -> Self {
-        serde_json::from_str::<Holder>(parameters_json).unwrap_or_default().submitted
+        serde_json::from_str::<AnyJobParameters>(parameters_json).unwrap_or_default().submitted
     }
 
     pub(crate) fn is_nothing(&self) -> bool {
         *self == Self::default()
     }
 
-    /// For the commands that change what people see.
-    pub(crate) fn whole(&self) -> Stated {
+    /// Returns all conditions, for the command that makes the result visible.
+    pub(crate) fn whole(&self) -> RequestConditions {
         let lists = self.lists.iter().map(|list| StateList {
             path: list.base.as_ref().map(|base| EntryPath {
                 base: id_bytes(base.parse::<EntryId>().unwrap_or_default().0),
@@ -79,30 +81,30 @@ impl Submitted {
             }),
             tests: list.tests.iter().map(test_of).collect(),
         });
-        Stated { lists: lists.collect(), fence: self.fence, ..self.tokens_only() }
+        RequestConditions { lists: lists.collect(), fence: self.fence, ..self.tokens_only() }
     }
 
-    /// For the commands that prepare it, and for what is left to do after.
-    pub(crate) fn tokens_only(&self) -> Stated {
+    /// Returns only the lock tokens, for staging and cleanup commands.
+    pub(crate) fn tokens_only(&self) -> RequestConditions {
         let tokens = self.tokens.iter().filter_map(|token| token_of(token)).map(id_bytes);
-        Stated { tokens: tokens.collect(), ..Stated::default() }
+        RequestConditions { tokens: tokens.collect(), ..RequestConditions::default() }
     }
 }
 
-fn tested(test: &StateTest) -> Tested {
+fn tested(test: &StateTest) -> StoredStateTest {
     let token = if test.lock_token.is_empty() { String::new() } else { shown(&test.lock_token) };
-    Tested { negated: test.negated, token, etag: test.etag.clone() }
+    StoredStateTest { negated: test.negated, token, etag: test.etag.clone() }
 }
 
-fn test_of(test: &Tested) -> StateTest {
+fn test_of(test: &StoredStateTest) -> StateTest {
     let lock_token = token_of(&test.token).map(id_bytes).unwrap_or_default();
     StateTest { negated: test.negated, lock_token, etag: test.etag.clone() }
 }
 
-/// What must hold, as a job's record keeps it. Fields are only ever added.
+/// A precondition as stored in a job record. Fields may only be added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Condition {
+pub struct StoredPrecondition {
     must_exist: bool,
     must_not_exist: bool,
     etags_any: Vec<String>,
@@ -111,7 +113,7 @@ pub struct Condition {
     fence: u64,
 }
 
-impl From<Precondition> for Condition {
+impl From<Precondition> for StoredPrecondition {
     fn from(condition: Precondition) -> Self {
         let Precondition {
             must_exist,
@@ -125,9 +127,9 @@ impl From<Precondition> for Condition {
     }
 }
 
-impl From<Condition> for Precondition {
-    fn from(condition: Condition) -> Self {
-        let Condition {
+impl From<StoredPrecondition> for Precondition {
+    fn from(condition: StoredPrecondition) -> Self {
+        let StoredPrecondition {
             must_exist,
             must_not_exist,
             etags_any,
@@ -141,13 +143,13 @@ impl From<Condition> for Precondition {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{EntryPath, StateList, StateTest};
+    use skep_metadata::wire::meta::v1::{EntryPath, StateList, StateTest};
 
-    use super::Submitted;
-    use crate::stated::Stated;
+    use super::StoredConditions;
+    use crate::request_conditions::RequestConditions;
 
     #[test]
-    fn what_was_said_is_said_again() {
+    fn conditions_round_trip_through_job_parameters() {
         let path =
             EntryPath { base: vec![3; 16].into(), names: vec!["a".to_owned(), "ü".to_owned()] };
         let tests = vec![
@@ -159,16 +161,19 @@ mod tests {
             StateList { path: Some(path), tests: tests.clone() },
             StateList { path: None, tests },
         ];
-        let stated = Stated { tokens: vec![vec![7; 16].into()], lists, fence: 9 };
+        let conditions = RequestConditions { tokens: vec![vec![7; 16].into()], lists, fence: 9 };
         let json = format!(
             "{{\"nodes\":[],\"submitted\":{}}}",
-            serde_json::to_string(&Submitted::of(&stated)).expect("plain fields")
+            serde_json::to_string(&StoredConditions::of(&conditions)).expect("plain fields")
         );
-        let back = Submitted::in_parameters(&json);
-        assert_eq!(back.whole(), stated);
-        assert_eq!(back.tokens_only(), Stated { tokens: stated.tokens, ..Stated::default() });
+        let back = StoredConditions::in_parameters(&json);
+        assert_eq!(back.whole(), conditions);
+        assert_eq!(
+            back.tokens_only(),
+            RequestConditions { tokens: conditions.tokens, ..RequestConditions::default() }
+        );
         for other in ["", "{}", "{\"nodes\":[\"a\"]}"] {
-            assert!(Submitted::in_parameters(other).is_nothing(), "{other}");
+            assert!(StoredConditions::in_parameters(other).is_nothing(), "{other}");
         }
     }
 }

@@ -1,25 +1,26 @@
-//! Copies and moves as a job: item after item, each decided anew as the user who asked, each step safe to take twice.
+//! The copy and move job. It processes items in order and reauthorizes each one as the job's user.
+//! Every step is idempotent.
 //!
-//! Within a datasource an item is one command. What is too large for one, or goes to another datasource, is built entry by entry in a hidden folder and
-//! linked by one command, so that nobody ever sees half of it.
+//! Within a datasource, an item takes one command. An item that is too large or crosses datasources
+//! is staged in a hidden folder and linked by one command, so a partial copy is never visible.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1::{
+    Command, CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, TreeCommand, command, tree_command,
+};
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::EntryId;
 use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1::{
-    Command, CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, TreeCommand, command, tree_command,
-};
 
-use super::across::Builder;
-use super::ends::Ends;
-use super::leave::{Leaving, delete_left, leave};
-use super::position::Position;
+use super::claimed_job::ClaimedJob;
+use super::endpoints::TransferEndpoints;
+use super::position::JobPosition;
 use super::record::{JobKind, TransferParameters, derived_id};
-use super::running::Running;
-use super::work::Work;
+use super::remove_source::{SourceRemoval, delete_hidden_source, remove_source};
+use super::staged_copy::StagedCopy;
+use super::work::ItemProgress;
 use tokio::time::Instant;
 
 use crate::auth::rights::{Action, Authorized, WriteTree};
@@ -31,28 +32,27 @@ use crate::service::tree::{StatRequest, entry_id, is_folder};
 use crate::service::user_path::UserPath;
 use crate::service::{command_of, id_bytes};
 
-/// How often a move to another datasource catches up with changes before it gives up.
+/// The maximum number of attempts to move a source that keeps changing to another datasource.
 const MOVE_TRIES: usize = 8;
 
-/// Works through all items.
-pub(super) async fn run(running: &Running, kind: JobKind) -> Result<(), Failure> {
+/// Processes all remaining items.
+pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failure> {
     let parameters = TransferParameters::from_json(&running.job.parameters_json)?;
     let items = parameters.nodes.len();
-    let mut went_elsewhere = false;
+    let mut crossed_datasources = false;
     while let Some(node) = parameters.nodes.get(running.position().item) {
         let position = running.position();
         let begins = permille(position.item, items);
         let share = permille(position.item + 1, items) - begins;
-        running
-            .show_item((begins, share), format!("item {} of {items}: {node}", position.item + 1));
+        running.show_item(begins, share, format!("item {} of {items}: {node}", position.item + 1));
         item(running, kind, &parameters, node).await.map_err(|failure| failure.at(node))?;
-        went_elsewhere |= running.position().linked;
-        running.reach(position.next_item());
+        crossed_datasources |= running.position().linked;
+        running.set_position(position.next_item());
     }
-    if went_elsewhere && kind == JobKind::Move {
+    if crossed_datasources && kind == JobKind::Move {
         running.show(
             1_000,
-            "done; what went to another datasource has its notes there, but not its older versions"
+            "done; items moved to another datasource kept their notes, but not their older versions"
                 .to_owned(),
         );
     }
@@ -64,48 +64,55 @@ fn permille(done: usize, all: usize) -> u64 {
 }
 
 async fn item(
-    running: &Running,
+    running: &ClaimedJob,
     kind: JobKind,
     parameters: &TransferParameters,
     node: &str,
 ) -> Result<(), Failure> {
-    let mut ends =
-        Ends::decide(running, (kind, parameters), node, &target_path(running, parameters, node)?)
-            .await?;
+    let mut endpoints = TransferEndpoints::decide(
+        running,
+        kind,
+        parameters,
+        node,
+        &target_path(running, parameters, node)?,
+    )
+    .await?;
     let mut position = running.position();
-    let is_moved_across = ends.leaving.is_some() && ends.is_across();
-    if position.is_begun()
-        && taken_before(running, &mut ends, &mut position).await?
+    let is_moved_across = endpoints.removal.is_some() && endpoints.is_across();
+    if position.is_started()
+        && is_already_transferred(running, &mut endpoints, &mut position).await?
         && !is_moved_across
     {
-        running.reach(position);
+        running.set_position(position);
         return Ok(());
     }
-    let source =
-        source(running, &mut ends, &position).await?.ok_or_else(|| Failure::not_found(node))?;
-    if !position.is_begun() {
+    let (source, stamp) = source(running, &mut endpoints, &position)
+        .await?
+        .ok_or_else(|| Failure::not_found(node))?;
+    if !position.is_started() {
         let there = running
             .service()
-            .stat_if_there(&mut ends.target, StatRequest::default(), &running.context())
+            .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
             .await?;
-        if let Some(there) = there.filter(|_| !ends.overwrite) {
-            free_name(running, kind, &mut ends, &there).await?;
+        if let Some(there) = there.filter(|_| !endpoints.overwrite) {
+            free_name(running, kind, &mut endpoints, &there).await?;
         }
-        begin(running, &ends, &source, &mut position).await?;
+        begin(running, &endpoints, &source, stamp, &mut position).await?;
     }
     running.work().begin(position.work, position.work_done);
     if is_moved_across {
-        running.service().ensure_home(&mut ends.target, &running.context()).await?;
-        return move_across(running, &mut ends, &source.0, &mut position).await;
+        running.service().ensure_home(&mut endpoints.target, &running.context()).await?;
+        return move_across(running, &mut endpoints, &source, &mut position).await;
     }
-    take(running, &mut ends, &source.0, &mut position).await
+    transfer(running, &mut endpoints, &source, &mut position).await
 }
 
-/// The source as it is, and the stamp of the state that says so. A folder that is copied as of an instant is known by its id, wherever it may be now.
+/// Returns the source entry and the stamp it was read at. Once a folder's snapshot instant is
+/// fixed, the folder is addressed by id, even if it has moved.
 async fn source(
-    running: &Running,
-    ends: &mut Ends,
-    position: &Position,
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
+    position: &JobPosition,
 ) -> Result<Option<(Entry, u64)>, Failure> {
     if position.at != 0 || position.linked {
         let kind = if position.at == 0 { EntryKind::File } else { EntryKind::Folder };
@@ -114,55 +121,57 @@ async fn source(
             position.at,
         )));
     }
-    if ends.source.subject().instant() != 0 {
+    if endpoints.source.subject().instant() != 0 {
         let was = running
             .service()
-            .stat_if_there(&mut ends.source, StatRequest::default(), &running.context())
+            .stat_if_exists(&mut endpoints.source, StatRequest::default(), &running.context())
             .await?;
         return Ok(was.map(|was| (was, 0)));
     }
-    let path = ends.source.subject().entry();
-    let found = ends.look(running, path).await?;
-    if position.is_begun()
+    let path = endpoints.source.subject().entry();
+    let found = endpoints.stat_source(running, path).await?;
+    if position.is_started()
         && found.as_ref().is_some_and(|(found, _)| found.entry != position.source_bytes())
     {
         return Err(Failure::new(
             ErrorCode::Conflict,
-            "another entry has this name since the work on it began; nothing was done",
+            "the source was replaced by another entry after the job started; nothing was done",
         ));
     }
     Ok(found)
 }
 
-/// Notes what is to be done, before anything is.
+/// Checks the source and persists the item's plan before making any change.
 async fn begin(
-    running: &Running,
-    ends: &Ends,
-    (source, stamp): &(Entry, u64),
-    position: &mut Position,
+    running: &ClaimedJob,
+    endpoints: &TransferEndpoints,
+    source: &Entry,
+    stamp: u64,
+    position: &mut JobPosition,
 ) -> Result<(), Failure> {
-    ends.check_source(running, source).await?;
-    if ends.is_across() {
-        ends.check_leaving(running).await?;
+    endpoints.check_source(running, source).await?;
+    if endpoints.is_across() {
+        endpoints.check_removable(running).await?;
     }
-    // A copy by one command that is taken twice would give way to itself; one that is built first is linked once.
-    position.stepwise = ends.overwrite && ends.leaving.is_none();
+    // A retried single-command copy would overwrite its own result. A staged copy is linked only
+    // once.
+    position.stepwise = endpoints.overwrite && endpoints.removal.is_none();
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
-    position.at = if is_folder(source) { *stamp } else { 0 };
-    position.work = Work::of(&source.sums.unwrap_or_else(|| FolderSums {
+    position.at = if is_folder(source) { stamp } else { 0 };
+    position.work = ItemProgress::of(&source.sums.unwrap_or_else(|| FolderSums {
         bytes: source.size,
         files: 1,
         ..FolderSums::default()
     }));
-    position.target = Some(ends.target.subject().path().to_string());
-    running.reach(position.clone());
+    position.target = Some(endpoints.target.subject().path().to_string());
+    running.set_position(position.clone());
     running.save().await
 }
 
-/// Where an item goes: as decided before, else by the parameters.
+/// Returns the item's target: the saved one if there is one, or else the one from the parameters.
 fn target_path(
-    running: &Running,
+    running: &ClaimedJob,
     parameters: &TransferParameters,
     node: &str,
 ) -> Result<UserPath, Failure> {
@@ -180,23 +189,23 @@ fn target_path(
     target.child(name)
 }
 
-/// True if an earlier try has put the item at its target already.
-async fn taken_before(
-    running: &Running,
-    ends: &mut Ends,
-    position: &mut Position,
+/// Returns true if an earlier attempt already put the item at its target.
+async fn is_already_transferred(
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
+    position: &mut JobPosition,
 ) -> Result<bool, Failure> {
-    // The copy of a move may have been taken back since that was noted.
-    if position.taken || (position.linked && ends.leaving.is_none()) {
+    // For a move, `linked` may be stale, because the copy may have been hidden again since.
+    if position.taken || (position.linked && endpoints.removal.is_none()) {
         return Ok(true);
     }
-    position.linked = Builder::is_linked(running, &ends.target).await?;
+    position.linked = StagedCopy::is_linked(running, &endpoints.target).await?;
     if position.linked {
         return Ok(true);
     }
     let Some(there) = running
         .service()
-        .stat_if_there(&mut ends.target, StatRequest::default(), &running.context())
+        .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
         .await?
     else {
         return Ok(false);
@@ -207,29 +216,30 @@ async fn taken_before(
     if there == source || there == copied_entry(running, position.item, source) {
         return Ok(true);
     }
-    if ends.overwrite {
+    if endpoints.overwrite {
         return Ok(false);
     }
     Err(Failure::new(
         ErrorCode::AlreadyExists,
-        format!("{}: something else has this name now", ends.target.subject().path()),
+        format!("{}: something else has this name now", endpoints.target.subject().path()),
     ))
 }
 
-/// A copy beside its source gets a free name; anything else in the way is a failure.
+/// Picks an unused name for a copy in the same folder as its source. Any other name collision is an
+/// error.
 async fn free_name(
-    running: &Running,
+    running: &ClaimedJob,
     kind: JobKind,
-    ends: &mut Ends,
+    endpoints: &mut TransferEndpoints,
     there: &Entry,
 ) -> Result<(), Failure> {
-    let place = ends.target.subject().clone();
-    let beside = ends.source.subject().path().parent() == place.path().parent();
+    let place = endpoints.target.subject().clone();
+    let beside = endpoints.source.subject().path().parent() == place.path().parent();
     if kind != JobKind::Copy || !beside {
         let what = if is_folder(there) { "folder" } else { "file" };
         return Err(Failure::new(
             ErrorCode::AlreadyExists,
-            format!("{}: a {what} of this name exists already", place.path()),
+            format!("{}: a {what} with this name already exists", place.path()),
         ));
     }
     let view = running.service().metadata().system(running.context().deadline()).await?;
@@ -238,14 +248,14 @@ async fn free_name(
         let parent = place.path().parent().unwrap_or_default();
         let candidate = place.with_path(parent.child(&name)?);
         let mut proof: Authorized<WriteTree, Place> =
-            Authorized::decide(&view, Arc::clone(ends.target.who()), candidate)?;
+            Authorized::decide(&view, Arc::clone(endpoints.target.who()), candidate)?;
         if running
             .service()
-            .stat_if_there(&mut proof, StatRequest::default(), &running.context())
+            .stat_if_exists(&mut proof, StatRequest::default(), &running.context())
             .await?
             .is_none()
         {
-            ends.target = proof;
+            endpoints.target = proof;
             return Ok(());
         }
     }
@@ -255,7 +265,7 @@ async fn free_name(
     ))
 }
 
-/// `plan-1.pdf` for `plan.pdf`.
+/// Numbers a name: `plan.pdf` becomes `plan-1.pdf`.
 fn numbered(name: &str, number: u32, is_folder: bool) -> String {
     match name.rsplit_once('.') {
         Some((stem, ending)) if !stem.is_empty() && !is_folder => {
@@ -265,114 +275,129 @@ fn numbered(name: &str, number: u32, is_folder: bool) -> String {
     }
 }
 
-/// Puts the item at its target: by one command if that can be, else entry by entry.
-async fn take(
-    running: &Running,
-    ends: &mut Ends,
+/// Transfers the item in one command if possible, or else entry by entry.
+async fn transfer(
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
     source: &Entry,
-    position: &mut Position,
+    position: &mut JobPosition,
 ) -> Result<(), Failure> {
-    running.service().ensure_home(&mut ends.target, &running.context()).await?;
-    let same = ends.source.subject().datasource() == ends.target.subject().datasource();
-    // What lies in the past is made again entry by entry, as it was.
-    if same && !position.stepwise && ends.source.subject().instant() == 0 {
-        let done = if ends.leaving.is_some() {
-            move_at_once(running, ends, source).await
+    running.service().ensure_home(&mut endpoints.target, &running.context()).await?;
+    let same = endpoints.source.subject().datasource() == endpoints.target.subject().datasource();
+    // A source at a past instant is always staged entry by entry.
+    if same && !position.stepwise && endpoints.source.subject().instant() == 0 {
+        let done = if endpoints.removal.is_some() {
+            move_at_once(running, endpoints, source).await
         } else {
-            copy_at_once(running, ends, position.item).await
+            copy_at_once(running, endpoints, position.item).await
         };
         match done {
-            Err(failure) if failure.code == ErrorCode::TooLarge && ends.leaving.is_none() => {
+            Err(failure) if failure.code == ErrorCode::TooLarge && endpoints.removal.is_none() => {
                 position.stepwise = true;
-                running.reach(position.clone());
+                running.set_position(position.clone());
             }
             other => return other,
         }
     }
-    Builder::new(running, ends, source).build(position).await
+    StagedCopy::new(running, endpoints, source).build(position).await
 }
 
-/// Builds a copy in another datasource, and has the source leave. As long as a folder is changed meanwhile its copy catches up with it.
+/// Copies the item to another datasource, then removes the source. If a source folder changes in
+/// the meantime, the copy catches up and the move is retried.
 async fn move_across(
-    running: &Running,
-    ends: &mut Ends,
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
     source: &Entry,
-    position: &mut Position,
+    position: &mut JobPosition,
 ) -> Result<(), Failure> {
     for _ in 0..MOVE_TRIES {
         if !position.linked {
-            Builder::new(running, ends, source).build(position).await?;
+            StagedCopy::new(running, endpoints, source).build(position).await?;
         }
-        let leaving =
-            if position.taken { Ok(Leaving::Left) } else { leave(running, ends, position).await };
-        let why = match leaving {
-            Ok(Leaving::Left) => {
+        let removal = if position.taken {
+            Ok(SourceRemoval::Removed)
+        } else {
+            remove_source(running, endpoints, position).await
+        };
+        let why = match removal {
+            Ok(SourceRemoval::Removed) => {
                 position.taken = true;
-                running.reach(position.clone());
+                running.set_position(position.clone());
                 running.save().await?;
-                delete_left(running, ends, position).await;
+                delete_hidden_source(running, endpoints, position).await;
                 return Ok(());
             }
             Err(failure) if failure.code == ErrorCode::Unknown => return Err(failure),
-            Ok(Leaving::Changed) => (!is_folder(source)).then(changed_all_the_time),
-            Ok(Leaving::Elsewhere) => Some(Failure::new(
+            Ok(SourceRemoval::Changed) => (!is_folder(source)).then(source_changed),
+            Ok(SourceRemoval::Elsewhere) => Some(Failure::new(
                 ErrorCode::Conflict,
-                "somebody else moved or deleted it while it was moved; this move has changed nothing",
+                "somebody else moved or deleted it during the move; this move has changed nothing",
             )),
             Err(failure) => Some(failure),
         };
-        let mut builder = Builder::new(running, ends, source);
-        builder.take_back(position).await?;
+        let mut builder = StagedCopy::new(running, endpoints, source);
+        builder.unlink(position).await?;
         if let Some(why) = why {
             builder.discard().await;
             return Err(why);
         }
     }
-    Builder::new(running, ends, source).discard().await;
-    Err(changed_all_the_time())
+    StagedCopy::new(running, endpoints, source).discard().await;
+    Err(source_changed())
 }
 
-fn changed_all_the_time() -> Failure {
+fn source_changed() -> Failure {
     Failure::new(
         ErrorCode::Conflict,
-        "it was changed while it was moved, and was left where it is; try again",
+        "it was changed during the move, and was left where it is; try again",
     )
 }
 
-async fn move_at_once(running: &Running, ends: &mut Ends, source: &Entry) -> Result<(), Failure> {
-    let putting = ends.putting(running, ends.source.subject().entry(), entry_id(source));
-    let command = MoveEntry { condition: ends.condition.clone(), ..putting };
-    step_or_there(running, ends, tree_command::What::MoveEntry(command), entry_id(source)).await
+async fn move_at_once(
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
+    source: &Entry,
+) -> Result<(), Failure> {
+    let move_to_target =
+        endpoints.move_to_target(running, endpoints.source.subject().entry(), entry_id(source));
+    let command = MoveEntry { condition: endpoints.condition.clone(), ..move_to_target };
+    step_and_verify(running, endpoints, tree_command::What::MoveEntry(command), entry_id(source))
+        .await
 }
 
-async fn copy_at_once(running: &Running, ends: &mut Ends, item: usize) -> Result<(), Failure> {
+async fn copy_at_once(
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
+    item: usize,
+) -> Result<(), Failure> {
     let source: EntryId =
         running.position().source.as_deref().unwrap_or_default().parse().unwrap_or_default();
     let command = CopyEntry {
-        from: Some(ends.source.subject().entry()),
-        to: Some(ends.target.subject().entry()),
+        from: Some(endpoints.source.subject().entry()),
+        to: Some(endpoints.target.subject().entry()),
         seed: id_bytes(derived_id(running.id(), item, "copy", b"")),
-        condition: ends.condition.clone(),
-        target_condition: ends.target_condition.clone(),
+        condition: endpoints.condition.clone(),
+        target_condition: endpoints.target_condition.clone(),
         ..CopyEntry::default()
     };
-    step_or_there(
+    step_and_verify(
         running,
-        ends,
+        endpoints,
         tree_command::What::CopyEntry(command),
         copied_entry(running, item, source),
     )
     .await
 }
 
-/// Takes a step; where its answer was lost, looks whether the wanted entry is at the target.
-async fn step_or_there(
-    running: &Running,
-    ends: &mut Ends,
+/// Proposes a step. If it may have been applied despite an error, checks whether the `wanted` entry
+/// is at the target.
+async fn step_and_verify(
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
     what: tree_command::What,
     wanted: EntryId,
 ) -> Result<(), Failure> {
-    let taken = step_as(running, &ends.target, what, &running.deciding()).await;
+    let taken = step_as(running, &endpoints.target, what, &running.commit_context()).await;
     let Err(failure) = taken else { return Ok(()) };
     if !matches!(
         failure.code,
@@ -382,23 +407,24 @@ async fn step_or_there(
     }
     let there = running
         .service()
-        .stat_if_there(&mut ends.target, StatRequest::default(), &running.context())
+        .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
         .await?;
     if there.is_some_and(|there| entry_id(&there) == wanted) { Ok(()) } else { Err(failure) }
 }
 
-/// Proposes one command of a job, tried again while the cluster is not available. Only for commands that are safe to take twice.
+/// Proposes one command of a job, retrying while the cluster is unavailable. The command must be
+/// idempotent.
 pub(super) async fn step<A: Action>(
-    running: &Running,
+    running: &ClaimedJob,
     proof: &Authorized<A, Place>,
     what: tree_command::What,
 ) -> Result<Proposed, Failure> {
     step_as(running, proof, what, &running.context()).await
 }
 
-/// [`step`] under a context of the job.
+/// Like [`step`], with an explicit context.
 pub(super) async fn step_as<A: Action>(
-    running: &Running,
+    running: &ClaimedJob,
     proof: &Authorized<A, Place>,
     what: tree_command::What,
     context: &RequestContext,
@@ -412,7 +438,7 @@ pub(super) async fn step_as<A: Action>(
             proof.index_for_proposal(service.metadata(), service.now_micros(), deadline).await;
         let failure = match index {
             Ok(index) => {
-                // What is built hidden counts nowhere; the command that links it must fit.
+                // Hidden entries do not count against these quotas until they are linked.
                 let command = Command {
                     quotas: proof.quotas(),
                     ..command_of(proof.actor(), index, what.clone(), context)
@@ -434,9 +460,10 @@ pub(super) async fn step_as<A: Action>(
     }
 }
 
-/// The id that the state machine gives the copy of an entry under this job's seed. Only compared: if the two ever differed, a copy that is there already
-/// would be reported as standing in the way.
-fn copied_entry(running: &Running, item: usize, source: EntryId) -> EntryId {
+/// Predicts the id that the state machine assigns to a copy made with this job's seed. It is only
+/// used for comparison: if the two derivations diverged, a finished copy would be reported as a
+/// name collision.
+fn copied_entry(running: &ClaimedJob, item: usize, source: EntryId) -> EntryId {
     let mut hasher = FileHasher::new();
     hasher.update(&derived_id(running.id(), item, "copy", b""));
     hasher.update(&source.0);
@@ -450,7 +477,7 @@ mod tests {
     use super::{numbered, permille};
 
     #[test]
-    fn copies_beside_their_source_are_numbered_before_the_ending() {
+    fn copies_are_numbered_before_the_extension() {
         assert_eq!(numbered("plan.pdf", 1, false), "plan-1.pdf");
         assert_eq!(numbered("a.tar.gz", 2, false), "a.tar-2.gz");
         assert_eq!(numbered(".profile", 1, false), ".profile-1");

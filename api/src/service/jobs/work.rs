@@ -1,25 +1,25 @@
-//! How much of a job's item is done, counted while bytes flow.
+//! Tracks the progress of a job's current item as its bytes are streamed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::StreamExt;
-use skep_raft::wire::meta::v1::FolderSums;
+use skep_metadata::wire::meta::v1::FolderSums;
 
 use crate::ports::ByteStream;
 
-/// What an entry counts beside its bytes: many small files take long, too.
+/// The fixed cost of an entry, so that many small files also count as much work.
 const ENTRY_BYTES: u64 = 64 << 10;
 
-/// The work of one item: bytes, and [`ENTRY_BYTES`] for each entry.
+/// The progress of one item, measured in bytes plus [`ENTRY_BYTES`] per entry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Work {
+pub(super) struct ItemProgress {
     all: Arc<AtomicU64>,
     done: Arc<AtomicU64>,
 }
 
-impl Work {
-    /// The work that a folder is.
+impl ItemProgress {
+    /// Returns the total work for a folder.
     pub(super) fn of(sums: &FolderSums) -> u64 {
         sums.files
             .saturating_add(sums.folders)
@@ -27,18 +27,18 @@ impl Work {
             .saturating_add(sums.bytes)
     }
 
-    /// Begins an item, or goes on with it.
+    /// Starts or resumes an item.
     pub(super) fn begin(&self, all: u64, done: u64) {
         self.all.store(all, Ordering::Relaxed);
         self.done.store(done, Ordering::Relaxed);
     }
 
-    /// Counts an entry, with bytes that no stream has counted.
+    /// Counts a finished entry, plus any of its bytes that no stream has counted.
     pub(super) fn entry_done(&self, bytes: u64) {
         self.done.fetch_add(bytes.saturating_add(ENTRY_BYTES), Ordering::Relaxed);
     }
 
-    /// The same stream, whose bytes are counted as they pass.
+    /// Wraps a stream so that its bytes count as progress.
     pub(super) fn counted(&self, body: ByteStream) -> ByteStream {
         let done = Arc::clone(&self.done);
         Box::pin(body.inspect(move |piece| {
@@ -51,10 +51,10 @@ impl Work {
         self.done.load(Ordering::Relaxed)
     }
 
-    /// The part of a share that is done.
+    /// Scales `share` by the fraction of the work that is done.
     pub(super) fn part_of(&self, share: u64) -> u64 {
         let all = self.all.load(Ordering::Relaxed);
-        // Bytes that were read twice count twice.
+        // Retried bytes are counted twice, so cap the count at the total.
         share.saturating_mul(self.done().min(all)).checked_div(all).unwrap_or(0)
     }
 }
@@ -63,16 +63,16 @@ impl Work {
 mod tests {
     use bytes::Bytes;
     use futures_util::{StreamExt, stream};
-    use skep_raft::wire::meta::v1::FolderSums;
+    use skep_metadata::wire::meta::v1::FolderSums;
 
-    use super::{ENTRY_BYTES, Work};
+    use super::{ENTRY_BYTES, ItemProgress};
 
     #[tokio::test]
     async fn progress_follows_the_bytes() {
-        let work = Work::default();
+        let work = ItemProgress::default();
         assert_eq!(work.part_of(1_000), 0, "nothing is known yet");
         let sums = FolderSums { bytes: 3 * ENTRY_BYTES, files: 1, ..FolderSums::default() };
-        work.begin(Work::of(&sums), 0);
+        work.begin(ItemProgress::of(&sums), 0);
         let piece = Bytes::from(vec![0; usize::try_from(ENTRY_BYTES).expect("it is small")]);
         let mut body =
             work.counted(Box::pin(stream::iter([Ok(piece.clone()), Ok(piece.clone()), Ok(piece)])));

@@ -1,31 +1,31 @@
-//! Finds jobs that nobody works on, claims them, and works them off. One runs on every node.
+//! The job worker, which finds unclaimed jobs, claims them and runs them. Every node has one.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use skep_placement::ids::{GroupId, NodeId, RecordId};
-use skep_raft::system_view::JobFilter;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::system_view::JobFilter;
+use skep_metadata::wire::meta::v1::{
     Actor, ClaimJob, ExpireTokens, IdentityCommand, JobCommand, JobRecord, JobState, PruneJobs,
     command, identity_command, job_command,
 };
+use skep_placement::ids::{GroupId, NodeId, RecordId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::position::Position;
+use super::claimed_job::{AbandonReason, ClaimedJob};
+use super::position::JobPosition;
 use super::record::JobKind;
-use super::running::{Dropped, Running};
 use super::{Service, job_id, restore_job, transfer_job};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::command_of;
 use crate::{limits, metrics};
 
-/// The least time between two looks at the jobs, however often the system group changes.
-const LOOK_AGAIN: Duration = Duration::from_millis(200);
+/// The minimum interval between scans for jobs, however often the system group changes.
+const SCAN_INTERVAL_MIN: Duration = Duration::from_millis(200);
 
-/// Works off jobs on one node.
+/// Runs jobs on one node.
 #[derive(Debug)]
 pub struct Worker {
     service: Service,
@@ -33,17 +33,18 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// A worker of a node.
+    /// Creates a node's worker.
     ///
-    /// Public: makes no decision and reads nothing; each step of a job is authorised as its user.
+    /// Public: it reads and changes nothing.
     #[must_use]
     pub fn new(service: Service, node: NodeId) -> Self {
         Self { service, node }
     }
 
-    /// Works until it is told to stop; jobs begun are given up where they stand, for another node.
+    /// Runs jobs until `stop` is cancelled, then releases unfinished jobs for other nodes to
+    /// resume.
     ///
-    /// Public: the node's own worker; each step of a job is authorised as the user who asked for it.
+    /// Public: each step of a job is authorized as the user who started the job.
     pub async fn run(self, stop: CancellationToken) {
         let mut changed = self.service.metadata().watch_system();
         let mut running: JoinSet<RecordId> = JoinSet::new();
@@ -56,7 +57,7 @@ impl Worker {
                 next_sweep = Instant::now() + limits::HOUSEKEEPING;
                 self.sweep().await;
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(SCAN_INTERVAL_MIN).await;
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = tokio::time::sleep(limits::JOB_SEARCH) => {}
@@ -64,8 +65,9 @@ impl Worker {
                 Some(ended) = running.join_next(), if !running.is_empty() => {
                     match ended {
                         Ok(id) => { mine.remove(&id); }
-                        // Its lease runs out and it is claimed again, also by this node.
-                        Err(error) => { tracing::error!(%error, "the work on a job panicked"); mine.clear(); }
+                        // The job's lease will expire, and any node, including this one, can claim
+                        // it again.
+                        Err(error) => { tracing::error!(%error, "a job panicked"); mine.clear(); }
                     }
                 }
             }
@@ -122,14 +124,15 @@ impl Worker {
         match self.service.metadata().propose(GroupId::SYSTEM, command, deadline).await {
             Ok(proposed) => proposed.done.job,
             Err(error) => {
-                // Another node was faster, or the cluster is not available: both are looked at again soon.
+                // Another node was faster, or the cluster is unavailable. The next scan checks
+                // again.
                 tracing::debug!(job = %job_id(job), %error, "a job was not claimed");
                 None
             }
         }
     }
 
-    /// Drops jobs that ended long ago and tokens that have expired, on the leader of the system group only.
+    /// Deletes old jobs and expired tokens. Runs only on the leader of the system group.
     async fn sweep(&self) {
         if !self.service.metadata().is_leader(GroupId::SYSTEM).await {
             return;
@@ -151,7 +154,7 @@ impl Worker {
             if let Err(error) =
                 self.service.metadata().propose(GroupId::SYSTEM, command, deadline).await
             {
-                tracing::info!(%error, "old jobs and tokens were not swept; tried again later");
+                tracing::info!(%error, "old jobs and tokens were not deleted; will retry later");
             }
         }
     }
@@ -172,13 +175,17 @@ fn cluster_context(what: &str) -> RequestContext {
 /// Works on a claimed job until it ends, its lease is lost or the node stops.
 async fn work(service: Service, node: NodeId, job: JobRecord, stop: CancellationToken) {
     let _counted = metrics::RunningJob::new();
-    let position = Position::parse(&job.position_json);
-    let running = Running::new(service, node, job, position.as_ref().cloned().unwrap_or_default());
+    let position = JobPosition::parse(&job.position_json);
+    let running =
+        ClaimedJob::new(service, node, job, position.as_ref().cloned().unwrap_or_default());
     let result = tokio::select! {
         result = steps(&running, position.is_ok()) => result,
         dropped = running.keep_lease() => {
-            let why = if dropped == Dropped::LeaseLost { "cancelled or claimed by another node" } else { "its lease could not be renewed" };
-            tracing::info!(job = %running.id(), why, "the work on a job stops here");
+            let why = match dropped {
+                AbandonReason::LeaseLost => "cancelled or claimed by another node",
+                AbandonReason::LeaseEnded => "its lease could not be renewed",
+            };
+            tracing::info!(job = %running.id(), why, "abandoning a job on this node");
             return;
         }
         () = stop.cancelled() => return running.release().await,
@@ -188,11 +195,15 @@ async fn work(service: Service, node: NodeId, job: JobRecord, stop: Cancellation
         tracing::warn!(job = %running.id(), %failure, "a job failed");
     }
     if let Err(error) = running.end(&result).await {
-        tracing::warn!(job = %running.id(), %error, "the end of a job could not be written; another node goes on with it");
+        tracing::warn!(
+            job = %running.id(),
+            %error,
+            "could not record a job's result; another node will resume it"
+        );
     }
 }
 
-async fn steps(running: &Running, position_is_good: bool) -> Result<(), Failure> {
+async fn steps(running: &ClaimedJob, position_is_good: bool) -> Result<(), Failure> {
     if !position_is_good {
         return Err(Failure::new(
             ErrorCode::Internal,
@@ -202,7 +213,7 @@ async fn steps(running: &Running, position_is_good: bool) -> Result<(), Failure>
     match JobKind::of(&running.job) {
         Some(JobKind::Copy) => transfer_job::run(running, JobKind::Copy).await,
         Some(JobKind::Move) => transfer_job::run(running, JobKind::Move).await,
-        // These took effect before the job was made; nothing may be done again.
+        // These took effect before the job was created and must not be repeated.
         Some(JobKind::Delete | JobKind::Recycled) => Ok(()),
         Some(JobKind::Restore) => restore_job::run(running).await,
         None => Err(Failure::new(
@@ -214,7 +225,7 @@ async fn steps(running: &Running, position_is_good: bool) -> Result<(), Failure>
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::meta::v1::{JobRecord, JobState};
+    use skep_metadata::wire::meta::v1::{JobRecord, JobState};
 
     use super::is_free;
 

@@ -1,17 +1,18 @@
-//! What values a namespace takes, by its `JsonDefinition` in the form of Pydio Cells. Pure.
+//! Validates note values against a namespace's `JsonDefinition`. Does no I/O.
 //!
-//! Source: `{"type": …, "data": {"items": [{"key", "value"}]}}`; in older definitions `data` of a choice is the text `key|label,key|label`.
+//! Source: Pydio Cells, whose format is `{"type": …, "data": {"items": [{"key", "value"}]}}`. In
+//! older definitions, the `data` of a choice is the string `key|label,key|label`.
 
 use serde_json::Value;
 
-/// A definition that was read.
+/// A parsed namespace definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Definition {
-    kind: Kind,
+    kind: ValueType,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Kind {
+enum ValueType {
     /// Any JSON.
     Any,
     Text,
@@ -20,33 +21,34 @@ enum Kind {
     Date,
     Stars,
     Tags,
-    /// One of these keys; none: any text.
+    /// One of these keys, or any string if there are no keys.
     Choice(Vec<String>),
 }
 
-/// Stars that can be given.
+/// The highest star rating.
 const STARS_MAX: i64 = 5;
 
 impl Definition {
-    /// Reads a definition; an empty one takes any JSON.
+    /// Parses a definition. An empty definition accepts any JSON.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         if text.is_empty() {
-            return Ok(Self { kind: Kind::Any });
+            return Ok(Self { kind: ValueType::Any });
         }
         let definition: Value =
-            serde_json::from_str(text).map_err(|error| format!("it is no JSON: {error}"))?;
+            serde_json::from_str(text).map_err(|error| format!("it is not valid JSON: {error}"))?;
         let kind = match definition.get("type").and_then(Value::as_str) {
-            Some("string" | "textarea" | "css_label") => Kind::Text,
-            Some("integer") => Kind::Integer,
-            Some("boolean") => Kind::Boolean,
-            Some("date") => Kind::Date,
-            Some("stars_rate") => Kind::Stars,
-            Some("tags") => Kind::Tags,
-            Some("choice") => Kind::Choice(keys(definition.get("data"))),
-            Some("json") => Kind::Any,
+            Some("string" | "textarea" | "css_label") => ValueType::Text,
+            Some("integer") => ValueType::Integer,
+            Some("boolean") => ValueType::Boolean,
+            Some("date") => ValueType::Date,
+            Some("stars_rate") => ValueType::Stars,
+            Some("tags") => ValueType::Tags,
+            Some("choice") => ValueType::Choice(keys(definition.get("data"))),
+            Some("json") => ValueType::Any,
             other => {
                 return Err(format!(
-                    "type: {} is none of string, textarea, integer, boolean, date, stars_rate, tags, choice, css_label and json",
+                    "type: {} is not one of string, textarea, integer, boolean, date, \
+                     stars_rate, tags, choice, css_label and json",
                     other.unwrap_or("nothing")
                 ));
             }
@@ -55,44 +57,44 @@ impl Definition {
     }
 
     pub(super) fn is_tags(&self) -> bool {
-        self.kind == Kind::Tags
+        self.kind == ValueType::Tags
     }
 
-    /// Checks a value, a JSON text.
+    /// Validates a JSON value.
     pub(super) fn check(&self, json: &str) -> Result<(), String> {
         let value: Value = serde_json::from_str(json)
-            .map_err(|error| format!("JsonValue: it is no JSON text: {error}"))?;
+            .map_err(|error| format!("JsonValue: it is not valid JSON: {error}"))?;
         let wanted = match &self.kind {
-            Kind::Any => return Ok(()),
-            Kind::Text => (value.is_string(), "a text in quotes".to_owned()),
-            Kind::Integer => (whole(&value).is_some(), "a whole number".to_owned()),
-            Kind::Boolean => (value.is_boolean(), "true or false".to_owned()),
-            Kind::Date => {
+            ValueType::Any => return Ok(()),
+            ValueType::Text => (value.is_string(), "a string".to_owned()),
+            ValueType::Integer => (whole(&value).is_some(), "a whole number".to_owned()),
+            ValueType::Boolean => (value.is_boolean(), "true or false".to_owned()),
+            ValueType::Date => {
                 (is_date(&value), "a date: seconds since 1970, or as 2026-11-20".to_owned())
             }
-            Kind::Stars => (
+            ValueType::Stars => (
                 whole(&value).is_some_and(|stars| (0..=STARS_MAX).contains(&stars)),
                 format!("0 to {STARS_MAX} stars"),
             ),
-            Kind::Tags => (
+            ValueType::Tags => (
                 are_tags(&value),
-                "tags: a text with commas between them, or a list of texts".to_owned(),
+                "tags: a comma-separated string, or a list of strings".to_owned(),
             ),
-            Kind::Choice(keys) if keys.is_empty() => {
-                (value.is_string(), "a text in quotes".to_owned())
+            ValueType::Choice(keys) if keys.is_empty() => {
+                (value.is_string(), "a string".to_owned())
             }
-            Kind::Choice(keys) => {
+            ValueType::Choice(keys) => {
                 let known = value
                     .as_str()
                     .is_some_and(|value| value.is_empty() || keys.iter().any(|key| key == value));
                 (known, format!("one of {}", keys.join(", ")))
             }
         };
-        if wanted.0 { Ok(()) } else { Err(format!("JsonValue: it takes {}", wanted.1)) }
+        if wanted.0 { Ok(()) } else { Err(format!("JsonValue: expected {}", wanted.1)) }
     }
 }
 
-/// A whole number, also as some clients send it: in quotes.
+/// Reads an integer. Also accepts a quoted one, which some clients send.
 fn whole(value: &Value) -> Option<i64> {
     value.as_i64().or_else(|| value.as_str()?.parse().ok())
 }
@@ -111,7 +113,7 @@ fn are_tags(value: &Value) -> bool {
     value.is_string() || value.as_array().is_some_and(|tags| tags.iter().all(Value::is_string))
 }
 
-/// The keys of a choice in either form.
+/// Returns the keys of a choice, in either definition format.
 fn keys(data: Option<&Value>) -> Vec<String> {
     match data {
         Some(Value::String(text)) => text
@@ -160,12 +162,15 @@ mod tests {
             assert!(!takes(&definition, bad), "{kind} {bad}");
         }
         assert!(takes("{\"type\":\"json\"}", "{\"a\":[1]}") && takes("", "null"));
-        assert!(!takes("", "not json"), "whatever is noted is a JSON text");
+        assert!(!takes("", "not json"), "every value must be JSON");
     }
 
     #[test]
     fn a_choice_takes_its_keys_in_both_forms_of_a_definition() {
-        let items = r#"{"type":"choice","data":{"items":[{"key":"low","value":"Low"},{"key":"high","value":"High"}]}}"#;
+        let items = concat!(
+            r#"{"type":"choice","data":{"items":"#,
+            r#"[{"key":"low","value":"Low"},{"key":"high","value":"High"}]}}"#
+        );
         let text = r#"{"type":"choice","data":"low|Low,high|High"}"#;
         for definition in [items, text] {
             assert!(takes(definition, "\"low\"") && takes(definition, "\"high\""), "{definition}");
@@ -175,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_definition_is_refused_with_a_sentence() {
+    fn invalid_definitions_are_refused_with_a_reason() {
         assert!(Definition::parse("{").expect_err("refused").contains("JSON"));
         assert!(
             Definition::parse("{\"type\":\"colour\"}").expect_err("refused").contains("colour")

@@ -1,4 +1,4 @@
-//! The little of HTTP and WebDAV that loading and verifying need, against any node.
+//! A minimal WebDAV client for loading and verifying files.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,34 +9,34 @@ use std::time::Duration;
 use ureq::http::{Request, Response};
 use ureq::{Agent, AsSendBody, Body, SendBody};
 
-/// What stands for itself in a path segment (RFC 3986, unreserved).
+/// The characters to escape in a path segment: all but the unreserved ones of RFC 3986.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-/// A node answers any request within its own deadlines, which are shorter.
+/// The I/O timeout. It is longer than any of a node's own deadlines.
 const SILENCE_LIMIT: Duration = Duration::from_secs(60);
 const READY_LIMIT: Duration = Duration::from_secs(2);
-/// The most of an error's text that is kept.
+/// The maximum length of an error body to read.
 const REASON_BYTES_MAX: u64 = 2000;
 
-/// Why a request did not do what it should.
+/// The error of a failed request.
 #[derive(Debug)]
 pub(crate) enum RequestFault {
     /// The node answered with an error.
     Refused { status: u16, retry_after: Option<Duration>, reason: String },
-    /// No answer: whether it took effect is unknown.
+    /// There was no response, so the outcome is unknown.
     NoAnswer(String),
 }
 
 impl RequestFault {
-    /// Whether the same request may succeed in a moment, here or at another node.
-    pub(crate) fn is_passing(&self) -> bool {
+    /// Returns whether a retry may succeed, on this node or another.
+    pub(crate) fn is_transient(&self) -> bool {
         match self {
             RequestFault::Refused { status, .. } => matches!(status, 429 | 502 | 503 | 504),
             RequestFault::NoAnswer(_) => true,
         }
     }
 
-    /// How long the node asks to be left alone.
+    /// Returns the delay that the node requested with `Retry-After`.
     pub(crate) fn retry_after(&self) -> Option<Duration> {
         match self {
             RequestFault::Refused { retry_after, .. } => *retry_after,
@@ -56,7 +56,7 @@ impl fmt::Display for RequestFault {
     }
 }
 
-/// A signed-in user of the cluster's WebDAV face.
+/// An authenticated WebDAV client.
 #[derive(Debug)]
 pub(crate) struct DavClient {
     agent: Agent,
@@ -64,7 +64,7 @@ pub(crate) struct DavClient {
 }
 
 impl DavClient {
-    /// Uses HTTP Basic with each request.
+    /// Creates a client that uses HTTP Basic authentication.
     pub(crate) fn new(login: &str, password: &str) -> Self {
         DavClient {
             agent: agent(SILENCE_LIMIT),
@@ -72,7 +72,7 @@ impl DavClient {
         }
     }
 
-    /// Makes a folder; one that is there already is fine.
+    /// Creates a folder unless it already exists.
     pub(crate) fn make_folder(&self, node: &str, path: &str) -> Result<(), RequestFault> {
         let request = self.request("MKCOL", node, path).body(());
         match self.answer(request) {
@@ -93,7 +93,7 @@ impl DavClient {
         self.answer(request.body(SendBody::from_reader(content))).map(|_answer| ())
     }
 
-    /// Opens a file for reading; the length is what the node promises.
+    /// Opens a file and returns its declared length and a reader.
     pub(crate) fn get(
         &self,
         node: &str,
@@ -139,7 +139,7 @@ impl DavClient {
     }
 }
 
-/// Whether the node says that it is ready.
+/// Returns whether the node reports that it is ready.
 pub(crate) fn is_ready(node: &str) -> bool {
     agent(READY_LIMIT)
         .get(format!("{node}/readyz"))
@@ -178,13 +178,15 @@ mod tests {
     }
 
     #[test]
-    fn what_may_pass_is_tried_again() {
+    fn transient_errors_are_retried() {
         let refused =
             |status| RequestFault::Refused { status, retry_after: None, reason: String::new() };
-        assert!(refused(503).is_passing() && refused(504).is_passing());
+        assert!(refused(503).is_transient() && refused(504).is_transient());
         assert!(
-            !refused(403).is_passing() && !refused(507).is_passing() && !refused(409).is_passing()
+            !refused(403).is_transient()
+                && !refused(507).is_transient()
+                && !refused(409).is_transient()
         );
-        assert!(RequestFault::NoAnswer("reset".into()).is_passing());
+        assert!(RequestFault::NoAnswer("reset".into()).is_transient());
     }
 }

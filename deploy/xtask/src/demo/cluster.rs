@@ -1,4 +1,4 @@
-//! The three nodes: started by `skep dev`, found again by a later run, ended together.
+//! Starts the demo's nodes through `skep dev`, reattaches to them on a later run, and stops them.
 
 use super::folder::DemoFolder;
 use super::{NODES, client, processes};
@@ -15,20 +15,20 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-/// How long the nodes may take from the first process to ready.
+/// How long the nodes may take to become ready.
 const START_LIMIT: Duration = Duration::from_secs(180);
 const POLL: Duration = Duration::from_millis(100);
 
-/// What `skep dev` writes about its cluster.
+/// The cluster description that `skep dev` writes.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct ClusterFile {
-    pub(crate) nodes: Vec<NodeEntry>,
-    pub(crate) admin: Admin,
+pub(crate) struct DemoClusterFile {
+    pub(crate) nodes: Vec<DemoNodeEntry>,
+    pub(crate) admin: DemoAdmin,
 }
 
-/// One node of it.
+/// A node as listed in the [`DemoClusterFile`].
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct NodeEntry {
+pub(crate) struct DemoNodeEntry {
     pub(crate) name: String,
     pub(crate) api: String,
     pub(crate) pid: i32,
@@ -37,18 +37,18 @@ pub(crate) struct NodeEntry {
 
 /// The first administrator.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Admin {
+pub(crate) struct DemoAdmin {
     pub(crate) login: String,
     pub(crate) password: String,
 }
 
-impl ClusterFile {
-    /// Reads it from a demo's folder.
+impl DemoClusterFile {
+    /// Reads the file from a demo's folder.
     pub(crate) fn read(folder: &DemoFolder) -> Result<Self, Fault> {
         let path = folder.cluster_file();
         let text = fs::read_to_string(&path).map_err(|cause| Fault::at("read", &path, cause))?;
-        let file: ClusterFile =
-            serde_json::from_str(&text).map_err(|cause| Fault::at("understand", &path, cause))?;
+        let file: DemoClusterFile =
+            serde_json::from_str(&text).map_err(|cause| Fault::at("parse", &path, cause))?;
         if file.nodes.is_empty() {
             return Err(Fault::at("use", &path, "it names no node"));
         }
@@ -61,14 +61,14 @@ impl ClusterFile {
     }
 }
 
-/// A running cluster, ended by [`Cluster::stop`] and left alone by [`Cluster::leave_running`].
+/// A running cluster. Call either [`DemoCluster::stop`] or [`DemoCluster::leave_running`].
 #[derive(Debug)]
-pub(crate) struct Cluster {
+pub(crate) struct DemoCluster {
     folder: DemoFolder,
-    file: ClusterFile,
+    file: DemoClusterFile,
     binary: PathBuf,
     pid: i32,
-    /// None if an earlier run started it.
+    /// The `skep dev` process, or `None` if an earlier run started it.
     child: Mutex<Option<Child>>,
 }
 
@@ -78,7 +78,8 @@ pub(crate) fn running(folder: &DemoFolder) -> Option<i32> {
     processes::belongs_to(pid, folder.path()).then_some(pid)
 }
 
-/// Ends whatever works in this folder and returns how many processes that were: first the parent, which ends its nodes in order.
+/// Stops all processes that use this folder and returns their number. The parent is stopped first,
+/// so that it shuts its nodes down gracefully.
 pub(crate) fn stop_all(folder: &DemoFolder) -> Result<usize, Fault> {
     let all = processes::of_folder(folder.path());
     if let Some(parent) = running(folder) {
@@ -93,17 +94,17 @@ pub(crate) fn stop_all(folder: &DemoFolder) -> Result<usize, Fault> {
     }
 }
 
-/// Starts the nodes, or takes over those of this folder that run.
+/// Starts the nodes, or reattaches to them if they are already running.
 pub(crate) fn start(
     folder: &DemoFolder,
     binary: &Path,
     port: u16,
     interrupt: &Interrupt,
-) -> Result<Cluster, Fault> {
+) -> Result<DemoCluster, Fault> {
     if let Some(pid) = running(folder) {
-        let file = ClusterFile::read(folder)?;
+        let file = DemoClusterFile::read(folder)?;
         output::good(&format!("already running (process {pid})"));
-        return Ok(Cluster {
+        return Ok(DemoCluster {
             folder: folder.clone(),
             file,
             binary: binary.to_path_buf(),
@@ -123,7 +124,7 @@ pub(crate) fn start(
                 file.nodes.len(),
                 crate::duration_text::duration(began.elapsed())
             ));
-            Ok(Cluster {
+            Ok(DemoCluster {
                 folder: folder.clone(),
                 file,
                 binary: binary.to_path_buf(),
@@ -138,32 +139,32 @@ pub(crate) fn start(
     }
 }
 
-impl Cluster {
-    pub(crate) fn file(&self) -> &ClusterFile {
+impl DemoCluster {
+    pub(crate) fn file(&self) -> &DemoClusterFile {
         &self.file
     }
 
-    /// The `skep` that runs.
+    /// Returns the path of the `skep` binary.
     pub(crate) fn binary(&self) -> &Path {
         &self.binary
     }
 
-    /// Ends all nodes.
+    /// Stops all nodes.
     pub(crate) fn stop(&self) -> Result<(), Fault> {
-        let child = self.child.lock().expect("nobody panics while holding it").take();
+        let child = self.child.lock().expect("the lock is not poisoned").take();
         match child {
             Some(child) => end_child(&self.folder, child),
             None => stop_all(&self.folder).map(|_count| ()),
         }
     }
 
-    /// Waits until the person at the terminal has had enough, then ends all nodes.
+    /// Waits for an interrupt, then stops all nodes.
     pub(crate) fn run_until(&self, interrupt: &Interrupt) -> Result<(), Fault> {
         while !interrupt.requested() {
             if !processes::belongs_to(self.pid, self.folder.path()) {
                 self.stop()?;
                 return Err(Fault::new(format!(
-                    "the cluster ended by itself; the last it said:\n{}",
+                    "the cluster exited unexpectedly; last output:\n{}",
                     log_tail(&self.folder)
                 )));
             }
@@ -178,10 +179,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// Forgets the processes, which go on.
+    /// Detaches from the cluster and leaves it running.
     pub(crate) fn leave_running(self) {
         output::line("");
-        output::line(&format!("The cluster goes on running (process {}).", self.pid));
+        output::line(&format!("The cluster keeps running (process {}).", self.pid));
     }
 }
 
@@ -202,26 +203,27 @@ fn spawn(folder: &DemoFolder, binary: &Path, port: u16) -> Result<Child, Fault> 
         &port.to_string(),
     ]);
     command.arg("--dir").arg(folder.path()).args(["--admin-password", &folder.admin_password()?]);
-    // A process group of its own: Ctrl-C comes here first, and the nodes are ended in order.
+    // Use a separate process group, so that only xtask receives Ctrl-C and can stop the nodes
+    // gracefully.
     command.stdin(Stdio::null()).stdout(log).stderr(also).process_group(0);
     command.spawn().map_err(|cause| Fault::at("run", binary, cause))
 }
 
 fn record(folder: &DemoFolder, child: &Child) -> Result<i32, Fault> {
     let pid = i32::try_from(child.id())
-        .map_err(|cause| Fault::new(format!("a strange process id: {cause}")))?;
+        .map_err(|cause| Fault::new(format!("invalid process id: {cause}")))?;
     fs::write(folder.pid_file(), format!("{pid}\n"))
         .map_err(|cause| Fault::at("write", &folder.pid_file(), cause))?;
     Ok(pid)
 }
 
-/// Waits for a `cluster.json` of this start, then for every node to say that it is ready.
+/// Waits for a fresh `cluster.json`, then for every node to be ready.
 fn await_ready(
     folder: &DemoFolder,
     before: Option<SystemTime>,
     child: &mut Child,
     interrupt: &Interrupt,
-) -> Result<ClusterFile, Fault> {
+) -> Result<DemoClusterFile, Fault> {
     let spinner = ProgressBar::new_spinner().with_style(build::style("{spinner} {msg} {elapsed}"));
     spinner.enable_steady_tick(Duration::from_millis(200));
     let deadline = Instant::now() + START_LIMIT;
@@ -231,16 +233,16 @@ fn await_ready(
         interrupt.check()?;
         if let Some(status) = child
             .try_wait()
-            .map_err(|cause| Fault::new(format!("lost sight of skep dev: {cause}")))?
+            .map_err(|cause| Fault::new(format!("failed to wait for skep dev: {cause}")))?
         {
             return Err(Fault::new(format!(
-                "skep dev ended ({status}); the last it said:\n{}",
+                "skep dev exited ({status}); last output:\n{}",
                 log_tail(folder)
             )));
         }
         let now = modified(&folder.cluster_file());
         if now.is_some() && now != before {
-            let file = ClusterFile::read(folder)?;
+            let file = DemoClusterFile::read(folder)?;
             match file.addresses().iter().find(|address| !client::is_ready(address)) {
                 None => return Ok(file),
                 Some(address) => waiting_for = format!("{address} to be ready"),
@@ -250,7 +252,7 @@ fn await_ready(
     }
     let seconds = START_LIMIT.as_secs();
     Err(Fault::new(format!(
-        "after {seconds} s still waiting for {waiting_for}; the last skep dev said:\n{}",
+        "after {seconds} s still waiting for {waiting_for}; last output of skep dev:\n{}",
         log_tail(folder)
     )))
 }
@@ -260,13 +262,13 @@ fn modified(path: &Path) -> Option<SystemTime> {
 }
 
 fn end_child(folder: &DemoFolder, mut child: Child) -> Result<(), Fault> {
-    // Reaped beside, for a process that ended but was not waited for would count as running.
+    // Reap the child concurrently, so that a zombie is not mistaken for a running process.
     let reaper = thread::spawn(move || child.wait());
     stop_all(folder)?;
     reaper
         .join()
         .expect("waiting does not panic")
-        .map_err(|cause| Fault::new(format!("lost sight of skep dev: {cause}")))?;
+        .map_err(|cause| Fault::new(format!("failed to wait for skep dev: {cause}")))?;
     Ok(())
 }
 
@@ -284,27 +286,31 @@ mod tests {
 
     #[test]
     fn the_cluster_file_is_understood() {
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().to_path_buf());
-        let text = r#"{"nodes":[{"id":1,"name":"n1","api":"http://127.0.0.1:7000/","rpc":"127.0.0.1:7100","pid":4,"config":"/x/n1.toml",
-            "data":["/x/d1"]}],"admin":{"login":"admin","password":"p"}}"#;
+        let text = r#"{"nodes":[{"id":1,"name":"n1","api":"http://127.0.0.1:7000/",
+            "rpc":"127.0.0.1:7100","pid":4,"config":"/x/n1.toml","data":["/x/d1"]}],
+            "admin":{"login":"admin","password":"p"}}"#;
         fs::write(folder.cluster_file(), text).expect("the folder is writable");
-        let file = ClusterFile::read(&folder).expect("it is as skep dev writes it");
+        let file = DemoClusterFile::read(&folder).expect("it is as skep dev writes it");
         assert_eq!(file.addresses(), ["http://127.0.0.1:7000"]);
         fs::write(
             folder.cluster_file(),
             r#"{"nodes":[],"admin":{"login":"admin","password":"p"}}"#,
         )
         .expect("the folder is writable");
-        assert!(ClusterFile::read(&folder).is_err());
+        assert!(DemoClusterFile::read(&folder).is_err());
     }
 
-    /// Stands for `skep dev`: says where its only node is, and ends when it is asked to.
+    /// A fake `skep dev` that writes a one-node `cluster.json` and exits on SIGTERM.
     const STAND_IN: &str = r#"#!/bin/bash
 exec -a "$0" bash -c '
-while [ $# -gt 0 ]; do case "$1" in --dir) dir="$2";; --admin-password) password="$2";; esac; shift; done
+while [ $# -gt 0 ]; do
+    case "$1" in --dir) dir="$2";; --admin-password) password="$2";; esac; shift
+done
 trap "exit 0" TERM
-printf "{\"nodes\":[{\"id\":1,\"name\":\"n1\",\"api\":\"ADDRESS\",\"rpc\":\"\",\"pid\":%d,\"config\":\"x\",\"data\":[]}],
+printf "{\"nodes\":[{\"id\":1,\"name\":\"n1\",\"api\":\"ADDRESS\",
+\"rpc\":\"\",\"pid\":%d,\"config\":\"x\",\"data\":[]}],
 \"admin\":{\"login\":\"admin\",\"password\":\"%s\"}}" $$ "$password" > "$dir/new.json"
 mv "$dir/new.json" "$dir/cluster.json"
 while :; do sleep 0.05; done' "$0" "$@"
@@ -313,7 +319,7 @@ while :; do sleep 0.05; done' "$0" "$@"
     #[test]
     fn a_cluster_is_started_once_found_again_and_ended() {
         let server = super::super::test_server::TestServer::start();
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().join("demo"));
         folder.create().expect("a new folder is made");
         let program = outer.path().join("skep");
@@ -340,8 +346,8 @@ while :; do sleep 0.05; done' "$0" "$@"
     }
 
     #[test]
-    fn a_cluster_that_ends_at_once_is_reported_with_its_words() {
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+    fn an_early_exit_is_reported_with_the_log() {
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().join("demo"));
         folder.create().expect("a new folder is made");
         let program = outer.path().join("skep");

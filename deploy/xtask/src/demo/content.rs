@@ -1,70 +1,70 @@
-//! What is loaded: files of this machine, and files of random bytes that are drawn again at each reading instead of being kept.
+//! The data to load: local files, and random files that are regenerated from a seed on each read.
 
 use crate::fault::Fault;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::PathBuf;
 
-/// Where the bytes of one loaded file come from.
+/// The source of a file's bytes.
 #[derive(Clone, Debug)]
-pub(crate) enum Source {
-    /// A file of this machine.
+pub(crate) enum ItemSource {
+    /// A local file.
     File(PathBuf),
-    /// Bytes that follow from the seed.
+    /// Pseudo-random bytes generated from the seed.
     Random { seed: u64, length: u64 },
 }
 
 /// One file to load.
 #[derive(Clone, Debug)]
-pub(crate) struct Item {
+pub(crate) struct LoadItem {
     /// Its path in the demo's workspace, without a slash in front.
     pub(crate) path: String,
     /// Its length when the load was planned.
     pub(crate) length: u64,
-    pub(crate) source: Source,
+    pub(crate) source: ItemSource,
 }
 
-impl Source {
-    /// Opens it: exactly as many bytes as are returned beside, unless a file shrinks meanwhile.
+impl ItemSource {
+    /// Returns the length and a reader for that many bytes. It yields fewer only if a file shrinks.
     pub(crate) fn open(&self) -> Result<(u64, Box<dyn Read>), Fault> {
         match self {
-            Source::File(path) => {
+            ItemSource::File(path) => {
                 let file = File::open(path).map_err(|cause| Fault::at("read", path, cause))?;
                 let length = file.metadata().map_err(|cause| Fault::at("read", path, cause))?.len();
                 Ok((length, Box::new(file.take(length))))
             }
-            Source::Random { seed, length } => {
+            ItemSource::Random { seed, length } => {
                 Ok((*length, Box::new(RandomBytes::new(*seed).take(*length))))
             }
         }
     }
 }
 
-/// A size class of the store: how it keeps a file depends on its length.
+/// A range of file lengths that Skep stores in the same way.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SizeClass {
+pub(crate) struct DemoSizeClass {
     pub(crate) name: &'static str,
     bytes_min: u64,
     bytes_max: u64,
 }
 
-/// To 4 KiB with the metadata; to 128 KiB as whole copies; above erasure-coded.
-pub(crate) const SIZE_CLASSES: [SizeClass; 3] = [
-    SizeClass { name: "inline", bytes_min: 1, bytes_max: 4 << 10 },
-    SizeClass { name: "copied", bytes_min: (4 << 10) + 1, bytes_max: 128 << 10 },
-    SizeClass { name: "coded", bytes_min: 200 << 10, bytes_max: 600 << 10 },
+/// Files are stored inline up to 4 KiB, replicated up to 128 KiB, and erasure-coded above that.
+pub(crate) const SIZE_CLASSES: [DemoSizeClass; 3] = [
+    DemoSizeClass { name: "inline", bytes_min: 1, bytes_max: 4 << 10 },
+    DemoSizeClass { name: "copied", bytes_min: (4 << 10) + 1, bytes_max: 128 << 10 },
+    DemoSizeClass { name: "coded", bytes_min: 200 << 10, bytes_max: 600 << 10 },
 ];
 
-/// Files a folder, so that none grows long to look at.
+/// The number of files per folder, small enough to browse.
 const PER_FOLDER: u64 = 250;
 
-/// `count` files of each size class, and one of `large_bytes` if that is not 0, below `folder`.
-pub(crate) fn random_items(folder: &str, count: u64, large_bytes: u64) -> Vec<Item> {
+/// Returns `count` files per size class under `folder`, plus one of `large_bytes` unless that is 0.
+pub(crate) fn random_items(folder: &str, count: u64, large_bytes: u64) -> Vec<LoadItem> {
     let mut items = Vec::new();
-    // First, so that it runs beside the small ones and not after them.
+    // The large file comes first, so that it uploads in parallel with the small ones.
     if large_bytes > 0 {
-        let source = Source::Random { seed: u64::MAX, length: large_bytes };
-        items.push(Item { path: format!("{folder}/large.bin"), length: large_bytes, source });
+        let source = ItemSource::Random { seed: u64::MAX, length: large_bytes };
+        items.push(LoadItem { path: format!("{folder}/large.bin"), length: large_bytes, source });
     }
     for (class, class_seed) in SIZE_CLASSES.iter().zip(1u64..) {
         for number in 0..count {
@@ -73,13 +73,14 @@ pub(crate) fn random_items(folder: &str, count: u64, large_bytes: u64) -> Vec<It
             let length = class.bytes_min + RandomBytes::new(!seed).next() % span;
             let path =
                 format!("{folder}/{}/{:02}/{number:04}.bin", class.name, number / PER_FOLDER);
-            items.push(Item { path, length, source: Source::Random { seed, length } });
+            items.push(LoadItem { path, length, source: ItemSource::Random { seed, length } });
         }
     }
     items
 }
 
-/// The SplitMix64 sequence of Steele, Lea and Flood: fast, and nothing that a compressor or a deduplicator finds anything in.
+/// The SplitMix64 generator by Steele, Lea and Flood. It is fast, and its output can be neither
+/// compressed nor deduplicated.
 #[derive(Debug)]
 struct RandomBytes {
     state: u64,
@@ -145,8 +146,8 @@ mod tests {
     }
 
     #[test]
-    fn random_bytes_repeat_whatever_the_pieces() {
-        let source = Source::Random { seed: 7, length: 1000 };
+    fn random_bytes_do_not_depend_on_read_size() {
+        let source = ItemSource::Random { seed: 7, length: 1000 };
         let mut whole = Vec::new();
         source.open().expect("nothing to fail").1.read_to_end(&mut whole).expect("nothing to fail");
         assert_eq!(whole.len(), 1000);
@@ -158,7 +159,7 @@ mod tests {
         }
         assert_eq!(whole, pieces);
         let mut other = Vec::new();
-        Source::Random { seed: 8, length: 1000 }
+        ItemSource::Random { seed: 8, length: 1000 }
             .open()
             .expect("nothing to fail")
             .1

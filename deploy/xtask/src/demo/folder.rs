@@ -1,4 +1,4 @@
-//! The folder of a demo: what is ours in it, and the marker without which it is never wiped.
+//! The layout of a demo's folder. A folder without the marker file is never deleted.
 
 use crate::fault::Fault;
 use std::fs::{self, OpenOptions};
@@ -12,12 +12,12 @@ const MARKER_TEXT: &str =
 const PASSWORD_LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 const PASSWORD_LENGTH: usize = 20;
 
-/// A folder that a demo lives in.
+/// The folder that holds a demo's data.
 #[derive(Clone, Debug)]
 pub(crate) struct DemoFolder(PathBuf);
 
 impl DemoFolder {
-    /// Names the folder; it need not be there.
+    /// Refers to a folder, which need not exist yet.
     pub(crate) fn at(path: PathBuf) -> Self {
         DemoFolder(path)
     }
@@ -26,12 +26,12 @@ impl DemoFolder {
         &self.0
     }
 
-    /// Written by `skep dev` when every node is ready.
+    /// The file that `skep dev` writes once every node is ready.
     pub(crate) fn cluster_file(&self) -> PathBuf {
         self.0.join("cluster.json")
     }
 
-    /// What `skep dev` says.
+    /// The log file of `skep dev`.
     pub(crate) fn log_file(&self) -> PathBuf {
         self.0.join("dev.log")
     }
@@ -46,7 +46,7 @@ impl DemoFolder {
         self.0.join("manifest.txt")
     }
 
-    /// Which loads were begun and which are done.
+    /// The file that records started and finished loads.
     pub(crate) fn loads_file(&self) -> PathBuf {
         self.0.join("loads.json")
     }
@@ -60,15 +60,15 @@ impl DemoFolder {
         self.0.join(MARKER)
     }
 
-    /// Makes the folder, or takes it again if it is a demo's.
+    /// Creates the folder, or reuses it if it belongs to a demo.
     pub(crate) fn create(&self) -> Result<(), Fault> {
         self.require_marker_or_empty()?;
-        fs::create_dir_all(&self.0).map_err(|cause| Fault::at("make", &self.0, cause))?;
+        fs::create_dir_all(&self.0).map_err(|cause| Fault::at("create", &self.0, cause))?;
         fs::write(self.marker(), MARKER_TEXT)
             .map_err(|cause| Fault::at("write", &self.marker(), cause))
     }
 
-    /// Refuses a folder that no demo has made.
+    /// Fails unless a demo created the folder.
     pub(crate) fn require_marker(&self) -> Result<(), Fault> {
         if self.marker().is_file() {
             return Ok(());
@@ -79,7 +79,7 @@ impl DemoFolder {
         )))
     }
 
-    /// Refuses a folder that holds something else than a demo.
+    /// Fails if the folder contains anything other than a demo.
     pub(crate) fn require_marker_or_empty(&self) -> Result<(), Fault> {
         let is_empty = match fs::read_dir(&self.0) {
             Ok(mut entries) => entries.next().is_none(),
@@ -103,7 +103,7 @@ impl DemoFolder {
         fs::remove_dir_all(&self.0).map_err(|cause| Fault::at("remove", &self.0, cause))
     }
 
-    /// The administrator's password: drawn once, kept in a file that only its owner can read.
+    /// Returns the admin password. It is generated once and stored in an owner-only file.
     pub(crate) fn admin_password(&self) -> Result<String, Fault> {
         let path = self.0.join("admin-password");
         match fs::read_to_string(&path) {
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn only_a_demo_is_wiped() {
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let foreign = DemoFolder::at(outer.path().to_path_buf());
         fs::write(outer.path().join("thesis.txt"), "mine").expect("the folder is writable");
         assert!(foreign.create().is_err(), "a folder with other files is refused");
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn the_password_stays_and_is_private() {
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().to_path_buf());
         let password = folder.admin_password().expect("a password is drawn");
         assert_eq!(password.len(), PASSWORD_LENGTH);

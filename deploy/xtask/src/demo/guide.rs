@@ -1,6 +1,6 @@
-//! What a person sees when the demo runs: where the nodes are, how to sign in, and what to try.
+//! The guide shown once the demo runs: node addresses, credentials and commands to try.
 
-use super::cluster::ClusterFile;
+use super::cluster::DemoClusterFile;
 use super::folder::DemoFolder;
 use crate::cli::DemoOptions;
 use crate::fault::Fault;
@@ -8,10 +8,10 @@ use crate::output;
 use std::fs;
 use std::path::Path;
 
-/// Prints all of it.
+/// Prints the guide.
 pub(crate) fn show(
     folder: &DemoFolder,
-    cluster: &ClusterFile,
+    cluster: &DemoClusterFile,
     binary: &Path,
     options: &DemoOptions,
 ) -> Result<(), Fault> {
@@ -33,7 +33,7 @@ pub(crate) fn show(
     output::line(&format!("  sign in as {} with {}", cluster.admin.login, cluster.admin.password));
     output::line("");
     output::line("Try:");
-    // Nobody else writes to the files of the demo: davfs2 need not lock each of them.
+    // The demo has no other writers, so davfs2 need not lock files.
     let settings = folder.davfs_file();
     fs::write(&settings, "use_locks 0\nn_cookies 0\n")
         .map_err(|cause| Fault::at("write", &settings, cause))?;
@@ -45,7 +45,7 @@ pub(crate) fn show(
 
 fn suggestions(
     folder: &DemoFolder,
-    cluster: &ClusterFile,
+    cluster: &DemoClusterFile,
     binary: &Path,
     options: &DemoOptions,
 ) -> Vec<(String, String)> {
@@ -60,11 +60,11 @@ fn suggestions(
     });
     let mut lines = vec![
         (
-            format!("a file up through {}", first.name),
+            format!("upload a file through {}", first.name),
             format!("curl -u {login} -T README.md {}/dav/common-files/README.md", first.api),
         ),
         (
-            format!("and down through {}", second.name),
+            format!("download it through {}", second.name),
             format!("curl -u {login} {}/dav/common-files/README.md", second.api),
         ),
         (
@@ -72,14 +72,15 @@ fn suggestions(
             format!("xdg-open {}", first.api),
         ),
         (
-            "as a folder of this machine (needs the package davfs2)".to_owned(),
+            "mount it as a local folder (needs the package davfs2)".to_owned(),
             format!(
-                "sudo mkdir -p /mnt/skep && sudo mount -t davfs -o conf={} {}/dav/common-files /mnt/skep",
+                "sudo mkdir -p /mnt/skep && sudo mount -t davfs -o conf={} {}/dav/common-files \
+                 /mnt/skep",
                 quoted(&folder.davfs_file().display().to_string()),
                 third.api
             ),
         ),
-        ("how the cluster is".to_owned(), format!("{binary} status --config {}", config(0))),
+        ("show the cluster's status".to_owned(), format!("{binary} status --config {}", config(0))),
     ];
     lines.extend([
         (
@@ -87,7 +88,7 @@ fn suggestions(
             format!("kill -9 {}", third.pid),
         ),
         (
-            String::from("every loaded file is read and compared"),
+            String::from("read and verify every loaded file"),
             format!("cargo xtask demo --verify {}{chosen}", first.api),
         ),
         (format!("start {} again", third.name), format!("{binary} node --config {}", config(2))),
@@ -99,7 +100,7 @@ fn suggestions(
     lines
 }
 
-/// A word for a shell.
+/// Quotes a word for the shell if necessary.
 fn quoted(word: &str) -> String {
     let plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-+:@%,=".contains(letter);
     if !word.is_empty() && word.chars().all(plain) {

@@ -1,11 +1,11 @@
-//! Loads files through all nodes at once, and writes down the checksum of each that was acknowledged.
+//! Uploads files through all nodes in parallel and records each acknowledged file's checksum.
 //!
-//! A file whose write got no answer is written again, through another node: an unknown outcome is made a known one before the
-//! manifest names the file. An interrupted load goes on where it was.
+//! An unanswered write is retried through another node, so the manifest lists only files with a
+//! known outcome. An interrupted load resumes where it stopped.
 
 use super::client::{DavClient, RequestFault};
-use super::cluster::ClusterFile;
-use super::content::Item;
+use super::cluster::DemoClusterFile;
+use super::content::LoadItem;
 use super::folder::DemoFolder;
 use super::manifest::{self, Checksum, HashingReader, ManifestWriter};
 use super::parallel;
@@ -18,15 +18,15 @@ use indicatif::ProgressBar;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How often a request is made before it counts as failed.
+/// The maximum number of attempts per request.
 const TRIES: u32 = 10;
 const PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// Does what is to be done, and remembers it.
+/// Runs the pending loads and records their progress.
 pub(crate) fn run(
     folder: &DemoFolder,
-    cluster: &ClusterFile,
+    cluster: &DemoClusterFile,
     loads: &Loads,
     interrupt: &Interrupt,
 ) -> Result<(), Fault> {
@@ -49,7 +49,7 @@ pub(crate) fn run(
         plan::write_records(folder, &records)?;
     }
     if loads.todo.is_empty() {
-        output::good("loaded by an earlier start");
+        output::good("already loaded by an earlier run");
     }
     Ok(())
 }
@@ -66,7 +66,7 @@ impl Loader<'_> {
         output::line(&load.title);
         let start = Instant::now();
         let known = manifest::read(&folder.manifest_file())?;
-        let items: Vec<&Item> =
+        let items: Vec<&LoadItem> =
             load.items.iter().filter(|item| !known.contains_key(&item.path)).collect();
         let total: u64 = items.iter().map(|item| item.length).sum();
         let bar = ProgressBar::new(total);
@@ -83,7 +83,7 @@ impl Loader<'_> {
         Ok(())
     }
 
-    /// Makes folders level by level, so that each finds its parent.
+    /// Creates folders level by level, so that parents exist first.
     fn make_folders(&self, folders: &[String], bar: &ProgressBar) -> Result<(), Fault> {
         let mut levels: Vec<Vec<&str>> = Vec::new();
         for folder in folders {
@@ -102,7 +102,7 @@ impl Loader<'_> {
         Ok(())
     }
 
-    fn put_all(&self, items: &[&Item], bar: &ProgressBar) -> Result<(), Fault> {
+    fn put_all(&self, items: &[&LoadItem], bar: &ProgressBar) -> Result<(), Fault> {
         let done = std::sync::atomic::AtomicUsize::new(0);
         parallel::for_each(items, |place, item| {
             let checksum = self.put(item, place, bar)?;
@@ -113,7 +113,7 @@ impl Loader<'_> {
         })
     }
 
-    fn put(&self, item: &Item, place: usize, bar: &ProgressBar) -> Result<Checksum, Fault> {
+    fn put(&self, item: &LoadItem, place: usize, bar: &ProgressBar) -> Result<Checksum, Fault> {
         self.repeat(&item.path, place, |node| {
             let (length, source) = item.source.open().map_err(|fault| RequestFault::Refused {
                 status: 0,
@@ -136,7 +136,7 @@ impl Loader<'_> {
         })
     }
 
-    /// Makes a request of one node, then of the next, until it succeeds or fails for good.
+    /// Tries a request on each node in turn until it succeeds or fails permanently.
     fn repeat<T>(
         &self,
         path: &str,
@@ -149,13 +149,13 @@ impl Loader<'_> {
             self.interrupt.check()?;
             match request(node) {
                 Ok(value) => return Ok(value),
-                Err(fault) if fault.is_passing() && attempt < TRIES => {
+                Err(fault) if fault.is_transient() && attempt < TRIES => {
                     let wanted = fault.retry_after().unwrap_or(PAUSE * attempt).min(PAUSE_MAX);
                     last = Some(fault);
                     thread::sleep(wanted);
                 }
                 Err(fault) => {
-                    return Err(Fault::new(format!("{node} did not take {path}: {fault}")));
+                    return Err(Fault::new(format!("failed to upload {path} to {node}: {fault}")));
                 }
             }
         }
@@ -168,7 +168,7 @@ impl Loader<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::cluster::{Admin, NodeEntry};
+    use super::super::cluster::{DemoAdmin, DemoNodeEntry};
     use super::super::content::random_items;
     use super::super::plan::LoadRecord;
     use super::super::test_server::TestServer;
@@ -176,21 +176,21 @@ mod tests {
     use super::*;
     use std::path::PathBuf;
 
-    fn cluster_of(servers: &[&TestServer]) -> ClusterFile {
-        let node = |server: &&TestServer| NodeEntry {
+    fn cluster_of(servers: &[&TestServer]) -> DemoClusterFile {
+        let node = |server: &&TestServer| DemoNodeEntry {
             name: "n".into(),
             api: server.address(),
             pid: 0,
             config: PathBuf::new(),
         };
-        ClusterFile {
+        DemoClusterFile {
             nodes: servers.iter().map(node).collect(),
-            admin: Admin { login: "admin".into(), password: "secret".into() },
+            admin: DemoAdmin { login: "admin".into(), password: "secret".into() },
         }
     }
 
     fn loads(count: u64) -> Loads {
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         std::fs::write(outer.path().join("odd name #1.txt"), "tree")
             .expect("the folder is writable");
         std::fs::create_dir(outer.path().join("empty")).expect("the folder is writable");
@@ -206,9 +206,10 @@ mod tests {
             stop: false,
         };
         let mut loads = plan::decide(&options, &folder).expect("it can be walked");
-        // The temporary folder goes when this returns, so the tree's file is replaced by bytes that can be drawn again.
+        // The temporary folder is deleted on return, so replace its file with generated bytes.
         for item in &mut loads.todo[0].items {
-            item.source = super::super::content::Source::Random { seed: 1, length: item.length };
+            item.source =
+                super::super::content::ItemSource::Random { seed: 1, length: item.length };
         }
         let record =
             LoadRecord { name: "random, small".into(), folder: "demo/random".into(), done: false };
@@ -229,14 +230,14 @@ mod tests {
     #[test]
     fn everything_arrives_and_is_verified_and_not_loaded_twice() {
         let server = TestServer::start();
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().join("demo"));
         folder.create().expect("a new folder is made");
         let cluster = cluster_of(&[&server]);
         let loads = loads(20);
         server.refuse_next(5);
         run(&folder, &cluster, &loads, &Interrupt::default())
-            .expect("all is taken, what was refused at the second try");
+            .expect("rejected requests succeed on retry");
         assert_eq!(server.files(), 62);
         let found =
             verify::compare(&folder, &server.address(), &cluster.admin, &Interrupt::default())
@@ -245,7 +246,7 @@ mod tests {
 
         let writes = server.writes();
         run(&folder, &cluster, &loads, &Interrupt::default()).expect("nothing is to be done");
-        assert_eq!(server.writes(), writes, "what the manifest names is not written again");
+        assert_eq!(server.writes(), writes, "files in the manifest are not uploaded again");
 
         server.damage("demo/random/coded/00/0003.bin");
         server.remove("demo/random/inline/00/0004.bin");
@@ -261,7 +262,7 @@ mod tests {
         let dead = TestServer::start();
         let mut cluster = cluster_of(&[&dead, &server]);
         dead.stop();
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().join("demo"));
         folder.create().expect("a new folder is made");
         run(&folder, &cluster, &loads(2), &Interrupt::default()).expect("the other node takes it");

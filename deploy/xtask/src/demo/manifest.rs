@@ -1,4 +1,5 @@
-//! The checksums of all that was loaded, in the form of `sha256sum`, so that a mounted workspace can be checked without Skep's help.
+//! The checksums of all loaded files in `sha256sum` format, so that standard tools can verify a
+//! mounted workspace.
 
 use crate::fault::Fault;
 use sha2::{Digest, Sha256};
@@ -12,7 +13,7 @@ use std::sync::Mutex;
 /// The SHA-256 of a file, in hexadecimal.
 pub(crate) type Checksum = String;
 
-/// A manifest that grows by whole lines.
+/// Appends complete lines to a manifest.
 #[derive(Debug)]
 pub(crate) struct ManifestWriter {
     path: PathBuf,
@@ -20,7 +21,7 @@ pub(crate) struct ManifestWriter {
 }
 
 impl ManifestWriter {
-    /// Opens it at its end; half a line that a crash left is cut off.
+    /// Opens the manifest for appending, and truncates any partial line left by a crash.
     pub(crate) fn open(path: &Path) -> Result<Self, Fault> {
         let whole = match fs::read(path) {
             Ok(bytes) => bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1),
@@ -38,12 +39,12 @@ impl ManifestWriter {
     /// Adds a file that was acknowledged.
     pub(crate) fn add(&self, path: &str, checksum: &Checksum) -> Result<(), Fault> {
         let line = line(path, checksum);
-        let mut file = self.file.lock().expect("nobody panics while holding it");
+        let mut file = self.file.lock().expect("the lock is not poisoned");
         file.write_all(line.as_bytes()).map_err(|cause| Fault::at("write", &self.path, cause))
     }
 }
 
-/// Reads path and checksum of each file; a path that was loaded twice counts with its last checksum.
+/// Reads each file's path and checksum. If a path appears twice, the last line wins.
 pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, Checksum>, Fault> {
     let text = match fs::read_to_string(path) {
         Ok(text) => text,
@@ -55,7 +56,7 @@ pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, Checksum>, Fault> {
         .split('\n')
         .filter(|line| !line.is_empty())
         .map(|line| {
-            entry(line).ok_or_else(|| Fault::at("understand", path, format!("the line {line:?}")))
+            entry(line).ok_or_else(|| Fault::at("parse", path, format!("the line {line:?}")))
         })
         .collect()
 }
@@ -95,7 +96,7 @@ fn unescaped(text: &str) -> Option<String> {
     Some(plain)
 }
 
-/// Passes bytes on, hashes them and tells how many went by.
+/// A reader that hashes the bytes it yields and reports progress to a callback.
 pub(crate) struct HashingReader<R, F> {
     inner: R,
     hasher: Sha256,
@@ -108,12 +109,12 @@ impl<R: Read, F: FnMut(u64)> HashingReader<R, F> {
         HashingReader { inner, hasher: Sha256::new(), length: 0, seen }
     }
 
-    /// Bytes so far.
+    /// Returns the number of bytes read so far.
     pub(crate) fn length(&self) -> u64 {
         self.length
     }
 
-    /// The checksum of all bytes that went by.
+    /// Returns the checksum of all bytes read.
     pub(crate) fn finish(self) -> Checksum {
         hex(&self.hasher.finalize())
     }
@@ -130,7 +131,7 @@ impl<R: Read, F: FnMut(u64)> Read for HashingReader<R, F> {
     }
 }
 
-/// One checksum of a whole manifest: of its lines in the order of paths.
+/// Returns the checksum of a whole manifest, with its lines sorted by path.
 pub(crate) fn of_all(entries: &BTreeMap<String, Checksum>) -> Checksum {
     let mut hasher = Sha256::new();
     for (path, checksum) in entries {
@@ -153,7 +154,7 @@ mod tests {
     const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
     #[test]
-    fn lines_are_those_of_sha256sum_and_come_back() {
+    fn lines_round_trip_in_sha256sum_format() {
         assert_eq!(line("a b", EMPTY), format!("{EMPTY}  a b\n"));
         for path in ["plain", "two  spaces", "back\\slash", "new\nline", "\\", "r\r"] {
             let text = line(path, EMPTY);
@@ -167,7 +168,7 @@ mod tests {
 
     #[test]
     fn half_a_line_is_cut_off() {
-        let folder = tempfile::tempdir().expect("a temporary folder can be made");
+        let folder = tempfile::tempdir().expect("a temporary folder can be created");
         let path = folder.path().join("manifest.txt");
         fs::write(&path, format!("{EMPTY}  one\n{}", &EMPTY[..10]))
             .expect("the folder is writable");

@@ -1,14 +1,14 @@
-//! The same work for many items on a few threads; the first failure stops all.
+//! Processes items on a few threads and stops at the first error.
 
 use crate::fault::Fault;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// Threads that keep three nodes on two cores busy without a queue building up.
+/// Enough threads to keep three nodes on two cores busy without building up a queue.
 pub(crate) const THREADS: usize = 8;
 
-/// Calls `work` once for each item with its position, in no certain order.
+/// Calls `work` once for each item and its index, in no particular order.
 pub(crate) fn for_each<T: Sync>(
     items: &[T],
     work: impl Fn(usize, &T) -> Result<(), Fault> + Sync,
@@ -20,17 +20,14 @@ pub(crate) fn for_each<T: Sync>(
             scope.spawn(|| {
                 while let Some(item) = take(items, &next) {
                     if let Err(fault) = work(item.0, item.1) {
-                        first_fault
-                            .lock()
-                            .expect("nobody panics while holding it")
-                            .get_or_insert(fault);
+                        first_fault.lock().expect("the lock is not poisoned").get_or_insert(fault);
                         next.store(items.len(), Ordering::Relaxed);
                     }
                 }
             });
         }
     });
-    first_fault.into_inner().expect("nobody panics while holding it").map_or(Ok(()), Err)
+    first_fault.into_inner().expect("the lock is not poisoned").map_or(Ok(()), Err)
 }
 
 fn take<'a, T>(items: &'a [T], next: &AtomicUsize) -> Option<(usize, &'a T)> {

@@ -1,8 +1,8 @@
-//! Decides what is still to be loaded: what was asked for, without what an earlier start has finished.
+//! Plans the requested loads, leaving out those that an earlier run finished.
 
-use super::content::{Item, random_items};
+use super::content::{LoadItem, random_items};
 use super::folder::DemoFolder;
-use super::tree::{self, Bounds, Tree};
+use super::tree::{self, Bounds, LocalTree};
 use crate::cli::DemoOptions;
 use crate::duration_text::bytes;
 use crate::fault::Fault;
@@ -18,35 +18,35 @@ const SOURCES_SMALL: Bounds = Bounds { files: 200, bytes: 5 << 20 };
 const RANDOM_FILES: u64 = 2_000;
 const RANDOM_FILES_SMALL: u64 = 50;
 const LARGE_BYTES: u64 = 1 << 30;
-/// Fewer files than this make a poor tree if another folder has more.
+/// A source folder with this many files is used without looking for a larger one.
 const TREE_FILES_GOOD: usize = 2_000;
-/// Logs, indexes and state of three nodes.
+/// The space for the logs, indexes and state of three nodes.
 const NODE_ROOM_BYTES: u64 = 3 << 30;
 const NODE_ROOM_BYTES_SMALL: u64 = 1 << 30;
 
-/// A load as `loads.json` remembers it.
+/// A load as recorded in `loads.json`.
 #[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq)]
 pub(crate) struct LoadRecord {
-    /// What it is: `sources`, `random`, their small forms, or `tree` and a path.
+    /// The load's name: `sources`, `random`, their small variants, or `tree` and a path.
     pub(crate) name: String,
-    /// The folder it goes to.
+    /// The destination folder.
     pub(crate) folder: String,
-    /// Every file of it is in the manifest.
+    /// True once all of its files are in the manifest.
     pub(crate) done: bool,
 }
 
-/// A load to be done now.
+/// A pending load.
 #[derive(Debug)]
 pub(crate) struct Load {
     pub(crate) record: LoadRecord,
-    /// For people: where the files come from.
+    /// A description of the source, for display.
     pub(crate) title: String,
-    pub(crate) items: Vec<Item>,
-    /// Parents first.
+    pub(crate) items: Vec<LoadItem>,
+    /// The folders to create, parents first.
     pub(crate) folders: Vec<String>,
 }
 
-/// All that is to be done now, and what was done before.
+/// The pending loads and the records of earlier ones.
 #[derive(Debug)]
 pub(crate) struct Loads {
     pub(crate) todo: Vec<Load>,
@@ -55,7 +55,8 @@ pub(crate) struct Loads {
 }
 
 impl Loads {
-    /// Room that nodes need for these: twice the bytes (three halves at 2+1, the log beside), and their own.
+    /// Returns the required disk space: twice the data (1.5 times for 2+1, plus the log) and the
+    /// nodes' own overhead.
     pub(crate) fn room_bytes(&self) -> u64 {
         let loaded: u64 =
             self.todo.iter().flat_map(|load| &load.items).map(|item| item.length).sum();
@@ -67,7 +68,7 @@ impl Loads {
     }
 }
 
-/// Reads what is known and walks what is wanted.
+/// Reads the earlier records and scans the sources of the remaining loads.
 pub(crate) fn decide(options: &DemoOptions, folder: &DemoFolder) -> Result<Loads, Fault> {
     let known = read_records(folder)?;
     let mut todo = Vec::new();
@@ -87,7 +88,7 @@ pub(crate) fn decide(options: &DemoOptions, folder: &DemoFolder) -> Result<Loads
     Ok(Loads { todo, known, small: options.small })
 }
 
-/// Remembers the state of the loads.
+/// Saves the state of the loads.
 pub(crate) fn write_records(folder: &DemoFolder, records: &[LoadRecord]) -> Result<(), Fault> {
     let path = folder.loads_file();
     let text = serde_json::to_string_pretty(records).expect("records are plain texts");
@@ -97,15 +98,13 @@ pub(crate) fn write_records(folder: &DemoFolder, records: &[LoadRecord]) -> Resu
 fn read_records(folder: &DemoFolder) -> Result<Vec<LoadRecord>, Fault> {
     let path = folder.loads_file();
     match fs::read_to_string(&path) {
-        Ok(text) => {
-            serde_json::from_str(&text).map_err(|cause| Fault::at("understand", &path, cause))
-        }
+        Ok(text) => serde_json::from_str(&text).map_err(|cause| Fault::at("parse", &path, cause)),
         Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(Vec::new()),
         Err(cause) => Err(Fault::at("read", &path, cause)),
     }
 }
 
-/// The record of a standard load, unless it or (where the small form is asked for) its full form is done.
+/// Returns the record of a standard load, or `None` if it or its full-size variant is done.
 fn wanted(known: &[LoadRecord], kind: &str, small: bool) -> Option<LoadRecord> {
     let name = if small { format!("{kind}, small") } else { kind.to_owned() };
     if known.iter().any(|record| record.done && (record.name == name || record.name == kind)) {
@@ -130,7 +129,8 @@ fn tree_load(
         let tree = tree::walk(&root, &record.folder, folder.path(), Bounds::NONE)?;
         return Ok(Some(load_of(record, &root, tree)));
     }
-    // A tree that was chosen by hand stands for the sources: the next start need not name it again.
+    // A tree loaded with `--load` replaces the default sources, so later runs need not repeat the
+    // flag.
     if known.iter().any(|record| record.done && record.name.starts_with("tree ")) {
         return Ok(None);
     }
@@ -147,8 +147,8 @@ fn tree_load(
     }
 }
 
-fn best_sources(prefix: &str, folder: &DemoFolder, bounds: Bounds) -> Option<(PathBuf, Tree)> {
-    let mut best: Option<(PathBuf, Tree)> = None;
+fn best_sources(prefix: &str, folder: &DemoFolder, bounds: Bounds) -> Option<(PathBuf, LocalTree)> {
+    let mut best: Option<(PathBuf, LocalTree)> = None;
     for root in tree::usual_sources() {
         let Ok(tree) = tree::walk(&root, prefix, folder.path(), bounds) else {
             continue;
@@ -163,7 +163,7 @@ fn best_sources(prefix: &str, folder: &DemoFolder, bounds: Bounds) -> Option<(Pa
     best.filter(|(_, tree)| !tree.items.is_empty())
 }
 
-fn load_of(record: LoadRecord, root: &Path, tree: Tree) -> Load {
+fn load_of(record: LoadRecord, root: &Path, tree: LocalTree) -> Load {
     let mut title =
         format!("{} files, {} of {}", tree.items.len(), bytes(tree.bytes), root.display());
     if tree.cut {
@@ -176,7 +176,7 @@ fn load_of(record: LoadRecord, root: &Path, tree: Tree) -> Load {
     Load { record, title, items: tree.items, folders }
 }
 
-/// The record that is known by this name, or a new one with a folder that no other load uses.
+/// Returns the record with this name, or a new one with an unused folder.
 fn record_of(known: &[LoadRecord], name: &str, base: &str) -> LoadRecord {
     if let Some(record) = known.iter().find(|record| record.name == name) {
         return record.clone();
@@ -193,12 +193,12 @@ fn parents_of(path: &str) -> impl Iterator<Item = String> {
     path.match_indices('/').map(|(end, _)| path[..end].to_owned())
 }
 
-fn folders_of(items: &[Item]) -> Vec<String> {
+fn folders_of(items: &[LoadItem]) -> Vec<String> {
     let mut folders = BTreeSet::new();
     for item in items {
         folders.extend(parents_of(&item.path));
     }
-    // Text order puts a folder before what is in it.
+    // Lexical order puts each folder before its children.
     folders.into_iter().collect()
 }
 
@@ -208,7 +208,7 @@ mod tests {
     use clap::Parser;
 
     fn options(words: &[&str]) -> DemoOptions {
-        let cli = crate::cli::Cli::parse_from(["xtask", "demo"].iter().chain(words));
+        let cli = crate::cli::XtaskCli::parse_from(["xtask", "demo"].iter().chain(words));
         match cli.command {
             crate::cli::Command::Demo(options) => options,
             other => panic!("asked for demo, got {other:?}"),
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_done_is_not_done_again() {
+    fn finished_loads_are_skipped() {
         assert!(wanted(&[done("random", "demo/random")], "random", false).is_none());
         assert!(wanted(&[done("random", "demo/random")], "random", true).is_none());
         assert!(wanted(&[done("random, small", "demo/random-small")], "random", false).is_some());
@@ -230,7 +230,7 @@ mod tests {
 
     #[test]
     fn two_trees_of_one_name_get_two_folders() {
-        let outer = tempfile::tempdir().expect("a temporary folder can be made");
+        let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().join("demo"));
         folder.create().expect("a new folder is made");
         let tree = outer.path().join("x/photos");

@@ -1,4 +1,5 @@
-//! Finding and ending processes of a demo, and only those: a `skep` that was called with a path in the demo's folder.
+//! Finds and stops a demo's processes. A process belongs to the demo only if it is a `skep` with an
+//! argument inside the demo's folder.
 
 use crate::fault::Fault;
 use rustix::process::{Pid, Signal, kill_process};
@@ -9,11 +10,11 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How long a process may take to end after SIGTERM; longer than a node's own drain.
+/// How long a process may take to exit after SIGTERM. This exceeds a node's drain time.
 const END_LIMIT: Duration = Duration::from_secs(45);
 const POLL: Duration = Duration::from_millis(50);
 
-/// The words a running process was called with; none if it does not run (a zombie has no words).
+/// Returns a process's command line, or `None` if it has exited or is a zombie.
 fn words(pid: i32) -> Option<Vec<OsString>> {
     let bytes = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
     let words: Vec<OsString> = bytes
@@ -24,7 +25,7 @@ fn words(pid: i32) -> Option<Vec<OsString>> {
     (!words.is_empty()).then_some(words)
 }
 
-/// Whether the process is a `skep` that works in this folder.
+/// Returns whether the process is a `skep` that uses this folder.
 pub(crate) fn belongs_to(pid: i32, folder: &Path) -> bool {
     words(pid).is_some_and(|words| {
         let is_skep = Path::new(&words[0]).file_name().is_some_and(|name| name == "skep");
@@ -32,22 +33,24 @@ pub(crate) fn belongs_to(pid: i32, folder: &Path) -> bool {
     })
 }
 
-/// All processes that work in this folder.
+/// Returns all `skep` processes that use this folder.
 pub(crate) fn of_folder(folder: &Path) -> Vec<i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
     pids.filter(|pid| belongs_to(*pid, folder)).collect()
 }
 
-/// Asks these processes to end, waits, and kills those that do not; returns when none of them runs.
+/// Sends SIGTERM, then SIGKILL if necessary, and waits until all the processes have exited.
 pub(crate) fn end(pids: &[i32], folder: &Path) -> Result<(), Fault> {
     for signal in [Signal::TERM, Signal::KILL] {
         for pid in pids.iter().copied().filter(|pid| belongs_to(*pid, folder)) {
-            let target =
-                Pid::from_raw(pid).ok_or_else(|| Fault::new(format!("{pid} is no process id")))?;
+            let target = Pid::from_raw(pid)
+                .ok_or_else(|| Fault::new(format!("invalid process id {pid}")))?;
             match kill_process(target, signal) {
                 Ok(()) | Err(rustix::io::Errno::SRCH) => {}
-                Err(cause) => return Err(Fault::new(format!("cannot end process {pid}: {cause}"))),
+                Err(cause) => {
+                    return Err(Fault::new(format!("cannot stop process {pid}: {cause}")));
+                }
             }
         }
         let deadline = Instant::now() + END_LIMIT;
@@ -63,7 +66,7 @@ pub(crate) fn end(pids: &[i32], folder: &Path) -> Result<(), Fault> {
         .filter(|pid| belongs_to(**pid, folder))
         .map(|pid| PathBuf::from(format!("/proc/{pid}")))
         .collect();
-    Err(Fault::new(format!("these processes do not end: {left:?}")))
+    Err(Fault::new(format!("these processes did not exit: {left:?}")))
 }
 
 #[cfg(test)]
@@ -74,7 +77,7 @@ mod tests {
 
     fn called_skep(folder: &Path) -> Child {
         let program = folder.join("skep");
-        // A shell under the name that is looked for; it waits for its standard input to end.
+        // Run a shell under the name `skep` that loops until SIGTERM.
         symlink("/bin/sh", &program).expect("the folder is writable");
         let script = folder.join("script");
         fs::write(&script, "trap 'exit 0' TERM; while :; do sleep 0.05; done\n")
@@ -84,12 +87,12 @@ mod tests {
 
     #[test]
     fn only_processes_of_the_folder_are_found_and_they_end() {
-        let ours = tempfile::tempdir().expect("a temporary folder can be made");
-        let other = tempfile::tempdir().expect("a temporary folder can be made");
+        let ours = tempfile::tempdir().expect("a temporary folder can be created");
+        let other = tempfile::tempdir().expect("a temporary folder can be created");
         let mut child = called_skep(ours.path());
         let pid = i32::try_from(child.id()).expect("process ids are small");
         let started = Instant::now();
-        // Between fork and exec what the shell starts looks like the shell.
+        // Between fork and exec, the shell's children have the shell's command line.
         while of_folder(ours.path()) != [pid] && started.elapsed() < Duration::from_secs(10) {
             thread::sleep(POLL);
         }

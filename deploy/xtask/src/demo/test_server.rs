@@ -1,4 +1,5 @@
-//! A WebDAV server in memory for the tests of load and verify: MKCOL, PUT with a length, GET, and an answer to everything wrong.
+//! An in-memory WebDAV server for tests. It supports MKCOL, GET and PUT with a length, and rejects
+//! everything else.
 
 use super::client;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +8,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-/// `admin:secret`.
+/// The Basic encoding of `admin:secret`.
 const AUTHORIZATION: &str = "Basic YWRtaW46c2VjcmV0";
 
 #[derive(Default)]
@@ -48,7 +49,7 @@ impl TestServer {
         self.address.clone()
     }
 
-    /// Answers 503 to so many requests.
+    /// Responds with 503 to the next `count` requests.
     pub(super) fn refuse_next(&self, count: usize) {
         self.store.lock().expect("no panic").refusals = count;
     }
@@ -82,7 +83,7 @@ impl TestServer {
     }
 }
 
-struct Call {
+struct TestRequest {
     method: String,
     path: String,
     authorized: bool,
@@ -106,15 +107,15 @@ fn serve(connection: TcpStream, store: &Mutex<Store>) {
             return;
         }
     }
-    // A peer that is gone already is no concern of a test's server.
+    // The peer may already have disconnected.
     writer.shutdown(Shutdown::Both).ok();
 }
 
-fn read_call(reader: &mut impl BufRead) -> Option<Call> {
+fn read_call(reader: &mut impl BufRead) -> Option<TestRequest> {
     let mut line = String::new();
     reader.read_line(&mut line).ok().filter(|length| *length > 0)?;
     let mut words = line.split(' ');
-    let mut call = Call {
+    let mut call = TestRequest {
         method: words.next()?.into(),
         path: words.next()?.into(),
         authorized: false,
@@ -134,7 +135,7 @@ fn read_call(reader: &mut impl BufRead) -> Option<Call> {
     }
 }
 
-fn answer(call: &Call, body: Vec<u8>, store: &mut Store) -> (u16, Vec<u8>) {
+fn answer(call: &TestRequest, body: Vec<u8>, store: &mut Store) -> (u16, Vec<u8>) {
     if call.path == "/readyz" {
         return (200, Vec::new());
     }

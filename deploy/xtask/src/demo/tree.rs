@@ -1,11 +1,11 @@
-//! Walking a folder of this machine: which files can be loaded, in a fixed order, up to a bound.
+//! Walks a local folder in a fixed order and collects files to load, up to a limit.
 
-use super::content::{Item, Source};
+use super::content::{ItemSource, LoadItem};
 use crate::fault::Fault;
 use std::fs::{self, DirEntry};
 use std::path::{Path, PathBuf};
 
-/// Where a walk ends.
+/// The limits at which a walk stops.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
     pub(crate) files: usize,
@@ -17,16 +17,17 @@ impl Bounds {
     pub(crate) const NONE: Bounds = Bounds { files: usize::MAX, bytes: u64::MAX };
 }
 
-/// What a walk found.
+/// The result of a walk.
 #[derive(Debug, Default)]
-pub(crate) struct Tree {
-    pub(crate) items: Vec<Item>,
+pub(crate) struct LocalTree {
+    pub(crate) items: Vec<LoadItem>,
     /// Paths of all folders, parents first.
     pub(crate) folders: Vec<String>,
     pub(crate) bytes: u64,
-    /// Links, sockets and devices; unreadable folders; names that are not UTF-8.
+    /// The number of skipped entries: links, sockets, devices, unreadable folders and non-UTF-8
+    /// names.
     pub(crate) left_out: usize,
-    /// There was more than the bounds allow.
+    /// True if the walk stopped at a limit.
     pub(crate) cut: bool,
 }
 
@@ -36,8 +37,8 @@ pub(crate) fn walk(
     prefix: &str,
     except: &Path,
     bounds: Bounds,
-) -> Result<Tree, Fault> {
-    let mut tree = Tree::default();
+) -> Result<LocalTree, Fault> {
+    let mut tree = LocalTree::default();
     let first = sorted_entries(root).map_err(|cause| Fault::at("read the folder", root, cause))?;
     tree.folders.push(prefix.to_owned());
     let mut waiting: Vec<(DirEntry, String)> =
@@ -54,15 +55,15 @@ pub(crate) fn walk(
         let path = format!("{parent}/{name}");
         if metadata.is_file() {
             tree.bytes += metadata.len();
-            tree.items.push(Item {
+            tree.items.push(LoadItem {
                 path,
                 length: metadata.len(),
-                source: Source::File(entry.path()),
+                source: ItemSource::File(entry.path()),
             });
         } else if metadata.is_dir() && entry.path() != except {
             match sorted_entries(&entry.path()) {
                 Ok(entries) => {
-                    waiting.extend(entries.into_iter().rev().map(|entry| (entry, path.clone())))
+                    waiting.extend(entries.into_iter().rev().map(|entry| (entry, path.clone())));
                 }
                 Err(_unreadable) => tree.left_out += 1,
             }
@@ -99,7 +100,7 @@ mod tests {
 
     #[test]
     fn order_is_fixed_and_links_are_left_out() {
-        let root = tempfile::tempdir().expect("a temporary folder can be made");
+        let root = tempfile::tempdir().expect("a temporary folder can be created");
         for path in ["b/two", "a/one", "a/deep/three", "zero", "skip/me"] {
             let path = root.path().join(path);
             fs::create_dir_all(path.parent().expect("it has one")).expect("the folder is writable");

@@ -1,7 +1,8 @@
-//! `cargo xtask demo --verify NODE_URL`: reads every loaded file through one node and compares it with the manifest.
+//! `cargo xtask demo --verify NODE_URL`: reads every loaded file through one node and compares it
+//! with the manifest.
 
 use super::client::DavClient;
-use super::cluster::{Admin, ClusterFile};
+use super::cluster::{DemoAdmin, DemoClusterFile};
 use super::folder::DemoFolder;
 use super::manifest::{self, Checksum, HashingReader};
 use super::parallel;
@@ -17,17 +18,17 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Faults that are listed; the rest is counted.
+/// The maximum number of mismatches to print. The rest are only counted.
 const LISTED: usize = 20;
 
-/// What a comparison found.
+/// The result of a verification.
 #[derive(Debug)]
-pub(crate) struct Comparison {
+pub(crate) struct Verification {
     pub(crate) compared: usize,
     pub(crate) bytes: u64,
-    /// Path and what is wrong with it.
+    /// A description of each mismatch, by path.
     pub(crate) wrong: BTreeMap<String, String>,
-    /// One checksum of all that was read.
+    /// The combined checksum of all files read.
     pub(crate) checksum: Checksum,
 }
 
@@ -38,7 +39,7 @@ pub(crate) fn run(
     interrupt: &Interrupt,
 ) -> Result<ExitCode, Fault> {
     folder.require_marker()?;
-    let admin = ClusterFile::read(folder)?.admin;
+    let admin = DemoClusterFile::read(folder)?.admin;
     let node = node.trim_end_matches('/');
     let start = Instant::now();
     let found = compare(folder, node, &admin, interrupt)?;
@@ -56,24 +57,20 @@ pub(crate) fn run(
     ));
     output::line(&format!("checksum of the whole tree: {}", found.checksum));
     if found.wrong.is_empty() {
-        output::good("every file is as it was loaded");
+        output::good("every file matches its checksum");
         return Ok(ExitCode::SUCCESS);
     }
-    output::bad(&format!(
-        "{} of {} files are not as they were loaded",
-        found.wrong.len(),
-        found.compared
-    ));
+    output::bad(&format!("{} of {} files failed verification", found.wrong.len(), found.compared));
     Ok(ExitCode::FAILURE)
 }
 
-/// Reads and compares; a wrong file is a finding, not a failure.
+/// Reads and compares all files. Mismatches are part of the result, not errors.
 pub(crate) fn compare(
     folder: &DemoFolder,
     node: &str,
-    admin: &Admin,
+    admin: &DemoAdmin,
     interrupt: &Interrupt,
-) -> Result<Comparison, Fault> {
+) -> Result<Verification, Fault> {
     let entries: Vec<(String, Checksum)> =
         manifest::read(&folder.manifest_file())?.into_iter().collect();
     if entries.is_empty() {
@@ -96,22 +93,22 @@ pub(crate) fn compare(
         let finding = match read_one(&client, node, path, &total) {
             Ok(checksum) => {
                 let same = checksum == *expected;
-                read.lock().expect("nobody panics while holding it").insert(path.clone(), checksum);
-                if same { None } else { Some("other bytes".to_owned()) }
+                read.lock().expect("the lock is not poisoned").insert(path.clone(), checksum);
+                if same { None } else { Some("checksum mismatch".to_owned()) }
             }
             Err(cause) => Some(cause),
         };
         if let Some(finding) = finding {
-            wrong.lock().expect("nobody panics while holding it").insert(path.clone(), finding);
+            wrong.lock().expect("the lock is not poisoned").insert(path.clone(), finding);
         }
         bar.inc(1);
         Ok(())
     });
     bar.finish_and_clear();
     outcome?;
-    let checksum = manifest::of_all(&read.into_inner().expect("nobody panics while holding it"));
-    let wrong = wrong.into_inner().expect("nobody panics while holding it");
-    Ok(Comparison { compared: entries.len(), bytes: total.into_inner(), wrong, checksum })
+    let checksum = manifest::of_all(&read.into_inner().expect("the lock is not poisoned"));
+    let wrong = wrong.into_inner().expect("the lock is not poisoned");
+    Ok(Verification { compared: entries.len(), bytes: total.into_inner(), wrong, checksum })
 }
 
 fn read_one(

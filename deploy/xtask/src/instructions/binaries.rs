@@ -1,6 +1,6 @@
-//! The binaries whose cases are counted: built as a release is, and asked for their cases.
+//! Builds the microbenchmark binaries in release mode and counts their cases.
 //!
-//! Only crates that do without RocksDB are built, so that counting never waits for it.
+//! The cases need no default features, so the binaries are built without them.
 
 use super::callgrind::Callgrind;
 use crate::fault::Fault;
@@ -14,7 +14,7 @@ use std::{env, thread};
 
 /// The name of the bench target of each of these crates.
 const BENCH: &str = "micro";
-const PACKAGES: [&str; 3] = ["skep-placement", "skep-raft", "skep-frames"];
+const PACKAGES: [&str; 4] = ["skep-placement", "skep-metadata", "skep-raft", "skep-frames"];
 
 /// A bench binary.
 #[derive(Clone, Debug)]
@@ -22,14 +22,14 @@ pub(crate) struct Binary {
     pub(crate) path: PathBuf,
 }
 
-/// The compiler and the platform it builds for: counts of one say nothing about those of another.
+/// Identifies the compiler and target. Counts are comparable only if both match.
 pub(crate) fn compiler() -> Result<String, Fault> {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let output = Command::new(&rustc).arg("--version").stdin(Stdio::null()).output();
     let output =
         output.map_err(|cause| Fault::new(format!("cannot run {}: {cause}", rustc.display())))?;
     let host = build::host_triple()
-        .ok_or_else(|| Fault::new("cargo does not say what platform this is"))?;
+        .ok_or_else(|| Fault::new("cannot determine the host platform with `cargo -vV`"))?;
     Ok(format!("{} for {host}", String::from_utf8_lossy(&output.stdout).trim()))
 }
 
@@ -41,11 +41,11 @@ pub(crate) fn count_all(callgrind: &Callgrind) -> Result<BTreeMap<String, u64>, 
     }
     let waiting = Mutex::new(waiting);
     let counted = Mutex::new(Ok(BTreeMap::new()));
-    let take = || waiting.lock().expect("nobody panics while holding it").pop();
+    let take = || waiting.lock().expect("the lock is not poisoned").pop();
     let work = || {
         while let Some((binary, case)) = take() {
             let count = callgrind.count(&binary, &case);
-            note(&mut counted.lock().expect("nobody panics while holding it"), case, count);
+            note(&mut counted.lock().expect("the lock is not poisoned"), case, count);
         }
     };
     thread::scope(|scope| {
@@ -53,10 +53,10 @@ pub(crate) fn count_all(callgrind: &Callgrind) -> Result<BTreeMap<String, u64>, 
             scope.spawn(work);
         }
     });
-    counted.into_inner().expect("nobody panics while holding it")
+    counted.into_inner().expect("the lock is not poisoned")
 }
 
-/// Adds a count; the first failure stays.
+/// Records a count, or keeps the first error.
 fn note(
     counted: &mut Result<BTreeMap<String, u64>, Fault>,
     case: String,
@@ -66,9 +66,8 @@ fn note(
     match count {
         Ok(count) => {
             if counts.insert(case.clone(), count).is_some() {
-                *counted = Err(Fault::new(format!(
-                    "two cases are called {case}: their counts cannot be told apart"
-                )));
+                *counted =
+                    Err(Fault::new(format!("two cases are called {case}: rename one of them")));
             }
         }
         Err(fault) => *counted = Err(fault),
@@ -103,7 +102,7 @@ fn build() -> Result<Vec<Binary>, Fault> {
         "--message-format=json-render-diagnostics",
     ]);
     command.args(PACKAGES.iter().flat_map(|name| ["--package", name]));
-    // Either would make other code of the same source.
+    // Incremental builds and custom flags would both change the generated code.
     command
         .env("CARGO_INCREMENTAL", "0")
         .env_remove("RUSTFLAGS")
@@ -111,7 +110,7 @@ fn build() -> Result<Vec<Binary>, Fault> {
     let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output();
     let output = output.map_err(|cause| Fault::new(format!("cargo cannot be run: {cause}")))?;
     if !output.status.success() {
-        return Err(Fault::new("the microbenchmarks cannot be built: cargo said why above"));
+        return Err(Fault::new("the microbenchmarks cannot be built: see cargo's output above"));
     }
     let binaries = executables(&String::from_utf8_lossy(&output.stdout));
     if binaries.len() != PACKAGES.len() {
@@ -150,12 +149,12 @@ mod tests {
     #[test]
     fn only_benches_are_taken() {
         let messages = [
-            r#"{"reason":"compiler-artifact","target":{"kind":["lib"],"name":"skep_micro"},"executable":null}"#,
-            r#"{"reason":"compiler-artifact","target":{"kind":["bench"],"name":"micro"},"executable":"/t/micro-1"}"#,
-            r#"{"reason":"compiler-artifact","target":{"kind":["bin"],"name":"micro"},"executable":"/t/other"}"#,
+            r#"{"target":{"kind":["lib"],"name":"skep_micro"},"executable":null}"#,
+            r#"{"target":{"kind":["bench"],"name":"micro"},"executable":"/t/micro-1"}"#,
+            r#"{"target":{"kind":["bin"],"name":"micro"},"executable":"/t/other"}"#,
             r#"{"reason":"build-finished","success":true}"#,
             "no message",
-            r#"{"reason":"compiler-artifact","target":{"kind":["bench"],"name":"micro"},"executable":"/t/micro-2"}"#,
+            r#"{"target":{"kind":["bench"],"name":"micro"},"executable":"/t/micro-2"}"#,
         ];
         let paths: Vec<PathBuf> =
             executables(&messages.join("\n")).into_iter().map(|binary| binary.path).collect();

@@ -1,6 +1,7 @@
-//! Counting with valgrind's callgrind: one process a case, which counts within one function only.
+//! Counts instructions with callgrind, using one process per case and counting within one function.
 //!
-//! The process has no environment, so that neither the size of one nor a setting of the user's moves a count.
+//! The process runs with an empty environment, so that neither its size nor the user's settings
+//! affect the count.
 
 use super::binaries::Binary;
 use crate::fault::Fault;
@@ -8,7 +9,8 @@ use crate::packages;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// The function of `bench/micro` that a case runs in; callgrind counts from its entry to its return.
+/// The function of `bench/micro` that a case runs in; callgrind counts from its entry to its
+/// return.
 const FUNCTION: &str = "counted_by_callgrind";
 
 /// The installed valgrind.
@@ -18,12 +20,12 @@ pub(crate) struct Callgrind {
 }
 
 impl Callgrind {
-    /// Looks on the path.
+    /// Looks for valgrind on the path.
     pub(crate) fn find() -> Option<Self> {
         packages::on_path("valgrind").map(|program| Callgrind { program })
     }
 
-    /// Instructions of one run of a case.
+    /// Counts the instructions in one run of a case.
     pub(crate) fn count(&self, binary: &Binary, case: &str) -> Result<u64, Fault> {
         let mut command = Command::new(&self.program);
         command
@@ -31,15 +33,15 @@ impl Callgrind {
             .arg(format!("--toggle-collect=*{FUNCTION}*"));
         command.arg(&binary.path).args(["--count", case]).env_clear().stdin(Stdio::null());
         let output = command.output().map_err(|cause| Fault::at("run", &self.program, cause))?;
-        let said = String::from_utf8_lossy(&output.stderr);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         if !output.status.success() {
             return Err(Fault::new(format!(
                 "the case {case} fails under valgrind ({}):\n{}",
                 output.status,
-                said.trim()
+                stderr.trim()
             )));
         }
-        match collected(&said) {
+        match collected(&stderr) {
             Some(count) if count > 0 => Ok(count),
             Some(_) => Err(Fault::new(format!(
                 "the case {case}: valgrind saw no call of `{FUNCTION}` in {}",
@@ -47,15 +49,15 @@ impl Callgrind {
             ))),
             None => Err(Fault::new(format!(
                 "the case {case}: valgrind gave no count:\n{}",
-                said.trim()
+                stderr.trim()
             ))),
         }
     }
 }
 
 /// Reads `==123== Collected : 4252443`.
-fn collected(said: &str) -> Option<u64> {
-    said.lines().find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok())
+fn collected(stderr: &str) -> Option<u64> {
+    stderr.lines().find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok())
 }
 
 #[cfg(test)]
@@ -64,8 +66,9 @@ mod tests {
 
     #[test]
     fn the_count_is_read() {
-        let said = "==7== Callgrind, a call-graph generating cache profiler\n==7== Events    : Ir\n==7== Collected : 4252443\n==7==\n";
-        assert_eq!(collected(said), Some(4_252_443));
+        let stderr = "==7== Callgrind, a call-graph generating cache profiler\n\
+            ==7== Events    : Ir\n==7== Collected : 4252443\n==7==\n";
+        assert_eq!(collected(stderr), Some(4_252_443));
         for other in ["", "==7== Collected : many\n", "==7== Events    : Ir\n"] {
             assert_eq!(collected(other), None, "{other}");
         }
@@ -73,7 +76,7 @@ mod tests {
 
     /// Callgrind finds the function by its name only.
     #[test]
-    fn the_function_is_there_and_stays_one() {
+    fn the_counted_function_exists_and_is_not_inlined() {
         let source = include_str!("../../../../bench/micro/src/run.rs");
         assert!(
             source.contains(&format!("#[inline(never)]\nfn {FUNCTION}(")),

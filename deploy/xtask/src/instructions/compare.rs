@@ -1,92 +1,96 @@
-//! Counts of now against those that are stored, case by case.
+//! Compares current instruction counts with the baseline, case by case.
 //!
-//! The bounds are wide: another linker, C library or C compiler moves a count by a few hundredths, and only what is clearly more work is to fail.
+//! The bounds are wide, because a different linker, C library or C compiler shifts a count by a few
+//! percent and only clear regressions should fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// More hundredths of the stored count than this fail.
-const HUNDREDTHS_MAX: u128 = 125;
-/// With fewer hundredths than this the stored count guards nothing any more, and is to be brought up to date.
-const HUNDREDTHS_MIN: u128 = 80;
+/// A count above this percentage of the baseline fails.
+const PERCENT_MAX: u128 = 125;
+/// Below this percentage, the baseline is too loose to catch regressions and should be updated.
+const PERCENT_MIN: u128 = 80;
 
-/// How a case compares.
+/// The result of comparing one case with the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    /// Within its bounds.
-    Held,
-    /// Much more than stored.
+pub(crate) enum CountVerdict {
+    /// The count is within bounds.
+    WithinBounds,
+    /// The count is well above the baseline.
     Grew,
-    /// Much less than stored.
+    /// The count is well below the baseline.
     Shrank,
-    /// Nothing is stored for it.
+    /// The case is not in the baseline.
     New,
-    /// There is no such case any more.
+    /// The case no longer exists.
     Gone,
 }
 
-impl Verdict {
+impl CountVerdict {
     fn of(stored: Option<u64>, counted: Option<u64>) -> Self {
         let (stored, counted) = match (stored, counted) {
             (Some(stored), Some(counted)) => (u128::from(stored), u128::from(counted)),
-            (None, _) => return Verdict::New,
-            (Some(_), None) => return Verdict::Gone,
+            (None, _) => return CountVerdict::New,
+            (Some(_), None) => return CountVerdict::Gone,
         };
-        if counted * 100 > stored * HUNDREDTHS_MAX {
-            Verdict::Grew
-        } else if counted * 100 < stored * HUNDREDTHS_MIN {
-            Verdict::Shrank
+        if counted * 100 > stored * PERCENT_MAX {
+            CountVerdict::Grew
+        } else if counted * 100 < stored * PERCENT_MIN {
+            CountVerdict::Shrank
         } else {
-            Verdict::Held
+            CountVerdict::WithinBounds
         }
     }
 
-    /// Whether it fails the check. A case that nothing is stored for, or that is missing, would go unguarded without a word.
+    /// Returns whether this fails the check. New and missing cases fail, so that none is silently
+    /// left unchecked.
     pub(crate) fn is_broken(self) -> bool {
         match self {
-            Verdict::Grew | Verdict::New | Verdict::Gone => true,
-            Verdict::Held | Verdict::Shrank => false,
+            CountVerdict::Grew | CountVerdict::New | CountVerdict::Gone => true,
+            CountVerdict::WithinBounds | CountVerdict::Shrank => false,
         }
     }
 
     pub(crate) fn word(self) -> &'static str {
         match self {
-            Verdict::Held => "",
-            Verdict::Grew => "GREW",
-            Verdict::Shrank => "shrank",
-            Verdict::New => "NEW",
-            Verdict::Gone => "GONE",
+            CountVerdict::WithinBounds => "",
+            CountVerdict::Grew => "GREW",
+            CountVerdict::Shrank => "shrank",
+            CountVerdict::New => "NEW",
+            CountVerdict::Gone => "GONE",
         }
     }
 
-    /// What to do about it.
+    /// Returns the suggested action, if any.
     pub(crate) fn advice(self) -> Option<&'static str> {
         match self {
-            Verdict::Held => None,
-            Verdict::Grew => Some(
-                "it executes over 1.25 times the instructions stored; if that is meant, `cargo xtask instructions --update`",
+            CountVerdict::WithinBounds => None,
+            CountVerdict::Grew => Some(
+                "over 125% of the baseline; if intended, run `cargo xtask instructions --update`",
             ),
-            Verdict::Shrank => Some(
-                "it executes under 0.8 of the instructions stored: keep that with `cargo xtask instructions --update`",
+            CountVerdict::Shrank => Some(
+                "under 80% of the baseline; record this with `cargo xtask instructions --update`",
             ),
-            Verdict::New => Some("no count is stored for it: `cargo xtask instructions --update`"),
-            Verdict::Gone => Some(
-                "a count is stored, and there is no such case: `cargo xtask instructions --update`",
-            ),
+            CountVerdict::New => {
+                Some("not in the baseline; run `cargo xtask instructions --update`")
+            }
+            CountVerdict::Gone => {
+                Some("this case no longer exists; run `cargo xtask instructions --update`")
+            }
         }
     }
 }
 
-/// A case, as stored and as counted.
+/// A case's baseline count and current count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Comparison {
     pub(crate) case: String,
     pub(crate) stored: Option<u64>,
     pub(crate) counted: Option<u64>,
-    pub(crate) verdict: Verdict,
+    pub(crate) verdict: CountVerdict,
 }
 
 impl Comparison {
-    /// Counted in parts of stored, for people to read.
+    /// Returns the current count divided by the baseline, for display.
     #[expect(clippy::cast_precision_loss, reason = "three digits are shown")]
     pub(crate) fn ratio(&self) -> Option<f64> {
         let stored = self.stored.filter(|stored| *stored > 0)?;
@@ -102,7 +106,12 @@ pub(crate) fn compare(
     let cases: BTreeSet<&String> = stored.keys().chain(counted.keys()).collect();
     let comparison = |case: &String| {
         let (stored, counted) = (stored.get(case).copied(), counted.get(case).copied());
-        Comparison { case: case.clone(), stored, counted, verdict: Verdict::of(stored, counted) }
+        Comparison {
+            case: case.clone(),
+            stored,
+            counted,
+            verdict: CountVerdict::of(stored, counted),
+        }
     };
     cases.into_iter().map(comparison).collect()
 }
@@ -116,46 +125,54 @@ mod tests {
     }
 
     #[test]
-    fn bounds_belong_to_what_holds() {
+    fn bounds_are_inclusive() {
         let verdicts = [
-            (800, Verdict::Held),
-            (799, Verdict::Shrank),
-            (1_000, Verdict::Held),
-            (1_250, Verdict::Held),
-            (1_251, Verdict::Grew),
+            (800, CountVerdict::WithinBounds),
+            (799, CountVerdict::Shrank),
+            (1_000, CountVerdict::WithinBounds),
+            (1_250, CountVerdict::WithinBounds),
+            (1_251, CountVerdict::Grew),
         ];
         for (counted, verdict) in verdicts {
-            assert_eq!(Verdict::of(Some(1_000), Some(counted)), verdict, "{counted}");
+            assert_eq!(CountVerdict::of(Some(1_000), Some(counted)), verdict, "{counted}");
         }
     }
 
     #[test]
     fn large_counts_do_not_overflow() {
-        assert_eq!(Verdict::of(Some(u64::MAX), Some(u64::MAX)), Verdict::Held);
-        assert_eq!(Verdict::of(Some(0), Some(1)), Verdict::Grew);
+        assert_eq!(CountVerdict::of(Some(u64::MAX), Some(u64::MAX)), CountVerdict::WithinBounds);
+        assert_eq!(CountVerdict::of(Some(0), Some(1)), CountVerdict::Grew);
     }
 
     #[test]
-    fn what_only_one_side_has_is_broken() {
+    fn new_and_missing_cases_fail() {
         let found = compare(
             &counts(&[("a/gone", 5), ("b/same", 7)]),
             &counts(&[("b/same", 7), ("c/new", 9)]),
         );
-        let verdicts: Vec<(&str, Verdict)> =
+        let verdicts: Vec<(&str, CountVerdict)> =
             found.iter().map(|found| (found.case.as_str(), found.verdict)).collect();
         assert_eq!(
             verdicts,
-            [("a/gone", Verdict::Gone), ("b/same", Verdict::Held), ("c/new", Verdict::New)]
+            [
+                ("a/gone", CountVerdict::Gone),
+                ("b/same", CountVerdict::WithinBounds),
+                ("c/new", CountVerdict::New)
+            ]
         );
         assert_eq!(found.iter().filter(|found| found.verdict.is_broken()).count(), 2);
     }
 
     #[test]
-    fn only_more_work_fails_among_changes() {
+    fn growth_fails_and_shrinkage_passes() {
         assert!(
-            Verdict::Grew.is_broken() && !Verdict::Shrank.is_broken() && !Verdict::Held.is_broken()
+            CountVerdict::Grew.is_broken()
+                && !CountVerdict::Shrank.is_broken()
+                && !CountVerdict::WithinBounds.is_broken()
         );
-        for verdict in [Verdict::Grew, Verdict::Shrank, Verdict::New, Verdict::Gone] {
+        for verdict in
+            [CountVerdict::Grew, CountVerdict::Shrank, CountVerdict::New, CountVerdict::Gone]
+        {
             assert!(
                 verdict.advice().is_some_and(|advice| advice.contains("--update")),
                 "{verdict:?} says what to do"

@@ -1,24 +1,24 @@
-//! Counting tests by the lines that their runner prints.
+//! Counts tests by parsing the test runner's output.
 
 use std::fmt;
 use std::ops::AddAssign;
 
-/// How many tests went how.
+/// The numbers of passed, failed and skipped tests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
+pub(crate) struct TestCounts {
     pub(crate) passed: usize,
     pub(crate) failed: usize,
     pub(crate) skipped: usize,
 }
 
-impl Counts {
-    /// Reads `test result: ok. 3 passed; 0 failed; 1 ignored; …`; none if the line is another.
+impl TestCounts {
+    /// Parses `test result: ok. 3 passed; 0 failed; 1 ignored; …`. Returns `None` for other lines.
     pub(crate) fn of_line(line: &str) -> Option<Self> {
         let (_verdict, rest) = line.trim().strip_prefix("test result: ")?.split_once(". ")?;
         let count = |word: &str| {
             rest.split(';').find_map(|part| part.trim().strip_suffix(word)?.trim().parse().ok())
         };
-        Some(Counts {
+        Some(TestCounts {
             passed: count("passed")?,
             failed: count("failed")?,
             skipped: count("ignored")?,
@@ -26,7 +26,7 @@ impl Counts {
     }
 }
 
-impl AddAssign for Counts {
+impl AddAssign for TestCounts {
     fn add_assign(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
@@ -34,7 +34,7 @@ impl AddAssign for Counts {
     }
 }
 
-impl fmt::Display for Counts {
+impl fmt::Display for TestCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped)
     }
@@ -46,15 +46,19 @@ mod tests {
 
     #[test]
     fn results_are_read() {
-        let line = "test result: FAILED. 12 passed; 1 failed; 2 ignored; 0 measured; 5 filtered out; finished in 0.05s";
-        assert_eq!(Counts::of_line(line), Some(Counts { passed: 12, failed: 1, skipped: 2 }));
+        let line = "test result: FAILED. 12 passed; 1 failed; 2 ignored; 0 measured; 5 filtered \
+            out; finished in 0.05s";
+        assert_eq!(
+            TestCounts::of_line(line),
+            Some(TestCounts { passed: 12, failed: 1, skipped: 2 })
+        );
         for other in [
             "test result: ok",
             "running 3 tests",
             "test x ... ok",
             "test result: ok. many passed; 0 failed; 0 ignored",
         ] {
-            assert_eq!(Counts::of_line(other), None, "{other}");
+            assert_eq!(TestCounts::of_line(other), None, "{other}");
         }
     }
 }

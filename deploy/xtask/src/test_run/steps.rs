@@ -1,9 +1,9 @@
 //! The steps of a test run, and cargo as their runner.
 //!
-//! Everything uses the development profile, which has debug assertions. Only the models are optimised, because they search
-//! millions of states.
+//! Everything uses the development profile, which has debug assertions. Only the models are
+//! optimised, because they search millions of states.
 
-use super::counts::Counts;
+use super::counts::TestCounts;
 use crate::cli::TestOptions;
 use crate::fault::Fault;
 use crate::{output, target};
@@ -11,33 +11,33 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 
-/// Compiled in for tests: without their variable set they do nothing.
+/// The features enabled for tests. Failpoints do nothing unless armed by an environment variable.
 const TEST_FEATURES: &str = "skep/failpoints";
 const MODELS: &str = "chaos-tests/models/Cargo.toml";
 
 /// A part of the run that passes or fails.
 #[derive(Debug)]
-pub(crate) struct Step {
+pub(crate) struct TestStep {
     pub(crate) title: &'static str,
-    pub(crate) work: Work,
+    pub(crate) work: StepAction,
 }
 
-/// What a step does.
+/// The action that a step performs.
 #[derive(Debug)]
-pub(crate) enum Work {
-    /// The rules of the house, in this process.
+pub(crate) enum StepAction {
+    /// Runs the tidy checks in this process.
     Tidy,
-    /// The instruction counts of the microbenchmarks.
+    /// Compares the instruction counts of the microbenchmarks.
     Instructions,
-    /// Cargo with these arguments.
+    /// Runs cargo with these arguments.
     Cargo(Vec<String>),
 }
 
 /// The steps that these options ask for.
-pub(crate) fn of(options: &TestOptions) -> Vec<Step> {
-    let cargo = |title, words: &str| Step {
+pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
+    let cargo = |title, words: &str| TestStep {
         title,
-        work: Work::Cargo(words.split(' ').map(str::to_owned).collect()),
+        work: StepAction::Cargo(words.split(' ').map(str::to_owned).collect()),
     };
     let mut steps = Vec::new();
     if options.filter.is_none() {
@@ -54,13 +54,14 @@ pub(crate) fn of(options: &TestOptions) -> Vec<Step> {
             "Lints of the models",
             &format!("clippy --release --manifest-path {MODELS} --all-targets -- -D warnings"),
         ));
-        steps.push(Step { title: "Tidy", work: Work::Tidy });
+        steps.push(TestStep { title: "Tidy", work: StepAction::Tidy });
         if options.long {
             steps
                 .push(cargo("Documentation", "doc --workspace --no-deps --document-private-items"));
         }
     }
-    // The tests that start real processes use the binary that cargo builds for the tests of the package `skep`.
+    // The tests that start real processes use the binary that cargo builds for the tests of the
+    // package `skep`.
     let mut tests: Vec<String> =
         ["test", "--workspace", "--no-fail-fast", "--features", TEST_FEATURES]
             .map(str::to_owned)
@@ -72,21 +73,21 @@ pub(crate) fn of(options: &TestOptions) -> Vec<Step> {
     for arguments in [&mut tests, &mut models] {
         arguments.extend(options.filter.clone());
     }
-    steps.push(Step { title: "Tests", work: Work::Cargo(tests) });
-    steps.push(Step { title: "Models", work: Work::Cargo(models) });
-    // They need everything built as a release is, which takes ten minutes more.
+    steps.push(TestStep { title: "Tests", work: StepAction::Cargo(tests) });
+    steps.push(TestStep { title: "Models", work: StepAction::Cargo(models) });
+    // Counting instructions needs a release build, which takes another ten minutes.
     if options.filter.is_none() && options.long {
-        steps.push(Step { title: "Instruction counts", work: Work::Instructions });
+        steps.push(TestStep { title: "Instruction counts", work: StepAction::Instructions });
     }
     steps
 }
 
-/// Runs cargo, passes on what it prints, counts the tests in it; true if it succeeded.
+/// Runs cargo, forwards its output and counts the tests in it. Returns true on success.
 pub(crate) fn cargo(
     arguments: &[String],
     options: &TestOptions,
     skipped_log: &Path,
-    counts: &mut Counts,
+    counts: &mut TestCounts,
 ) -> Result<bool, Fault> {
     let mut command = target::cargo()?;
     command
@@ -100,17 +101,17 @@ pub(crate) fn cargo(
         command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(|cause| {
             Fault::new(format!("cannot run cargo {}: {cause}", arguments.join(" ")))
         })?;
-    let stdout = child.stdout.take().expect("stdout was asked for as a pipe");
+    let stdout = child.stdout.take().expect("stdout is piped");
     let mut lines = BufReader::new(stdout);
     let mut line = Vec::new();
     while lines.read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
         let text = String::from_utf8_lossy(&line);
         output::line(text.trim_end_matches(['\n', '\r']));
-        *counts += Counts::of_line(&text).unwrap_or_default();
+        *counts += TestCounts::of_line(&text).unwrap_or_default();
         line.clear();
     }
     let status =
-        child.wait().map_err(|cause| Fault::new(format!("lost sight of cargo: {cause}")))?;
+        child.wait().map_err(|cause| Fault::new(format!("failed to wait for cargo: {cause}")))?;
     Ok(status.success())
 }
 
@@ -127,12 +128,12 @@ mod tests {
         let options = TestOptions { long: false, filter: Some("tree".into()) };
         assert_eq!(titles(&options), ["Tests", "Models"]);
         let steps = of(&options);
-        let Work::Cargo(arguments) = &steps[0].work else { panic!("tests are cargo's work") };
+        let StepAction::Cargo(arguments) = &steps[0].work else { panic!("tests are cargo's work") };
         assert_eq!(arguments.last().map(String::as_str), Some("tree"));
     }
 
     #[test]
-    fn everything_is_checked_without_one() {
+    fn all_steps_run_without_a_filter() {
         let all = titles(&TestOptions { long: true, filter: None });
         for title in [
             "Formatting",
@@ -147,11 +148,11 @@ mod tests {
         }
     }
 
-    /// Code that only tests compile is read by the lints too.
+    /// Lints must cover code that is compiled only for tests.
     #[test]
     fn lints_see_what_the_tests_compile() {
         for step in of(&TestOptions { long: false, filter: None }) {
-            if let Work::Cargo(arguments) = step.work
+            if let StepAction::Cargo(arguments) = step.work
                 && matches!(step.title, "Lints" | "Tests")
             {
                 assert!(
@@ -166,7 +167,7 @@ mod tests {
     #[test]
     fn only_the_models_are_optimised() {
         for step in of(&TestOptions { long: true, filter: None }) {
-            if let Work::Cargo(arguments) = step.work {
+            if let StepAction::Cargo(arguments) = step.work {
                 let is_of_models =
                     arguments.iter().any(|argument| argument == MODELS) && arguments[0] != "fmt";
                 assert_eq!(

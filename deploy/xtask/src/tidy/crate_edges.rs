@@ -1,31 +1,44 @@
-//! Which crate of ours may depend on which, and which crates of others only one of ours may depend on.
+//! Restricts the dependencies between workspace crates, and their use of certain external crates.
 
 use super::{Finding, SourceFile};
 use toml::{Table, Value};
 
-/// A crate of ours and all of ours that it may depend on.
-const EDGES: [(&str, &[&str]); 10] = [
+/// Each workspace crate and the workspace crates that it may depend on.
+const EDGES: [(&str, &[&str]); 11] = [
     ("skep-placement", &[]),
     ("base2histogram", &[]),
-    ("skep-raft", &["skep-placement"]),
-    ("skep-api", &["skep-raft", "skep-placement"]),
+    ("skep-metadata", &["skep-placement"]),
+    ("skep-raft", &["skep-metadata", "skep-placement"]),
+    ("skep-api", &["skep-raft", "skep-metadata", "skep-placement"]),
     ("skep-frames", &["skep-placement"]),
-    ("skep", &["skep-api", "skep-frames", "skep-raft", "skep-placement"]),
+    ("skep", &["skep-api", "skep-frames", "skep-raft", "skep-metadata", "skep-placement"]),
     (
         "skep-chaos-tests",
-        &["skep", "skep-api", "skep-frames", "skep-raft", "skep-placement", "skep-bench"],
+        &[
+            "skep",
+            "skep-api",
+            "skep-frames",
+            "skep-raft",
+            "skep-metadata",
+            "skep-placement",
+            "skep-bench",
+        ],
     ),
-    ("skep-bench", &["skep", "skep-api", "skep-frames", "skep-raft", "skep-placement"]),
+    (
+        "skep-bench",
+        &["skep", "skep-api", "skep-frames", "skep-raft", "skep-metadata", "skep-placement"],
+    ),
     (FOR_BENCHES, &[]),
     ("xtask", &[]),
 ];
 
-/// The harness of microbenchmarks: any crate may use it in its benches, none in what it ships.
+/// The microbenchmark harness. Any crate may use it, but only as a dev-dependency.
 const FOR_BENCHES: &str = "skep-micro";
 
-/// A crate of others and ours that may depend on it.
-const RESERVED: [(&str, &[&str]); 5] = [
+/// Each restricted external crate and the workspace crates that may depend on it.
+const RESERVED: [(&str, &[&str]); 6] = [
     ("openraft", &["skep-raft"]),
+    ("rocksdb", &["skep-raft"]),
     ("axum", &["skep-api"]),
     ("criterion", &[FOR_BENCHES]),
     ("reed-solomon-erasure", &["skep-placement", "skep-chaos-tests", "skep-bench", "xtask"]),
@@ -44,14 +57,15 @@ pub(crate) fn check(files: &[SourceFile]) -> Vec<Finding> {
 fn check_manifest(file: &SourceFile) -> Vec<Finding> {
     let manifest: Table = match file.text.parse() {
         Ok(manifest) => manifest,
-        Err(cause) => return vec![Finding::new(&file.path, 0, format!("no TOML: {cause}"))],
+        Err(cause) => return vec![Finding::new(&file.path, 0, format!("invalid TOML: {cause}"))],
     };
     let Some(name) =
         manifest.get("package").and_then(|package| package.get("name")).and_then(Value::as_str)
     else {
         return Vec::new();
     };
-    // A workspace of its own (models, simulation) is outside of the build and may look at anything.
+    // A separate workspace, such as the models, is not part of the build and may depend on
+    // anything.
     if manifest.contains_key("workspace") {
         return Vec::new();
     }
@@ -59,7 +73,7 @@ fn check_manifest(file: &SourceFile) -> Vec<Finding> {
         return vec![Finding::new(
             &file.path,
             0,
-            format!("the crate `{name}` is new: say in tidy's table what it may depend on"),
+            format!("unknown crate `{name}`: add it to EDGES in tidy/crate_edges.rs"),
         )];
     };
     let mut findings = Vec::new();
@@ -70,7 +84,7 @@ fn check_manifest(file: &SourceFile) -> Vec<Finding> {
         findings.push(Finding::new(
             &file.path,
             0,
-            format!("`{FOR_BENCHES}` is for benches: it belongs into [dev-dependencies]"),
+            format!("`{FOR_BENCHES}` is for benches: it belongs in [dev-dependencies]"),
         ));
     }
     for dependency in
@@ -91,7 +105,7 @@ fn check_manifest(file: &SourceFile) -> Vec<Finding> {
             findings.push(Finding::new(
                 &file.path,
                 0,
-                format!("`{dependency}` is not for `{name}`"),
+                format!("`{name}` must not use `{dependency}` directly"),
             ));
         }
     }
@@ -186,7 +200,7 @@ mod tests {
                 check_text("skep-placement", &format!("[{kind}]\nskep-micro.workspace = true\n"));
             assert_eq!(
                 found,
-                ["x/Cargo.toml: `skep-micro` is for benches: it belongs into [dev-dependencies]"],
+                ["x/Cargo.toml: `skep-micro` is for benches: it belongs in [dev-dependencies]"],
                 "{kind}"
             );
         }
@@ -194,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_crate_has_to_be_placed() {
+    fn an_unlisted_crate_is_reported() {
         assert_eq!(check_text("skep-util", "").len(), 1);
         assert!(
             check_text("skep-models", "[workspace]\n[dependencies]\nskep = \"1\"\n").is_empty()

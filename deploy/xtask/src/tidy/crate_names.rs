@@ -1,22 +1,22 @@
-//! Where code may name a crate: what only one folder or one file knows can be replaced there.
+//! Confines certain external crates to one folder or file, so that they are easy to replace.
 
 use super::{Finding, SourceFile};
 use crate::source_text::{code_of, line_of};
 
-struct Place {
+struct CrateScope {
     crate_name: &'static str,
     /// Folders (with `/` at the end) and files that may name it.
     allowed: &'static [&'static str],
 }
 
-const PLACES: [Place; 4] = [
-    Place { crate_name: "openraft", allowed: &["raft/"] },
-    Place { crate_name: "axum", allowed: &["api/"] },
-    Place {
+const PLACES: [CrateScope; 4] = [
+    CrateScope { crate_name: "openraft", allowed: &["raft/src/", "raft/tests/", "raft/benches/"] },
+    CrateScope { crate_name: "axum", allowed: &["api/"] },
+    CrateScope {
         crate_name: "reed_solomon_erasure",
         allowed: &["placement/src/erasure.rs", "chaos-tests/", "bench/", "deploy/xtask/"],
     },
-    Place {
+    CrateScope {
         crate_name: "blake3",
         allowed: &["placement/src/chunk.rs", "chaos-tests/", "bench/", "deploy/xtask/"],
     },
@@ -46,7 +46,8 @@ pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {
     findings
 }
 
-/// Whether the word here is a crate's: followed by `::`, or what a `use` or `extern crate` begins with. A field of that name is none.
+/// Returns whether the word at `byte` refers to a crate rather than, say, a field. It must precede
+/// `::` or follow `use` or `extern crate`.
 fn is_crate(code: &str, byte: usize, length: usize) -> bool {
     let (before, after) = (&code[..byte], &code[byte + length..]);
     let word = |letter: char| letter.is_alphanumeric() || letter == '_';
@@ -82,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_crate_passes() {
+    fn allowed_uses_and_other_identifiers_pass() {
         let harmless = [
             ("raft/src/x.rs", "use openraft::Raft;\n"),
             ("api/src/rest.rs", "use axum::Router;\n"),

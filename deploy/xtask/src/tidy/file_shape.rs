@@ -1,4 +1,4 @@
-//! How files are called, begin, and how long they are.
+//! Checks the names, module comments and lengths of Rust files.
 
 use super::{Finding, SourceFile};
 
@@ -16,27 +16,27 @@ pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {
     let mut findings = Vec::new();
     let folders: Vec<&str> = file.path.trim_end_matches(".rs").split('/').collect();
     if folders.last() == Some(&"mod") {
-        findings.push(Finding::new(&file.path, 0, "no mod.rs: `foo.rs` stands beside `foo/`"));
+        findings.push(Finding::new(&file.path, 0, "use `foo.rs` instead of `foo/mod.rs`"));
     }
     for name in folders.iter().filter(|name| EMPTY_NAMES.contains(name)) {
         findings.push(Finding::new(
             &file.path,
             0,
-            format!("`{name}` says nothing: what is in it belongs to its owner"),
+            format!("`{name}` is too vague: move the code to the module that uses it"),
         ));
     }
     if !file.text.lines().any(|line| line.starts_with("//!")) {
         findings.push(Finding::new(
             &file.path,
             1,
-            "the file does not open with `//!`: what it is, and the invariant it keeps",
+            "add a `//!` comment that describes the file and its invariants",
         ));
     }
     let lines = file.text.lines().count();
     if lines > LINES_MAX {
         findings.push(Finding::warning(
             &file.path,
-            format!("{lines} lines: it usually holds two things"),
+            format!("{lines} lines: consider splitting the file"),
         ));
     }
     findings

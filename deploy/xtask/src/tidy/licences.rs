@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 const REGISTRIES: [&str; 2] =
     ["registry+https://github.com/rust-lang/crates.io-index", "sparse+https://index.crates.io/"];
 
-/// What `deny.toml` says, as far as it can be checked offline.
+/// The parts of `deny.toml` that can be checked offline.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Policy {
     licenses: Licenses,
@@ -42,24 +42,24 @@ impl Policy {
     }
 }
 
-/// A crate as cargo knows it.
+/// A crate as reported by `cargo metadata`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Package {
     name: String,
     version: String,
     license: Option<String>,
-    /// None for ours.
+    /// The crate's origin, or `None` for workspace crates.
     source: Option<String>,
 }
 
-/// Reads the answer of `cargo metadata`.
+/// Parses the output of `cargo metadata`.
 pub(crate) fn parse_metadata(json: &[u8]) -> Result<Vec<Package>, Fault> {
     #[derive(Deserialize)]
     struct Metadata {
         packages: Vec<Package>,
     }
     let metadata: Metadata = serde_json::from_slice(json)
-        .map_err(|cause| Fault::new(format!("cargo metadata is not understood: {cause}")))?;
+        .map_err(|cause| Fault::new(format!("cannot parse cargo metadata: {cause}")))?;
     Ok(metadata.packages)
 }
 
@@ -68,10 +68,10 @@ pub(crate) fn locked_names(lock: &str) -> Result<BTreeSet<(String, String)>, tom
     #[derive(Deserialize)]
     struct Lock {
         #[serde(default)]
-        package: Vec<Locked>,
+        package: Vec<LockedPackage>,
     }
     #[derive(Deserialize)]
-    struct Locked {
+    struct LockedPackage {
         name: String,
         version: String,
     }
@@ -79,7 +79,7 @@ pub(crate) fn locked_names(lock: &str) -> Result<BTreeSet<(String, String)>, tom
     Ok(lock.package.into_iter().map(|locked| (locked.name, locked.version)).collect())
 }
 
-/// Crates that are banned, whatever platform they are for.
+/// Reports banned crates, regardless of platform.
 pub(crate) fn check_bans(
     lock: &str,
     names: &BTreeSet<(String, String)>,
@@ -96,7 +96,7 @@ pub(crate) fn check_bans(
         .collect()
 }
 
-/// Licences and origins.
+/// Checks each external crate's licence and origin.
 pub(crate) fn check(lock: &str, packages: &[Package], policy: &Policy) -> Vec<Finding> {
     let mut findings = Vec::new();
     for package in packages {
@@ -108,7 +108,7 @@ pub(crate) fn check(lock: &str, packages: &[Package], policy: &Policy) -> Vec<Fi
                 lock,
                 0,
                 format!("{} {}: {what}", package.name, package.version),
-            ))
+            ));
         };
         if !REGISTRIES.contains(&source.as_str()) {
             report(format!("comes from {source}, not from the registry"));
@@ -121,9 +121,9 @@ pub(crate) fn check(lock: &str, packages: &[Package], policy: &Policy) -> Vec<Fi
             None => report("names no licence".to_owned()),
             Some((_, Ok(true))) => {}
             Some((expression, Ok(false))) => {
-                report(format!("the licence {expression} is not among those that deny.toml allows"))
+                report(format!("the licence {expression} is not allowed by deny.toml"));
             }
-            Some((_, Err(cause))) => report(format!("its licence is not understood: {cause}")),
+            Some((_, Err(cause))) => report(format!("cannot parse its licence: {cause}")),
         }
     }
     findings
@@ -134,8 +134,11 @@ mod tests {
     use super::*;
 
     fn policy() -> Policy {
-        Policy::parse("[licenses]\nallow = [\"MIT\"]\n[bans]\ndeny = [{ crate = \"openssl\", use-instead = \"rustls\" }]\n")
-            .expect("it is right")
+        Policy::parse(
+            "[licenses]\nallow = [\"MIT\"]\n\
+             [bans]\ndeny = [{ crate = \"openssl\", use-instead = \"rustls\" }]\n",
+        )
+        .expect("it is right")
     }
 
     fn package(license: Option<&str>, source: Option<&str>) -> Package {
@@ -171,7 +174,8 @@ mod tests {
 
     #[test]
     fn planted_bans_are_found() {
-        let lock = "version = 4\n[[package]]\nname = \"openssl\"\nversion = \"0.10.0\"\n[[package]]\nname = \"fine\"\nversion = \"1.0.0\"\n";
+        let lock = "version = 4\n[[package]]\nname = \"openssl\"\nversion = \"0.10.0\"\n\
+            [[package]]\nname = \"fine\"\nversion = \"1.0.0\"\n";
         let findings =
             check_bans("Cargo.lock", &locked_names(lock).expect("it is TOML"), &policy());
         assert_eq!(

@@ -1,6 +1,7 @@
-//! Every use case takes a proof of rights by value: a parameter of type `Authorized<…>`.
+//! Checks that every use case takes a proof of rights: an `Authorized<…>` parameter, by value.
 //!
-//! A function of `api/src/service` that needs none says so in its documentation, on a line `Public:` with the reason.
+//! A function in `api/src/service` that needs no proof must explain why in a doc line that starts
+//! with `Public:`.
 
 use super::{Finding, SourceFile};
 use crate::source_text::{code_of, line_of};
@@ -27,7 +28,8 @@ pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {
             continue;
         }
         let what = format!(
-            "`{}` takes no `Authorized<…>` by value: a use case needs the proof of rights, or a line `Public:` with the reason in its documentation",
+            "`{}` takes no `Authorized<…>` by value: a use case needs the proof of rights, or a \
+             line `Public:` with the reason in its documentation",
             function.name
         );
         findings.push(Finding::new(&file.path, line, what));
@@ -54,7 +56,7 @@ impl Function {
     }
 }
 
-/// The type of `pattern: Type`; a pattern holds no single colon.
+/// Returns the type in `pattern: Type`, assuming that the pattern contains no single colon.
 fn split_type(parameter: &str) -> Option<&str> {
     let colon = parameter
         .match_indices(':')
@@ -63,7 +65,7 @@ fn split_type(parameter: &str) -> Option<&str> {
     Some(parameter[colon + 1..].trim())
 }
 
-/// Reads `pub [const] [async] [unsafe] fn name<…>(…)`; none if this is something else that is public.
+/// Parses `pub [const] [async] [unsafe] fn name<…>(…)`. Returns `None` for other public items.
 fn parse(code: &str) -> Option<Function> {
     let mut rest = code.strip_prefix("pub ")?.trim_start();
     for qualifier in ["const ", "async ", "unsafe "] {
@@ -79,7 +81,7 @@ fn parse(code: &str) -> Option<Function> {
     Some(Function { name: name.to_owned(), parameters: split_parameters(inside) })
 }
 
-/// The place of the bracket that closes the one this text begins with; the `>` of an arrow closes nothing.
+/// Returns the offset of the bracket that matches the first character, ignoring the `>` of arrows.
 fn closing(text: &str) -> Option<usize> {
     let mut depth = 0u32;
     let mut before = ' ';
@@ -123,7 +125,7 @@ fn split_parameters(inside: &str) -> Vec<String> {
         .collect()
 }
 
-/// Whether the documentation above this line has a line `Public:` and a reason.
+/// Returns whether the doc comment above this line contains `Public:` and a reason.
 fn is_excepted(text: &str, line: usize) -> bool {
     let lines: Vec<&str> = text.lines().collect();
     let above = lines[..line - 1].iter().rev().map(|line| line.trim());
@@ -149,9 +151,11 @@ mod tests {
         let good = [
             "pub async fn stat(&self, proof: Authorized<Read, EntryRef>) -> Result<Stat, Fault> {}",
             "pub fn stat(proof: rights::Authorized<Read, EntryRef>, path: &str) {}",
-            "    pub async fn copy<F: Fn(u8) -> u8>(\n        &self,\n        from: Authorized<Read, Path>,\n        to: Authorized<Write, Path>,\n    ) {}",
+            "    pub async fn copy<F: Fn(u8) -> u8>(\n        &self,\n        \
+             from: Authorized<Read, Path>,\n        to: Authorized<Write, Path>,\n    ) {}",
             "pub async fn list(&self, page: (u32, u32), mut proof: Authorized<List, (A, B)>) {}",
-            "pub(crate) fn inner(&self) {}\nfn private() {}\npub struct Tree;\npub const X: u8 = 1;\npub mod x;",
+            "pub(crate) fn inner(&self) {}\nfn private() {}\npub struct Tree;\n\
+             pub const X: u8 = 1;\npub mod x;",
             "// pub fn in_comment(&self) {}\nconst T: &str = \"pub fn in_text(&self) {}\";",
         ];
         for text in good {
@@ -178,9 +182,9 @@ mod tests {
 
     #[test]
     fn an_exception_needs_a_reason() {
-        assert!(
-            findings("/// Signs in.\n///\n/// Public: who signs in has no rights yet.\n#[must_use]\npub fn sign_in(&self) {}").is_empty()
-        );
+        let text = "/// Signs in.\n///\n/// Public: the caller has no rights yet.\n\
+                    #[must_use]\npub fn sign_in(&self) {}";
+        assert!(findings(text).is_empty());
         assert_eq!(findings("/// Public:\npub fn sign_in(&self) {}"), [2]);
         assert_eq!(
             findings("/// Public: this one.\npub fn one(&self) {}\npub fn other(&self) {}"),
@@ -189,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn other_folders_are_free() {
+    fn other_folders_are_not_checked() {
         assert_eq!(check(&file("api/src/rest/tree.rs", "pub fn stat(&self) {}")), []);
     }
 }

@@ -1,19 +1,16 @@
-//! Words that must not be left behind: paths of one machine, unfinished code, tests that are switched off.
+//! Finds leftovers: machine-specific paths, unfinished code and disabled tests.
 
 use super::{Finding, SourceFile};
 use crate::source_text::{code_of, line_of};
 
-// Put together, so that this file keeps its own rule.
+// The strings are split, so that this file passes its own check.
 const MACHINE_PATHS: [&str; 3] =
     [concat!("/wo", "rk/"), concat!("/ro", "ot/"), concat!("/fa", "rm/")];
 const UNFINISHED: [&str; 2] = [concat!("TO", "DO"), concat!("FIX", "ME")];
 const FORBIDDEN_CODE: [(&str, &str); 3] = [
     (concat!("to", "do!"), "unfinished code"),
     (concat!("unimplem", "ented!"), "unfinished code"),
-    (
-        concat!("#[ig", "nore"),
-        "a test is not switched off: it says why it cannot run here and counts as skipped",
-    ),
+    (concat!("#[ig", "nore"), "do not disable tests; skip them at run time with a reason"),
 ];
 
 /// Checks one file.
@@ -26,7 +23,7 @@ pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {
             findings.push(Finding::new(
                 &file.path,
                 line_of(&file.text, byte),
-                format!("`{path}` is a folder of one machine"),
+                format!("`{path}` is a machine-specific path"),
             ));
         }
     }

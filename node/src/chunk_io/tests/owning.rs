@@ -1,5 +1,6 @@
-//! Who deletes what a gateway has written: writes that end at every `await`, repeated blocks, damaged files that come again, devices that fail before the
-//! commit, and commits whose answer is lost.
+//! Tests that a gateway deletes exactly the unreferenced instances. Covers cancellation at every
+//! `await`, repeated blocks, re-uploads of damaged files, device failures before the commit, and
+//! lost commit replies.
 
 use std::collections::BTreeSet;
 use std::future::{Future, poll_fn};
@@ -10,18 +11,18 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream;
 use skep_api::ports::{ByteStream, ChunkIo, ReadRequest};
+use skep_metadata::wire::meta::v1 as meta;
+use skep_metadata::wire::meta::v1::content_command::What;
 use skep_placement::ids::InstanceId;
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
 use skep_raft::errors::ProposeError;
-use skep_raft::wire::meta::v1 as meta;
-use skep_raft::wire::meta::v1::content_command::What;
 
 use super::rig::{DATASOURCE, Rig, Settings, at_once, body, instance_of, large, request};
-use super::told_groups::Commit;
-use super::writing::hasty;
+use super::scripted_groups::CommitScript;
+use super::writing::eager_uploads;
 use crate::chunk_io::Times;
 
-/// Polls a future so often, then drops it. `None` if it was not ready.
+/// Polls a future up to `polls` times, then drops it. Returns `None` if it did not finish.
 async fn cut<F: Future>(future: F, polls: usize) -> Option<F::Output> {
     let mut future = Box::pin(future);
     let mut left = polls;
@@ -35,19 +36,19 @@ async fn cut<F: Future>(future: F, polls: usize) -> Option<F::Output> {
     .await
 }
 
-/// Checks that devices have the instances that the group was told of, and no others.
+/// Asserts that the devices hold exactly the instances that the group references.
 fn assert_clean(rig: &Rig, when: &str) {
     let stored: BTreeSet<InstanceId> =
         rig.devices.stored().iter().map(|(_, key)| key.instance).collect();
     let named = rig.groups.named();
     assert!(
         named.is_subset(&stored),
-        "{when}: deleted although it is named: {:?}",
+        "{when}: referenced instances were deleted: {:?}",
         named.difference(&stored)
     );
     assert!(
         stored.is_subset(&named),
-        "{when}: left although nobody names it: {:?}",
+        "{when}: unreferenced instances were left behind: {:?}",
         stored.difference(&named)
     );
     let deleted: BTreeSet<InstanceId> =
@@ -55,8 +56,9 @@ fn assert_clean(rig: &Rig, when: &str) {
     assert!(deleted.is_disjoint(&named), "{when}: shards of a named instance were deleted");
 }
 
-/// Cuts a write short after 1, 2, 3, … polls, until it comes to its end. Then the same bytes are stored again, and read.
-async fn cut_everywhere(
+/// Cancels a write after 1, 2, 3, … polls until it completes. After each attempt, stores the same
+/// bytes again and reads them back.
+async fn cancel_at_every_await(
     settings: &Settings,
     name: &str,
     bytes: &Bytes,
@@ -77,10 +79,10 @@ async fn cut_everywhere(
             return;
         }
     }
-    panic!("{name} has no end");
+    panic!("{name} never finished");
 }
 
-/// A body in pieces that come one by one.
+/// Returns a body that yields to the runtime before each piece.
 fn in_pieces(bytes: &Bytes, length: usize) -> ByteStream {
     let pieces: Vec<Bytes> = (0..bytes.len())
         .step_by(length)
@@ -100,7 +102,7 @@ async fn write_and_commit(rig: &Rig, body: ByteStream) {
 #[tokio::test]
 async fn a_small_write_may_end_at_every_await() {
     let bytes = large().slice(..50_000);
-    cut_everywhere(&Settings::default(), "a small write", &bytes, |rig, bytes| {
+    cancel_at_every_await(&Settings::default(), "a small write", &bytes, |rig, bytes| {
         Box::pin(write_and_commit(rig, in_pieces(bytes, 20_000)))
     })
     .await;
@@ -111,7 +113,7 @@ async fn an_upload_may_end_at_every_await() {
     let times = Times { unregistered_max: Duration::ZERO, ..Times::default() };
     let bytes: Bytes = std::iter::repeat_n(large(), 15).flatten().collect();
     let settings = Settings { times, ..Settings::default() };
-    cut_everywhere(&settings, "an upload", &bytes, |rig, bytes| {
+    cancel_at_every_await(&settings, "an upload", &bytes, |rig, bytes| {
         Box::pin(write_and_commit(rig, in_pieces(bytes, 1 << 20)))
     })
     .await;
@@ -120,7 +122,7 @@ async fn an_upload_may_end_at_every_await() {
 #[tokio::test]
 async fn a_copy_may_end_at_every_await() {
     let bytes = large().slice(..50_000);
-    cut_everywhere(&Settings::default(), "a copy", &bytes, |rig, bytes| {
+    cancel_at_every_await(&Settings::default(), "a copy", &bytes, |rig, bytes| {
         Box::pin(async move {
             let source = rig.store(bytes).await;
             let first = meta::ContentAnswer {
@@ -140,17 +142,17 @@ async fn a_copy_may_end_at_every_await() {
     .await;
 }
 
-/// Chunks that are sent before the first one is surely appended: the writer keeps some in flight.
+/// Enough chunks to force an append, given that the writer keeps several in flight.
 const BLOCKS: usize = 6;
 
-/// A whole chunk of equal bytes.
+/// Returns a full chunk of identical bytes.
 fn block() -> Bytes {
     Bytes::from(vec![7; CHUNK_LENGTH_BYTES_MAX])
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_image_of_one_repeated_block_is_broken_off_and_harms_nobody() {
-    let rig = Rig::new(&hasty());
+async fn cancelled_upload_does_not_affect_a_file_with_the_same_blocks() {
+    let rig = Rig::new(&eager_uploads());
     let block = block();
     let (sender, pieces) = body();
     let chunks = rig.chunks.clone();
@@ -172,7 +174,7 @@ async fn an_image_of_one_repeated_block_is_broken_off_and_harms_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_damaged_file_is_healed_when_it_comes_again() {
+async fn reuploading_a_damaged_file_stores_fresh_shards() {
     let rig = Rig::new(&Settings::default());
     let bytes = large();
     let damaged = rig.store(&bytes).await;
@@ -204,11 +206,12 @@ async fn known_contents_are_stored_as_well_as_new_ones_while_a_device_is_out() {
     }
 }
 
-/// Two of three shards are durable where the third device fails: after the answer w − k = 1 further device may fail.
+/// One of three devices fails before the commit. The committed file must still survive w − k = 1
+/// further failure.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_device_that_fails_between_an_append_and_the_commit_takes_nothing_from_the_promise() {
+async fn device_failure_before_the_commit_does_not_reduce_durability() {
     for nodes in [4, 3] {
-        let rig = Rig::new(&Settings { nodes, ..hasty() });
+        let rig = Rig::new(&Settings { nodes, ..eager_uploads() });
         let (sender, pieces) = body();
         (0..BLOCKS).for_each(|_| sender.send(block()).unwrap());
         let chunks = rig.chunks.clone();
@@ -227,15 +230,16 @@ async fn a_device_that_fails_between_an_append_and_the_commit_takes_nothing_from
 async fn a_commit_whose_answer_was_lost_is_repeated_and_the_file_stays() {
     let rig = Rig::new(&Settings::default());
     let bytes = large();
-    rig.groups.answer_commits(Commit::DoneInSilence);
+    rig.groups.answer_commits(CommitScript::ReplyLost);
     let written = rig.write(at_once(&bytes)).await.unwrap();
     assert!(matches!(rig.commit(written).await, Err(ProposeError::Unknown { .. })));
     let Some(meta::new_content::From::Chunks(file)) = rig.groups.committed().pop().unwrap().from
     else {
         panic!("it has a chunk")
     };
-    // With `If-None-Match: *`, with an idempotency key, and again by the same command.
-    let repeated = [Commit::Refused(meta::RejectionCode::PreconditionFailed), Commit::Replayed];
+    // Retry with `If-None-Match: *`, with an idempotency key, and with the same command.
+    let repeated =
+        [CommitScript::Refused(meta::RejectionCode::PreconditionFailed), CommitScript::Replayed];
     for commit in repeated {
         let what = format!("{commit:?}");
         rig.groups.answer_commits(commit);
@@ -244,11 +248,11 @@ async fn a_commit_whose_answer_was_lost_is_repeated_and_the_file_stays() {
         rig.settle().await;
         assert_clean(&rig, &what);
     }
-    rig.groups.answer_commits(Commit::Refused(meta::RejectionCode::InstanceKnown));
+    rig.groups.answer_commits(CommitScript::Refused(meta::RejectionCode::InstanceKnown));
     let written = rig.write(at_once(&bytes)).await.unwrap();
     assert!(rig.commit(written).await.is_err());
     rig.settle().await;
-    assert_eq!(rig.devices.stored().len(), 6, "what has a record is the group's");
+    assert_eq!(rig.devices.stored().len(), 6, "instances with a record are kept");
     assert_eq!(
         rig.devices
             .stored()

@@ -1,15 +1,16 @@
-//! Reads over devices that are slow, down, damaged or wrong.
+//! Tests for reads with slow or failed devices and missing or wrong shards.
 
 use std::time::Duration;
 
 use skep_api::ports::BodyError;
+use skep_metadata::wire::meta::v1 as meta;
 
-use super::rig::{Mood, Rig, Settings, instance_of, large, map};
-use crate::chunk_io::{Times, record_of};
+use super::rig::{DeviceFault, Rig, Settings, instance_of, large, map};
+use crate::chunk_io::Times;
 use crate::cluster_map::ClusterMap;
 
-/// Nothing is hedged within the test unless it is to be.
-fn patient() -> Settings {
+/// Returns settings that effectively disable hedging.
+fn without_hedging() -> Settings {
     Settings {
         times: Times { hedge_after: Duration::from_secs(60), ..Times::default() },
         ..Settings::default()
@@ -17,8 +18,8 @@ fn patient() -> Settings {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_range_reads_only_the_data_shard_that_it_lies_in() {
-    let rig = Rig::new(&patient());
+async fn range_read_uses_only_overlapping_data_shards() {
+    let rig = Rig::new(&without_hedging());
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
     assert_eq!(rig.read(&stored, 10..20).await.unwrap(), bytes.slice(10..20));
@@ -40,7 +41,7 @@ async fn a_silent_device_is_hedged_by_parity() {
     });
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
-    rig.devices.set(rig.set[0], Mood::Silent);
+    rig.devices.set(rig.set[0], DeviceFault::Silent);
     assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
     assert_eq!(rig.read(&stored, 5..70_000).await.unwrap(), bytes.slice(5..70_000));
     let reads = rig.devices.reads();
@@ -48,15 +49,15 @@ async fn a_silent_device_is_hedged_by_parity() {
         reads.contains(&(rig.set[0], 0)) && reads.contains(&(rig.set[2], 2)),
         "both were asked: {reads:?}"
     );
-    assert!(rig.damages.try_recv().is_err(), "who is slow is not damaged");
+    assert!(rig.damages.try_recv().is_err(), "a slow device is not reported as damage");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_device_that_is_down_is_replaced_at_once_and_asked_last_from_then_on() {
-    let mut rig = Rig::new(&patient());
+    let mut rig = Rig::new(&without_hedging());
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
-    rig.devices.set(rig.set[1], Mood::Down);
+    rig.devices.set(rig.set[1], DeviceFault::Down);
     assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes, "parity takes its place");
     let before = rig.devices.reads().len();
     assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
@@ -65,12 +66,12 @@ async fn a_device_that_is_down_is_replaced_at_once_and_asked_last_from_then_on()
         !second.iter().any(|(device, _)| *device == rig.set[1]),
         "it is known to be down: {second:?}"
     );
-    assert!(rig.damages.try_recv().is_err(), "who is down is not damaged");
+    assert!(rig.damages.try_recv().is_err(), "a down device is not reported as damage");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_shard_that_is_gone_is_read_around_and_reported() {
-    let mut rig = Rig::new(&patient());
+    let mut rig = Rig::new(&without_hedging());
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
     rig.devices.lose(rig.set[0]);
@@ -80,14 +81,14 @@ async fn a_shard_that_is_gone_is_read_around_and_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_record_that_is_younger_than_the_map_has_the_reader_wait_for_it() {
-    let rig = Rig::new(&patient());
+async fn read_waits_for_the_map_if_the_record_is_newer() {
+    let rig = Rig::new(&without_hedging());
     let bytes = large();
     let mut stored = rig.store(&bytes).await.remove(0);
     assert!(stored.devices.is_empty(), "at home");
-    let known = |index, epoch| map(&patient(), index, epoch, Some(rig.set[..3].to_vec()));
-    // First a pool that this node has not heard of, then a set; its own set of before lies elsewhere.
-    let elsewhere = map(&patient(), 4, 1, Some(vec![rig.set[3], rig.set[2], rig.set[0]]));
+    let known = |index, epoch| map(&without_hedging(), index, epoch, Some(rig.set[..3].to_vec()));
+    // First the node's map lacks the pool. Then it has an older set on other devices.
+    let elsewhere = map(&without_hedging(), 4, 1, Some(vec![rig.set[3], rig.set[2], rig.set[0]]));
     for (old, new, epoch) in [
         (ClusterMap { pools: Default::default(), ..known(2, 1) }, known(3, 1), 1),
         (elsewhere, known(5, 2), 2),
@@ -107,10 +108,10 @@ async fn a_record_that_is_younger_than_the_map_has_the_reader_wait_for_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn with_too_few_shards_the_stream_breaks_and_says_why() {
-    let rig = Rig::new(&patient());
+async fn read_fails_with_too_few_shards() {
+    let rig = Rig::new(&without_hedging());
     let stored = rig.store(&large()).await.remove(0);
-    rig.devices.set(rig.set[0], Mood::Down);
+    rig.devices.set(rig.set[0], DeviceFault::Down);
     rig.devices.lose(rig.set[1]);
     let Err(BodyError::Unreadable(why)) = rig.read(&stored, 0..300_001).await else {
         panic!("it was read")
@@ -119,8 +120,8 @@ async fn with_too_few_shards_the_stream_breaks_and_says_why() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_record_that_names_another_instance_by_now_is_fetched_anew() {
-    let rig = Rig::new(&patient());
+async fn record_is_refetched_if_its_instance_was_replaced() {
+    let rig = Rig::new(&without_hedging());
     let bytes = large();
     let old = rig.store(&bytes).await.remove(0);
     for device in rig.set.iter().take(3) {
@@ -128,21 +129,22 @@ async fn a_record_that_names_another_instance_by_now_is_fetched_anew() {
     }
     let new = rig.store(&bytes).await.remove(0);
     assert_ne!(old.instance, new.instance, "another instance of the same bytes");
-    rig.groups.record(&old, record_of(&new));
+    rig.groups.record(&old, meta::ChunkRecord::from(&new));
     assert_eq!(rig.read(&old, 0..300_001).await.unwrap(), bytes);
-    rig.groups.record(&old, record_of(&old));
-    assert!(rig.read(&old, 0..300_001).await.is_err(), "one that names what was missed is no help");
+    rig.groups.record(&old, meta::ChunkRecord::from(&old));
+    assert!(rig.read(&old, 0..300_001).await.is_err(), "the record still has the lost instance");
 }
 
-/// Its bytes pass every checksum and are not the chunk's: parity is good, so the file is read, and the shard made anew.
+/// A shard passes its checksums but has the wrong bytes. The read succeeds using parity, and the
+/// shard is reported for repair.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_wrong_shard_is_found_out_deleted_and_reported() {
+async fn a_wrong_shard_is_detected_deleted_and_reported() {
     for (profile, count) in [("2+1", 1), ("2+2", 2), ("1+1", 1)] {
-        let mut rig = Rig::new(&Settings { profile, ..patient() });
+        let mut rig = Rig::new(&Settings { profile, ..without_hedging() });
         let bytes = large();
         let stored = rig.store(&bytes).await.remove(0);
         rig.read(&stored, 0..300_001).await.unwrap();
-        // Of copies one is read, of an erasure code the data shards.
+        // A read uses one copy of a replicated chunk, or the data shards of an erasure-coded one.
         let wrong: Vec<u8> =
             rig.devices.reads().iter().map(|(_, shard)| *shard).take(count).collect();
         for shard in &wrong {
@@ -169,8 +171,8 @@ async fn a_wrong_shard_is_found_out_deleted_and_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn wrong_bytes_are_never_given_out_or_deleted_on_suspicion() {
-    let rig = Rig::new(&patient());
+async fn unrecoverable_chunk_is_neither_returned_nor_deleted() {
+    let rig = Rig::new(&without_hedging());
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
     rig.devices.spoil(rig.set[0], 0);
@@ -178,6 +180,6 @@ async fn wrong_bytes_are_never_given_out_or_deleted_on_suspicion() {
     let Err(BodyError::Unreadable(why)) = rig.read(&stored, 0..300_001).await else {
         panic!("it was read")
     };
-    assert!(why.contains("no shards that can be read give the chunk"), "{why}");
-    assert!(rig.devices.deleted().is_empty(), "nobody knows which is right");
+    assert!(why.contains("the readable shards do not match the chunk's hash"), "{why}");
+    assert!(rig.devices.deleted().is_empty(), "the wrong shards cannot be identified");
 }

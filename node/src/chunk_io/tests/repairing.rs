@@ -1,18 +1,18 @@
-//! Repairs over shards that are missing or wrong.
+//! Tests for repairs with missing or wrong shards.
 
-use skep_raft::wire::meta::v1 as meta;
+use skep_metadata::wire::meta::v1 as meta;
 
 use super::rig::{DATASOURCE, Rig, Settings, large};
-use crate::chunk_io::{Repaired, record_of};
+use crate::chunk_io::Repaired;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_missing_shard_is_made_anew() {
+async fn a_missing_shard_is_rebuilt() {
     let rig = Rig::new(&Settings::default());
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
     let was = rig.devices.payload(rig.set[1], 1).unwrap();
     rig.devices.lose(rig.set[1]);
-    let record = meta::ChunkRecord { missing: 0b010, ..record_of(&stored) };
+    let record = meta::ChunkRecord { missing: 0b010, ..meta::ChunkRecord::from(&stored) };
     let placed = meta::PlacedChunk { chunk: stored.chunk, record: Some(record) };
     assert_eq!(rig.chunks.repair(DATASOURCE, &placed).await.unwrap(), Repaired::Done);
     assert_eq!(rig.devices.payload(rig.set[1], 1), Some(was), "byte by byte");
@@ -26,16 +26,16 @@ async fn a_missing_shard_is_made_anew() {
     );
 }
 
-/// What is made of a wrong shard would be wrong too, and nobody could tell which was first.
+/// A shard rebuilt from a wrong shard would be wrong too, and would hide the original fault.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_is_made_of_a_wrong_shard() {
+async fn repair_does_not_use_a_wrong_shard() {
     let mut rig = Rig::new(&Settings { profile: "2+2", ..Settings::default() });
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
     let was = rig.devices.payload(rig.set[1], 1).unwrap();
     rig.devices.lose(rig.set[1]);
     rig.devices.spoil(rig.set[0], 0);
-    let record = meta::ChunkRecord { missing: 0b0010, ..record_of(&stored) };
+    let record = meta::ChunkRecord { missing: 0b0010, ..meta::ChunkRecord::from(&stored) };
     let placed = meta::PlacedChunk { chunk: stored.chunk, record: Some(record) };
     assert_eq!(rig.chunks.repair(DATASOURCE, &placed).await.unwrap(), Repaired::Done);
     assert_eq!(rig.devices.payload(rig.set[1], 1), Some(was), "it is right");

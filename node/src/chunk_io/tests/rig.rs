@@ -1,4 +1,4 @@
-//! A gateway with a device on each of some nodes, in memory, and groups that answer what they are told to.
+//! The test fixture: a gateway, one in-memory device per node, and scripted metadata groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -9,8 +9,9 @@ use bytes::{Bytes, BytesMut};
 use futures_util::future::BoxFuture;
 use futures_util::{TryStreamExt, stream};
 use skep_api::ports::{
-    BodyError, ByteStream, ChunkIo, ReadRequest, WriteError, WriteRequest, Written,
+    BodyError, ByteStream, ChunkIo, ContentWriteRequest, ReadRequest, WriteError, Written,
 };
+use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::checksum::block_checksums;
 use skep_placement::chunk::PgCount;
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
@@ -22,12 +23,11 @@ use skep_placement::placement_map::{PlacementGroup, preference_list};
 use skep_placement::profile::{FailureDomain, Profile};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
-use skep_raft::wire::meta::v1 as meta;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 
-use super::told_groups::ToldGroups;
-use crate::chunk_io::{Chunks, ChunksOptions, Damage, Groups, Times, instance_id, record_of};
+use super::scripted_groups::ScriptedGroups;
+use crate::chunk_io::{Chunks, ChunksOptions, Damage, Groups, Times, instance_id};
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 use crate::chunk_rpc::{NodeReport, ShardTransport, TransportError};
 use crate::cluster_map::{ClusterMap, ClusterMaps, DatasourceMap, PgSets, PoolMap};
@@ -36,24 +36,24 @@ use crate::device_store::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
 pub(super) const DATASOURCE: DatasourceId = DatasourceId(1);
 const POOL: PoolId = PoolId(1);
-/// In a test nothing takes longer.
+/// The timeout for every wait in these tests.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// What a device does.
+/// A fault injected into a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Mood {
-    /// It does not answer.
+pub(super) enum DeviceFault {
+    /// Requests hang.
     Silent,
-    /// Its node is gone.
+    /// The node is unreachable.
     Down,
-    /// It refuses what is older than this epoch.
+    /// Writes with an older epoch are rejected.
     Fenced(Epoch),
 }
 
 #[derive(Debug, Default)]
-struct Shelves {
+struct FakeDeviceState {
     shards: BTreeMap<(DeviceId, ShardKey), ShardRecord>,
-    moods: BTreeMap<DeviceId, Mood>,
+    faults: BTreeMap<DeviceId, DeviceFault>,
     puts: Vec<(DeviceId, ShardKey)>,
     reads: Vec<(DeviceId, u8)>,
     deleted: BTreeSet<(DeviceId, ShardKey)>,
@@ -62,88 +62,88 @@ struct Shelves {
 /// Devices in memory.
 #[derive(Debug)]
 pub(super) struct Devices {
-    shelves: Mutex<Shelves>,
-    /// Grows with everything that happens.
+    state: Mutex<FakeDeviceState>,
+    /// Incremented on every operation, to wake waiting tests.
     happened: watch::Sender<u64>,
 }
 
 impl Devices {
-    fn shelves(&self) -> MutexGuard<'_, Shelves> {
-        self.shelves.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, FakeDeviceState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn set(&self, device: DeviceId, mood: Mood) {
-        self.shelves().moods.insert(device, mood);
+    pub(super) fn set(&self, device: DeviceId, fault: DeviceFault) {
+        self.state().faults.insert(device, fault);
     }
 
-    /// Has a device do as it should again.
+    /// Clears a device's fault.
     pub(super) fn heal(&self, device: DeviceId) {
-        self.shelves().moods.remove(&device);
+        self.state().faults.remove(&device);
     }
 
-    /// All shards that are stored.
+    /// Returns all stored shards.
     pub(super) fn stored(&self) -> Vec<(DeviceId, ShardKey)> {
-        self.shelves().shards.keys().copied().collect()
+        self.state().shards.keys().copied().collect()
     }
 
-    /// Every shard that was ever deleted.
+    /// Returns every shard that was ever deleted.
     pub(super) fn deleted(&self) -> BTreeSet<(DeviceId, ShardKey)> {
-        self.shelves().deleted.clone()
+        self.state().deleted.clone()
     }
 
-    /// How many shards were sent, stored or not.
+    /// Returns the number of put requests, successful or not.
     pub(super) fn sent(&self) -> usize {
-        self.shelves().puts.len()
+        self.state().puts.len()
     }
 
-    /// Which shards were asked for, of whom.
+    /// Returns the device and shard index of each read request.
     pub(super) fn reads(&self) -> Vec<(DeviceId, u8)> {
-        self.shelves().reads.clone()
+        self.state().reads.clone()
     }
 
     pub(super) fn payload(&self, device: DeviceId, shard: u8) -> Option<Bytes> {
-        let shelves = self.shelves();
+        let state = self.state();
         let mut found =
-            shelves.shards.iter().filter(|((on, key), _)| *on == device && key.shard == shard);
+            state.shards.iter().filter(|((on, key), _)| *on == device && key.shard == shard);
         found.next().map(|(_, record)| record.payload.clone())
     }
 
-    /// Has a device hold other bytes, with checksums that fit them.
+    /// Replaces a shard's payload with wrong bytes and matching checksums.
     pub(super) fn spoil(&self, device: DeviceId, shard: u8) {
-        let mut shelves = self.shelves();
+        let mut state = self.state();
         for ((_, key), record) in
-            shelves.shards.iter_mut().filter(|((on, key), _)| *on == device && key.shard == shard)
+            state.shards.iter_mut().filter(|((on, key), _)| *on == device && key.shard == shard)
         {
             record.payload = vec![0xee; record.payload.len()].into();
             record.checksums = block_checksums(key.address(), &record.payload);
         }
     }
 
-    /// Takes a shard away.
+    /// Removes all shards from a device.
     pub(super) fn lose(&self, device: DeviceId) {
-        self.shelves().shards.retain(|(on, _), _| *on != device);
+        self.state().shards.retain(|(on, _), _| *on != device);
     }
 
-    fn tell(&self) {
+    fn notify(&self) {
         self.happened.send_modify(|count| *count += 1);
     }
 
-    /// Waits for a condition on the devices, with a limit.
+    /// Waits for a condition on the devices. Panics on timeout.
     pub(super) async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let mut happened = self.happened.subscribe();
         let waited = timeout(LIMIT, happened.wait_for(|_count| condition(self))).await;
-        assert!(waited.is_ok(), "in vain: {what}");
+        assert!(waited.is_ok(), "timed out waiting for: {what}");
     }
 
-    async fn mood(&self, device: DeviceId) -> Result<Option<Mood>, TransportError> {
-        let mood = self.shelves().moods.get(&device).cloned();
-        match mood {
-            Some(Mood::Silent) => std::future::pending().await,
-            Some(Mood::Down) => Err(TransportError::Unreachable {
+    async fn fault(&self, device: DeviceId) -> Result<Option<DeviceFault>, TransportError> {
+        let fault = self.state().faults.get(&device).cloned();
+        match fault {
+            Some(DeviceFault::Silent) => std::future::pending().await,
+            Some(DeviceFault::Down) => Err(TransportError::Unreachable {
                 node: NodeId(device.0),
-                why: "the test says so".into(),
+                why: "injected fault".into(),
             }),
-            mood => Ok(mood),
+            fault => Ok(fault),
         }
     }
 }
@@ -155,18 +155,18 @@ impl ShardTransport for Devices {
         record: ShardRecord,
     ) -> BoxFuture<'_, Result<(), TransportError>> {
         Box::pin(async move {
-            self.shelves().puts.push((device, record.header.key()));
-            self.tell();
-            match self.mood(device).await? {
-                Some(Mood::Fenced(current)) if record.header.epoch < current => {
+            self.state().puts.push((device, record.header.key()));
+            self.notify();
+            match self.fault(device).await? {
+                Some(DeviceFault::Fenced(current)) if record.header.epoch < current => {
                     return Err(TransportError::StaleEpoch { current });
                 }
                 _ => {}
             }
-            // A device copies what it stores: slices of the chunk would hold the gateway's memory for good.
+            // Copy the payload, since a slice would hold the gateway's memory reservation forever.
             let record = ShardRecord { payload: Bytes::copy_from_slice(&record.payload), ..record };
-            self.shelves().shards.insert((device, record.header.key()), record);
-            self.tell();
+            self.state().shards.insert((device, record.header.key()), record);
+            self.notify();
             Ok(())
         })
     }
@@ -178,11 +178,11 @@ impl ShardTransport for Devices {
         blocks: Range<u32>,
     ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
         Box::pin(async move {
-            self.shelves().reads.push((device, key.shard));
-            self.tell();
-            self.mood(device).await?;
+            self.state().reads.push((device, key.shard));
+            self.notify();
+            self.fault(device).await?;
             let record = self
-                .shelves()
+                .state()
                 .shards
                 .get(&(device, key))
                 .cloned()
@@ -206,16 +206,16 @@ impl ShardTransport for Devices {
         device: DeviceId,
         key: ShardKey,
     ) -> BoxFuture<'_, Result<ShardHeader, TransportError>> {
-        let found = self.shelves().shards.get(&(device, key)).map(|record| record.header);
+        let found = self.state().shards.get(&(device, key)).map(|record| record.header);
         Box::pin(async move { found.ok_or(TransportError::NotFound(device)) })
     }
 
     fn delete(&self, device: DeviceId, key: ShardKey) -> BoxFuture<'_, Result<(), TransportError>> {
-        let mut shelves = self.shelves();
-        shelves.shards.remove(&(device, key));
-        shelves.deleted.insert((device, key));
-        drop(shelves);
-        self.tell();
+        let mut state = self.state();
+        state.shards.remove(&(device, key));
+        state.deleted.insert((device, key));
+        drop(state);
+        self.notify();
         Box::pin(async { Ok(()) })
     }
 
@@ -239,7 +239,7 @@ impl ShardTransport for Devices {
 
     fn ping(&self, node: NodeId) -> BoxFuture<'_, Result<NodeReport, TransportError>> {
         Box::pin(async move {
-            self.mood(DeviceId(node.0)).await?;
+            self.fault(DeviceId(node.0)).await?;
             let usage = DeviceUsage {
                 device: node.0,
                 condition: DeviceCondition::Working.into(),
@@ -250,19 +250,19 @@ impl ShardTransport for Devices {
     }
 }
 
-/// A gateway and what it works with.
+/// A gateway and its fake dependencies.
 pub(super) struct Rig {
     pub(super) chunks: Chunks,
     pub(super) devices: Arc<Devices>,
-    pub(super) groups: Arc<ToldGroups>,
+    pub(super) groups: Arc<ScriptedGroups>,
     pub(super) maps: ClusterMaps,
     pub(super) health: DeviceHealth,
     pub(super) damages: mpsc::Receiver<Damage>,
-    /// The set of every chunk, best first; then the devices that are spare.
+    /// The placement set of every chunk in order of preference, followed by the spare devices.
     pub(super) set: Vec<DeviceId>,
 }
 
-/// What a rig is made of.
+/// The configuration of a [`Rig`].
 pub(super) struct Settings {
     pub(super) nodes: u64,
     pub(super) profile: &'static str,
@@ -276,7 +276,7 @@ impl Default for Settings {
     }
 }
 
-/// A map in which every chunk is in one placement group.
+/// Returns a cluster map with a single placement group.
 pub(super) fn map(
     settings: &Settings,
     index: u64,
@@ -325,8 +325,8 @@ impl Rig {
         let set = preference_list(&map.view, pg, FailureDomain::Node);
         let maps = ClusterMaps::new(map);
         let devices =
-            Arc::new(Devices { shelves: Mutex::default(), happened: watch::Sender::new(0) });
-        let groups = Arc::new(ToldGroups::default());
+            Arc::new(Devices { state: Mutex::default(), happened: watch::Sender::new(0) });
+        let groups = Arc::new(ScriptedGroups::default());
         let health = DeviceHealth::default();
         let (sender, damages) = mpsc::channel(16);
         let chunks = Chunks::new(ChunksOptions {
@@ -344,10 +344,10 @@ impl Rig {
     }
 
     pub(super) async fn write(&self, body: ByteStream) -> Result<Written, WriteError> {
-        timeout(LIMIT, self.chunks.write(request(), body)).await.expect("a write has an end")
+        timeout(LIMIT, self.chunks.write(request(), body)).await.expect("the write finishes")
     }
 
-    /// Writes a body that is there at once and commits it. Returns its chunks.
+    /// Writes and commits `bytes`, and returns the file's chunks.
     pub(super) async fn store(&self, bytes: &Bytes) -> Vec<meta::StoredChunk> {
         let written = self.write(at_once(bytes)).await.unwrap();
         self.commit(written).await.unwrap();
@@ -363,32 +363,35 @@ impl Rig {
         }
     }
 
-    /// Makes a file of what was written.
+    /// Commits written content as a file.
     pub(super) async fn commit(&self, written: Written) -> Result<Proposed, ProposeError> {
         timeout(LIMIT, written.commit(put_file(), Instant::now() + LIMIT))
             .await
-            .expect("a commit has an end")
+            .expect("the commit finishes")
     }
 
-    /// Waits for everything that goes on in the background.
+    /// Waits for all background tasks.
     pub(super) async fn settle(&self) {
-        timeout(LIMIT, self.chunks.close()).await.expect("tasks have an end");
+        timeout(LIMIT, self.chunks.close()).await.expect("the tasks finish");
     }
 
-    /// Reads a range of a file of one chunk.
+    /// Reads a range of a single-chunk file.
     pub(super) async fn read(
         &self,
         stored: &meta::StoredChunk,
         range: Range<u64>,
     ) -> Result<Bytes, BodyError> {
         self.read_placed(
-            vec![meta::PlacedChunk { chunk: stored.chunk, record: Some(record_of(stored)) }],
+            vec![meta::PlacedChunk {
+                chunk: stored.chunk,
+                record: Some(meta::ChunkRecord::from(stored)),
+            }],
             range,
         )
         .await
     }
 
-    /// Reads a whole file by the records that the group has of its chunks now.
+    /// Reads a whole file using the group's current chunk records.
     pub(super) async fn read_file(&self, chunks: &[meta::StoredChunk]) -> Result<Bytes, BodyError> {
         let placed: Vec<_> = chunks.iter().map(|stored| self.groups.placed(stored)).collect();
         let length = chunks.iter().map(|stored| u64::from(stored.length)).sum();
@@ -402,10 +405,10 @@ impl Rig {
     ) -> Result<Bytes, BodyError> {
         timeout(LIMIT, read_to_end(self.open(Bytes::new(), chunks, range)))
             .await
-            .expect("a read has an end")
+            .expect("the read finishes")
     }
 
-    /// Opens a range for a user, who reads it as he likes.
+    /// Opens a stream over a range on behalf of the user `reader`.
     pub(super) fn open(
         &self,
         reader: Bytes,
@@ -423,12 +426,12 @@ impl Rig {
         self.chunks.read(request)
     }
 
-    /// Has a device fail, and the gateway know it.
+    /// Takes a device down and marks it as down in the gateway.
     pub(super) fn fail(&self, device: DeviceId) {
-        self.devices.set(device, Mood::Down);
+        self.devices.set(device, DeviceFault::Down);
         self.health.note(
             device,
-            &TransportError::Unreachable { node: NodeId(device.0), why: "the test says so".into() },
+            &TransportError::Unreachable { node: NodeId(device.0), why: "injected fault".into() },
         );
     }
 
@@ -436,11 +439,12 @@ impl Rig {
         timeout(LIMIT, self.damages.recv())
             .await
             .expect("damage is reported")
-            .expect("the gateway lives")
+            .expect("the gateway is running")
     }
 }
 
-/// Reads a stream to its end. It drops each piece at once, as a server does that has sent it: pieces hold the gateway's memory.
+/// Reads a stream to its end. Like a server, it drops each piece promptly, because pieces hold the
+/// gateway's memory.
 pub(super) async fn read_to_end(reading: ByteStream) -> Result<Bytes, BodyError> {
     let read = reading.try_fold(BytesMut::new(), |mut read, piece| async move {
         read.extend_from_slice(&piece);
@@ -449,8 +453,8 @@ pub(super) async fn read_to_end(reading: ByteStream) -> Result<Bytes, BodyError>
     read.await.map(BytesMut::freeze)
 }
 
-pub(super) fn request() -> WriteRequest {
-    WriteRequest {
+pub(super) fn request() -> ContentWriteRequest {
+    ContentWriteRequest {
         from: String::new(),
         datasource: DATASOURCE,
         actor: meta::Actor::default(),
@@ -461,19 +465,19 @@ pub(super) fn request() -> WriteRequest {
     }
 }
 
-/// Large enough for an erasure code, of no pattern that a wrong place could hide in.
+/// Returns data large enough to be erasure-coded, and irregular enough to expose offset errors.
 pub(super) fn large() -> Bytes {
     (0..300_001_u32)
         .map(|place| (place.wrapping_mul(2_654_435_761) >> 24).to_le_bytes()[0])
         .collect()
 }
 
-/// The instance that a command names.
+/// Returns the instance id of a stored chunk.
 pub(super) fn instance_of(stored: &meta::StoredChunk) -> InstanceId {
     instance_id(stored.instance.as_ref().unwrap())
 }
 
-/// The command that makes a file of a content.
+/// Returns a command that commits a content as a file.
 fn put_file() -> meta::Command {
     let what = Some(meta::tree_command::What::PutFile(meta::PutFile::default()));
     meta::Command {
@@ -486,7 +490,7 @@ pub(super) fn at_once(bytes: &Bytes) -> ByteStream {
     Box::pin(stream::iter([Ok(bytes.clone())]))
 }
 
-/// A body that comes as the test sends it.
+/// Returns a body and the sender that feeds it.
 pub(super) fn body() -> (mpsc::UnboundedSender<Bytes>, ByteStream) {
     let (sender, mut pieces) = mpsc::unbounded_channel();
     (

@@ -1,15 +1,16 @@
-//! Writes over devices that are slow, down or fenced, of clients that are slow, with groups that refuse or do not answer.
+//! Tests for writes with slow, failed or fenced devices, slow clients, and groups that reject
+//! commands or do not reply.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use skep_api::ports::{ChunkIo, WriteError};
+use skep_metadata::wire::meta::v1 as meta;
+use skep_metadata::wire::meta::v1::content_command::What;
 use skep_placement::ids::{DeviceId, Epoch};
 use skep_raft::errors::ProposeError;
-use skep_raft::wire::meta::v1 as meta;
-use skep_raft::wire::meta::v1::content_command::What;
 
-use super::rig::{Mood, Rig, Settings, at_once, body, instance_of, large, map, request};
+use super::rig::{DeviceFault, Rig, Settings, at_once, body, instance_of, large, map, request};
 use crate::chunk_io::Times;
 
 fn code(stored: &meta::StoredChunk) -> (u32, u32) {
@@ -23,17 +24,17 @@ fn devices(stored: &meta::StoredChunk) -> Vec<DeviceId> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slow_device_is_replaced_by_the_next() {
     let rig = Rig::new(&Settings::default());
-    rig.devices.set(rig.set[1], Mood::Silent);
+    rig.devices.set(rig.set[1], DeviceFault::Silent);
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
     assert_eq!((code(&stored), stored.missing, stored.below_profile), ((2, 1), 0, false));
     assert_eq!(
         devices(&stored),
         [rig.set[0], rig.set[3], rig.set[2]],
-        "the record says where it lies"
+        "the record lists the substitute device"
     );
     assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
-    // Whoever was slow once is passed over for a while.
+    // A device that was slow is skipped for a while.
     let next = rig.store(&Bytes::from(vec![1; 200_000])).await.remove(0);
     assert!(!devices(&next).contains(&rig.set[1]), "{next:?}");
 }
@@ -41,12 +42,12 @@ async fn a_slow_device_is_replaced_by_the_next() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_substitute_k_shrinks_under_a_new_instance_id() {
     let rig = Rig::new(&Settings { nodes: 3, ..Settings::default() });
-    rig.devices.set(rig.set[2], Mood::Down);
+    rig.devices.set(rig.set[2], DeviceFault::Down);
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);
     assert_eq!((code(&stored), stored.missing, stored.below_profile), ((1, 1), 0, true), "m stays");
     assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
-    rig.devices.until("the first writing is deleted", |devices| devices.stored().len() == 2).await;
+    rig.devices.until("the first instance is deleted", |devices| devices.stored().len() == 2).await;
     let instance = instance_of(&stored);
     assert!(
         rig.devices.stored().iter().all(|(_, key)| key.instance == instance),
@@ -61,15 +62,18 @@ async fn without_a_substitute_k_shrinks_under_a_new_instance_id() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn with_too_few_domains_the_write_is_refused_and_nothing_is_left() {
     let rig = Rig::new(&Settings { nodes: 3, ..Settings::default() });
-    rig.devices.set(rig.set[1], Mood::Down);
-    rig.devices.set(rig.set[2], Mood::Down);
+    rig.devices.set(rig.set[1], DeviceFault::Down);
+    rig.devices.set(rig.set[2], DeviceFault::Down);
     let refused = rig.write(at_once(&large())).await;
     assert!(
-        matches!(&refused, Err(WriteError::Unavailable { why, .. }) if why.contains("failure domains")),
+        matches!(
+            &refused,
+            Err(WriteError::Unavailable { why, .. }) if why.contains("failure domains")
+        ),
         "{refused:?}"
     );
     rig.devices.until("what was sent is deleted", |devices| devices.stored().is_empty()).await;
-    // Nobody has told the writer that they are back: it asks before it refuses again.
+    // The writer does not know that the devices are back, so it must probe them before failing.
     rig.devices.heal(rig.set[1]);
     rig.devices.heal(rig.set[2]);
     let stored = rig.store(&large()).await.remove(0);
@@ -77,11 +81,11 @@ async fn with_too_few_domains_the_write_is_refused_and_nothing_is_left() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_fenced_device_has_the_writer_wait_for_the_newer_set() {
+async fn fenced_write_waits_for_the_newer_set() {
     let settings = Settings::default();
     let rig = Rig::new(&settings);
     for device in &rig.set {
-        rig.devices.set(*device, Mood::Fenced(Epoch(2)));
+        rig.devices.set(*device, DeviceFault::Fenced(Epoch(2)));
     }
     let moved = vec![rig.set[0], rig.set[3], rig.set[2]];
     let (maps, newer) = (rig.maps.clone(), map(&settings, 2, 2, Some(moved.clone())));
@@ -107,9 +111,10 @@ async fn a_fenced_device_has_the_writer_wait_for_the_newer_set() {
 async fn a_body_that_breaks_off_leaves_nothing() {
     let rig = Rig::new(&Settings::default());
     let (sender, pieces) = body();
-    // The first chunk is complete and stored before the body ends short of what was announced.
+    // The first chunk is stored before the body ends short of its declared length.
     sender.send(Bytes::from(vec![1; 5 << 20])).unwrap();
-    let announced = skep_api::ports::WriteRequest { expected_length: Some(6 << 20), ..request() };
+    let announced =
+        skep_api::ports::ContentWriteRequest { expected_length: Some(6 << 20), ..request() };
     let (chunks, devices) = (rig.chunks.clone(), std::sync::Arc::clone(&rig.devices));
     let writing = tokio::spawn(async move { chunks.write(announced, pieces).await });
     devices.until("the first chunk is stored", |devices| devices.stored().len() == 3).await;
@@ -118,8 +123,8 @@ async fn a_body_that_breaks_off_leaves_nothing() {
     devices.until("it is deleted", |devices| devices.stored().is_empty()).await;
 }
 
-/// Times by which every body that does not come at once is a registered upload of several chunks.
-pub(super) fn hasty() -> Settings {
+/// Returns settings that turn any body with a pause into a registered upload of several chunks.
+pub(super) fn eager_uploads() -> Settings {
     let times = Times {
         chunk_fill_max: Duration::from_millis(20),
         unregistered_max: Duration::ZERO,
@@ -129,14 +134,14 @@ pub(super) fn hasty() -> Settings {
     Settings { times, ..Settings::default() }
 }
 
-/// Sends a piece, has it cut and named, and says what becomes of the write.
+/// Writes a body slowly enough to open an upload, and returns the result.
 async fn upload(rig: &Rig) -> Result<skep_api::ports::Written, WriteError> {
     let (sender, pieces) = body();
     sender.send(large()).unwrap();
     let chunks = rig.chunks.clone();
     let writing = tokio::spawn(async move { chunks.write(request(), pieces).await });
     rig.groups.until("the upload is opened", |what| matches!(what, What::OpenUpload(_))).await;
-    // It may have failed by now: then nobody takes more.
+    // The receiver is gone if the write has already failed.
     let _taken = sender.send(Bytes::from_static(b"the rest"));
     drop(sender);
     writing.await.unwrap()
@@ -144,7 +149,7 @@ async fn upload(rig: &Rig) -> Result<skep_api::ports::Written, WriteError> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slow_body_becomes_an_upload() {
-    let rig = Rig::new(&hasty());
+    let rig = Rig::new(&eager_uploads());
     rig.groups.answer(|what| match what {
         What::OpenUpload(_) => Ok(meta::Done { number: 9, ..meta::Done::default() }),
         _any => Ok(meta::Done::default()),
@@ -174,9 +179,9 @@ async fn a_slow_body_becomes_an_upload() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_an_unknown_answer_nothing_is_deleted() {
-    let rig = Rig::new(&hasty());
+    let rig = Rig::new(&eager_uploads());
     rig.groups.answer(|what| match what {
-        What::AppendUpload(_) => Err(ProposeError::Unknown { why: "the test says so".to_owned() }),
+        What::AppendUpload(_) => Err(ProposeError::Unknown { why: "injected fault".to_owned() }),
         _any => Ok(meta::Done { number: 9, ..meta::Done::default() }),
     });
     let failed = upload(&rig).await;
@@ -187,7 +192,7 @@ async fn after_an_unknown_answer_nothing_is_deleted() {
     rig.settle().await;
     assert!(
         rig.devices.deleted().is_empty(),
-        "perhaps the group names it: {:?}",
+        "the group may reference these shards: {:?}",
         rig.devices.deleted()
     );
     assert!(!rig.devices.stored().is_empty());
@@ -197,7 +202,7 @@ async fn after_an_unknown_answer_nothing_is_deleted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_a_refusal_everything_is_deleted() {
-    let rig = Rig::new(&hasty());
+    let rig = Rig::new(&eager_uploads());
     rig.groups.answer(|what| match what {
         What::OpenUpload(_) => Ok(meta::Done { number: 9, ..meta::Done::default() }),
         What::AppendUpload(_) => Err(ProposeError::Rejected(meta::Rejection::default())),
@@ -207,16 +212,16 @@ async fn after_a_refusal_everything_is_deleted() {
     assert!(matches!(failed, Err(WriteError::Metadata(ProposeError::Rejected(_)))), "{failed:?}");
     rig.groups
         .until(
-            "the upload is taken back",
+            "the upload is aborted",
             |what| matches!(what, What::AbortUpload(abort) if abort.upload == 9),
         )
         .await;
     rig.devices.until("what was written is deleted", |devices| devices.stored().is_empty()).await;
 }
 
-/// The memory is for one chunk: who trickles holds it only until his chunk is cut.
+/// The budget fits one chunk. A slow client holds it only until its partial chunk is stored.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_chunk_of_a_client_that_trickles_is_cut_and_its_memory_given_on() {
+async fn partial_chunk_of_a_slow_client_is_stored_to_release_memory() {
     let times = Times { chunk_fill_max: Duration::from_millis(100), ..Times::default() };
     let rig = Rig::new(&Settings { budget_bytes: 8 << 20, times, ..Settings::default() });
     let (sender, pieces) = body();
@@ -230,7 +235,11 @@ async fn the_chunk_of_a_client_that_trickles_is_cut_and_its_memory_given_on() {
         .await;
     let other = Bytes::from(vec![7; 1 << 20]);
     let stored = rig.store(&other).await.remove(0);
-    assert_eq!(rig.read(&stored, 0..1 << 20).await.unwrap(), other, "another client has gone past");
+    assert_eq!(
+        rig.read(&stored, 0..1 << 20).await.unwrap(),
+        other,
+        "another client is not blocked"
+    );
     sender.send(Bytes::from_static(b"the end")).unwrap();
     drop(sender);
     rig.commit(trickling.await.unwrap().unwrap()).await.unwrap();
@@ -249,7 +258,7 @@ async fn the_chunk_of_a_client_that_trickles_is_cut_and_its_memory_given_on() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn small_bodies_stay_inline_with_the_md5_that_was_asked_for() {
     let rig = Rig::new(&Settings::default());
-    let asked = skep_api::ports::WriteRequest { want_md5: true, ..request() };
+    let asked = skep_api::ports::ContentWriteRequest { want_md5: true, ..request() };
     for length in [0, 5, 4_096, 4_097, 300_001] {
         let bytes = large().slice(..length);
         let written = rig.chunks.write(asked.clone(), at_once(&bytes)).await.unwrap();
@@ -261,7 +270,10 @@ async fn small_bodies_stay_inline_with_the_md5_that_was_asked_for() {
         assert_eq!(written.blake3, skep_placement::chunk::hash(&bytes), "{length} bytes");
         rig.commit(written).await.unwrap();
         let content = rig.groups.committed().pop().unwrap();
-        let inlined = matches!(&content.from, Some(meta::new_content::From::Inlined(inlined)) if *inlined == bytes);
+        let inlined = matches!(
+            &content.from,
+            Some(meta::new_content::From::Inlined(inlined)) if *inlined == bytes
+        );
         assert_eq!(inlined, length <= 4_096, "{length} bytes");
     }
     let written = rig.write(at_once(&large())).await.unwrap();

@@ -1,28 +1,29 @@
-//! Which segment is emptied next.
+//! Chooses the next segment to compact.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::time::Instant;
 
-use super::plan::Plan;
+use super::plan::CompactionPlan;
 use crate::device_store::limits::{COMPACTION_RETRY_PAUSE, RECLAIMED_BYTES_MIN};
 use crate::device_store::segment::SegmentClass;
-use crate::device_store::shared::Shared;
+use crate::device_store::shared::DeviceContext;
 
-/// What is known of a segment without reading it.
+/// The statistics of a segment that are available without reading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Candidate {
+struct SegmentCandidate {
     number: u64,
-    /// What it takes on the disk.
+    /// The segment's disk usage.
     allocated_bytes: u64,
-    /// What would be left of it.
+    /// The bytes that compaction would have to copy.
     kept_bytes: u64,
-    /// Whether it may be written to.
+    /// True for the newest segment of a class, which may still receive appends.
     is_newest: bool,
 }
 
-impl Candidate {
-    /// Whether less than half of it lives, and enough can be freed.
+impl SegmentCandidate {
+    /// Returns whether the segment is entirely dead, or more than half dead with enough space to
+    /// reclaim.
     fn is_worth_it(self, reclaimed_min: u64) -> bool {
         let freed = self.allocated_bytes.saturating_sub(self.kept_bytes);
         let is_dead = self.kept_bytes == 0 && !self.is_newest;
@@ -30,23 +31,23 @@ impl Candidate {
     }
 }
 
-/// Tombstones of a segment that were still needed when it was last looked at.
+/// The tombstones in a segment that were still needed at its last scan.
 #[derive(Clone, Copy, Debug)]
 struct Tombstones {
     bytes: u64,
-    /// How many segments had been removed then. Only a removal makes tombstones needless.
+    /// The number of removed segments at that time. Only a removal makes tombstones obsolete.
     removed: u64,
 }
 
-/// Chooses segments.
-pub(super) struct Choice {
+/// Chooses segments to compact, and remembers those to skip for now.
+pub(super) struct SegmentPicker {
     reclaimed_min: u64,
     tombstones: BTreeMap<u64, Tombstones>,
-    /// When the emptying of a segment has failed.
+    /// The time of each segment's last failed compaction.
     failed: BTreeMap<u64, Instant>,
 }
 
-impl Choice {
+impl SegmentPicker {
     pub(super) fn new(segment_bytes: u64) -> Self {
         Self {
             reclaimed_min: RECLAIMED_BYTES_MIN.min(segment_bytes / 8),
@@ -55,17 +56,18 @@ impl Choice {
         }
     }
 
-    /// Leaves a segment alone for a while, because emptying it has failed.
+    /// Skips a segment for a while after its compaction failed.
     pub(super) fn postpone(&mut self, number: u64) {
         self.failed.insert(number, Instant::now());
     }
 
-    /// The segment to empty: one that was begun, else the oldest that is worth it and for whose copies there is room.
-    pub(super) fn next(&mut self, shared: &Shared) -> io::Result<Option<u64>> {
+    /// Returns the segment whose compaction is unfinished, or else the oldest worthwhile one. There
+    /// must be room for its copies.
+    pub(super) fn next(&mut self, shared: &DeviceContext) -> io::Result<Option<u64>> {
         let space = shared.files.space(&shared.folder)?;
         let candidates = self.candidates(shared);
         self.failed.retain(|_number, at| at.elapsed() < COMPACTION_RETRY_PAUSE);
-        let can_begin = |candidate: &&Candidate| {
+        let can_begin = |candidate: &&SegmentCandidate| {
             !self.failed.contains_key(&candidate.number)
                 && shared.reserve.admits_copies(space, candidate.kept_bytes)
         };
@@ -78,7 +80,7 @@ impl Choice {
         Ok(worthy.filter(can_begin).map(|candidate| candidate.number).next())
     }
 
-    fn candidates(&mut self, shared: &Shared) -> Vec<Candidate> {
+    fn candidates(&mut self, shared: &DeviceContext) -> Vec<SegmentCandidate> {
         let removed = shared.segments.removed();
         self.tombstones.retain(|number, tombstones| {
             tombstones.removed == removed && shared.segments.exists(*number)
@@ -92,7 +94,7 @@ impl Choice {
                 let live = shared.index.live_in(number);
                 let tombstones =
                     self.tombstones.get(&number).map_or(0, |tombstones| tombstones.bytes);
-                found.push(Candidate {
+                found.push(SegmentCandidate {
                     number,
                     allocated_bytes: allocated.segments.get(&number).copied().unwrap_or(0),
                     kept_bytes: live.stored_bytes(class) + tombstones,
@@ -104,8 +106,14 @@ impl Choice {
         found
     }
 
-    /// Whether a segment is full of tombstones that are still needed. It is looked at again when segments have gone.
-    pub(super) fn is_futile(&mut self, number: u64, plan: &Plan<'_>, shared: &Shared) -> bool {
+    /// Returns whether needed tombstones make the segment not worth compacting. It is reconsidered
+    /// after another segment is removed.
+    pub(super) fn is_futile(
+        &mut self,
+        number: u64,
+        plan: &CompactionPlan<'_>,
+        shared: &DeviceContext,
+    ) -> bool {
         let removed = shared.segments.removed();
         self.tombstones.insert(number, Tombstones { bytes: plan.tombstone_bytes, removed });
         let is_begun = shared.segments.emptying() == Some(number);

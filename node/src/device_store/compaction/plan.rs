@@ -1,31 +1,32 @@
-//! What has to survive of a segment that is to be emptied.
+//! Determines which records of a segment compaction must keep.
 
 use crate::device_store::errors::IndexError;
 use crate::device_store::limits::MOVED_BYTES_MAX;
 use crate::device_store::record::{Location, RecordHeader, RecordKind};
 use crate::device_store::scan::{ScanItem, SegmentScan};
 use crate::device_store::segment::{DATA_START, RecordFault, Segment};
-use crate::device_store::shared::Shared;
+use crate::device_store::shared::DeviceContext;
 
-/// The survivors of a segment, found piece by piece.
-pub(super) struct Plan<'a> {
+/// An incremental scan for the records to keep.
+pub(super) struct CompactionPlan<'a> {
     segment: &'a Segment,
     scan: SegmentScan<'a>,
     read_to: u64,
-    /// Where each of them begins: shards that the index finds here, and tombstones of records whose segment is there.
+    /// The offsets of the records to keep: shards that the index points to, and tombstones whose
+    /// target segment still exists.
     pub(super) survivors: Vec<u64>,
-    /// Bytes that the tombstones among them take.
+    /// The total size of the tombstones to keep.
     pub(super) tombstone_bytes: u64,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> CompactionPlan<'a> {
     pub(super) fn new(segment: &'a Segment) -> Result<Self, RecordFault> {
         let scan = SegmentScan::new(segment, DATA_START, segment.file.length()?);
         Ok(Self { segment, scan, read_to: DATA_START, survivors: Vec::new(), tombstone_bytes: 0 })
     }
 
-    /// Looks at about [`MOVED_BYTES_MAX`] bytes more of the segment; returns how many, 0 at its end.
-    pub(super) fn go_on(&mut self, shared: &Shared) -> Result<u64, IndexError> {
+    /// Scans about [`MOVED_BYTES_MAX`] more bytes. Returns the number scanned, or 0 at the end.
+    pub(super) fn scan_more(&mut self, shared: &DeviceContext) -> Result<u64, IndexError> {
         let from = self.read_to;
         while self.read_to - from < MOVED_BYTES_MAX {
             match self.scan.next() {
@@ -48,7 +49,8 @@ impl<'a> Plan<'a> {
         Ok(self.read_to - from)
     }
 
-    /// Whether every byte looked at could be read. A tombstone may stand where one couldn't.
+    /// Returns whether all scanned bytes were readable. An unreadable region could hide a
+    /// tombstone.
     pub(super) fn is_complete(&self) -> bool {
         !self.scan.tail().unreadable
     }
@@ -57,7 +59,7 @@ impl<'a> Plan<'a> {
         &self,
         location: Location,
         header: &RecordHeader,
-        shared: &Shared,
+        shared: &DeviceContext,
     ) -> Result<bool, IndexError> {
         Ok(match header.kind {
             RecordKind::Shard => shared

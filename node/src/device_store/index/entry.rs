@@ -1,7 +1,9 @@
-//! Keys and values of the index.
+//! The keys and values of the index.
 //!
-//! `p` node, boot, counter (the instance), shard → everything known of the shard; `g` pool, group, then the same → nothing.
-//! Numbers in keys are big-endian, so that keys sort as their fields do.
+//! - `p`, instance id, shard index → the shard's header and location.
+//! - `g`, pool, placement group, instance id, shard index → an empty value, used for listings.
+//!
+//! Numbers in keys are big-endian, so keys sort in the order of their fields.
 
 use skep_placement::ids::{ChunkId, DatasourceId, Epoch, InstanceId, PgId, PoolId, Stamp};
 use skep_placement::profile::Code;
@@ -15,7 +17,7 @@ const GROUP: u8 = b'g';
 const VERSION: u8 = 2;
 const NAME_LENGTH: usize = InstanceId::LENGTH_BYTES + 1;
 
-/// A shard and where it is.
+/// A shard's header and location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::device_store) struct IndexEntry {
     pub(in crate::device_store) header: ShardHeader,
@@ -42,7 +44,7 @@ pub(super) fn shard_key(key: ShardKey) -> Vec<u8> {
     bytes
 }
 
-/// From the first to beyond the last possible key of an instance.
+/// Returns the half-open key range of an instance's shards.
 pub(super) fn instance_range(instance: InstanceId) -> (Vec<u8>, Vec<u8>) {
     let from = shard_key(ShardKey { instance, shard: 0 });
     let mut to = shard_key(ShardKey { instance, shard: u8::MAX });
@@ -79,7 +81,7 @@ pub(super) fn decode_pair(key: &[u8], value: &[u8]) -> Option<ShardHeader> {
     Some(IndexEntry::decode(name, value)?.header)
 }
 
-/// From below the first to beyond the last key of a shard.
+/// Returns exclusive bounds around all shard keys.
 pub(super) fn shard_range() -> (Vec<u8>, Vec<u8>) {
     (vec![SHARD], vec![SHARD + 1])
 }

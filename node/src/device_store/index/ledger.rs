@@ -1,6 +1,7 @@
-//! What the index says of itself: whose it is, up to where it is complete, and what lives in each segment.
+//! The bookkeeping of the index.
 //!
-//! `m` → format, device, positions; `s` segment → live records and bytes.
+//! - `m` → the format version, the device's identity, and the positions indexed so far.
+//! - `s`, segment number → the segment's live records and bytes.
 
 use std::collections::BTreeMap;
 
@@ -11,35 +12,35 @@ use crate::device_store::fields::{Fields, put};
 use crate::device_store::identity::DeviceIdentity;
 use crate::device_store::record::Location;
 
-/// The key of whose index it is and its positions.
+/// The key that stores the identity and the positions.
 pub(super) const META_KEY: &[u8] = b"m";
-/// Below every segment's key.
+/// The exclusive lower bound of the segment keys.
 pub(super) const SEGMENT_START: &[u8] = b"s";
-/// Above every segment's key.
+/// The exclusive upper bound of the segment keys.
 pub(super) const SEGMENT_END: &[u8] = b"t";
 
 const VERSION: u16 = 2;
 
-/// Up to where a class's segments are in the index: the end of the last record taken in; `None` before the first.
-pub(in crate::device_store) type Position = Option<Location>;
+/// The end of the last indexed record of a segment class, or `None` if there is none yet.
+pub(in crate::device_store) type IndexedPosition = Option<Location>;
 
-/// What lives in a segment.
+/// The number and payload size of the live records in a segment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::device_store) struct SegmentLive {
     pub(in crate::device_store) records: u64,
     pub(in crate::device_store) bytes: u64,
 }
 
-/// What the index says of itself.
+/// The indexed positions and the live data per segment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::device_store) struct Ledger {
-    /// Of the large class, of the small class.
-    pub(in crate::device_store) positions: [Position; 2],
+    /// The positions of the large and the small class, in that order.
+    pub(in crate::device_store) positions: [IndexedPosition; 2],
     pub(in crate::device_store) segments: BTreeMap<u64, SegmentLive>,
     pub(in crate::device_store) total: SegmentLive,
 }
 
-/// The key of what lives in a segment.
+/// Returns the key of a segment's statistics.
 pub(super) fn segment_key(segment: u64) -> Vec<u8> {
     let mut key = SEGMENT_START.to_vec();
     put(&mut key, segment.to_be_bytes());
@@ -61,8 +62,8 @@ impl Ledger {
         }
     }
 
-    /// Takes the positions; returns the segments they are in.
-    pub(super) fn advance(&mut self, positions: [Position; 2]) -> Vec<u64> {
+    /// Sets the positions and returns the segments that contain them.
+    pub(super) fn advance(&mut self, positions: [IndexedPosition; 2]) -> Vec<u64> {
         self.positions = positions;
         let reached: Vec<u64> =
             positions.into_iter().flatten().map(|location| location.segment).collect();
@@ -72,7 +73,7 @@ impl Ledger {
         reached
     }
 
-    /// Forgets a segment; false if something in it lives, or if a position is in it.
+    /// Drops a segment. Returns `false` if it has live records or contains a position.
     pub(super) fn forget(&mut self, segment: u64) -> bool {
         let lives = self.segments.get(&segment).is_some_and(|live| live.records > 0);
         let is_reached =
@@ -107,7 +108,7 @@ impl Ledger {
             node: NodeId(fields.u64()?),
             device: DeviceId(fields.u64()?),
         };
-        let mut position = || -> Option<Position> {
+        let mut position = || -> Option<IndexedPosition> {
             let location = Location { segment: fields.u64()?, offset: fields.u64()? };
             Some((location.segment != 0).then_some(location))
         };

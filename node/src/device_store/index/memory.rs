@@ -1,5 +1,5 @@
-//! An index in memory. It keeps nothing over a restart of the process; within one it behaves over a crash as a real
-//! one does at worst: what wasn't flushed is gone.
+//! An in-memory index, which does not survive a process restart. Reopening it within a process
+//! simulates the worst case of a crash: all unflushed changes are lost.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -11,7 +11,7 @@ use super::{Change, IndexBackend, IndexError, IndexProvider, KeyValue};
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
 type Flushed = Arc<Mutex<BTreeMap<PathBuf, Map>>>;
 
-/// Indexes in memory, one a folder.
+/// In-memory indexes, one per folder.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryIndexes {
     flushed: Flushed,

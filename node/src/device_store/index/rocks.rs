@@ -1,6 +1,7 @@
 //! The index in RocksDB, without a write-ahead log.
 //!
-//! One column family: RocksDB then makes memtables durable in the order of the writes, so that a crash leaves a prefix.
+//! With a single column family, RocksDB flushes memtables in write order, so a crash leaves a
+//! prefix of the writes.
 
 use std::fmt;
 use std::ops::Bound;
@@ -30,7 +31,7 @@ impl fmt::Debug for RocksIndexes {
 }
 
 impl RocksIndexes {
-    /// Indexes with the shared cache, and the shared write-buffer budget if there is one.
+    /// Creates a provider with a shared block cache and an optional shared write-buffer budget.
     pub fn new(cache: Cache, write_buffers: Option<WriteBufferManager>) -> Self {
         Self { cache, write_buffers, memtable_bytes: 16 * 1024 * 1024 }
     }
@@ -45,6 +46,8 @@ impl RocksIndexes {
         let mut options = Options::default();
         options.create_if_missing(true);
         options.set_paranoid_checks(true);
+        // The default of 4 MiB would use up the space that lets a node start on a full disk.
+        options.set_manifest_preallocation_size(0);
         options.set_block_based_table_factory(&tables);
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_write_buffer_size(self.memtable_bytes);

@@ -1,8 +1,8 @@
-//! Takes scanned records into the index.
+//! Replays scanned records into the index.
 //!
-//! Taking a record in twice changes nothing. A later record of the same shard replaces an earlier one: an instance has
-//! one content, so both are in the same class, whose segments are read in order. A tombstone deletes the record at the
-//! place it names and no other.
+//! Replaying a record is idempotent. A later record of a shard replaces an earlier one. Their order
+//! is well defined: a shard's content never changes, so both are in the same class, whose segments
+//! are read in order. A tombstone deletes only the record at its target location.
 
 use std::collections::BTreeSet;
 
@@ -23,12 +23,12 @@ pub(super) struct Intake<'a> {
     events: &'a Events,
     changes: Vec<IndexChange>,
     touched: BTreeSet<ShardKey>,
-    /// Remembers deletions in this segment, because it is read after the tombstones.
+    /// This segment is replayed after the tombstones, so `deleted` remembers its deletions.
     newest_large: Option<u64>,
     deleted: BTreeSet<Location>,
-    /// Records that are known to be bad and whose header is right.
+    /// Records with a valid header but a corrupt payload.
     pub(super) quarantined: Vec<IndexEntry>,
-    /// How many bad places were reported.
+    /// The number of corrupt locations reported.
     pub(super) corrupt: u64,
 }
 
@@ -49,7 +49,7 @@ impl<'a> Intake<'a> {
         }
     }
 
-    /// Whether a tombstone was seen for the record at that place; its payload may be punched.
+    /// Returns whether a tombstone for this location was seen. If so, the payload may be punched.
     pub(super) fn is_deleted(&self, location: Location) -> bool {
         self.deleted.contains(&location)
     }
@@ -68,7 +68,7 @@ impl<'a> Intake<'a> {
         match header.kind {
             RecordKind::Shard => {
                 if self.is_deleted(location) {
-                    // What it was copied from doesn't count either.
+                    // If this record is a copy, its original is deleted too.
                     self.changes.extend(
                         known.filter(|known| known.location < location).map(IndexChange::Remove),
                     );
@@ -87,14 +87,14 @@ impl<'a> Intake<'a> {
                     self.deleted.insert(target);
                 }
                 self.segments.retire_number(target.segment);
-                // The process may have ended between the deletion and the punch.
+                // The process may have crashed between the deletion and the punch.
                 self.segments.punch(target);
             }
         }
         Ok(())
     }
 
-    /// Reads the record that a record was copied from. `None` if there is none, or if it is damaged, too.
+    /// Reads the original of a compaction copy. Returns `None` if it is missing or also damaged.
     pub(super) fn original(
         &mut self,
         copy: Location,
@@ -112,13 +112,13 @@ impl<'a> Intake<'a> {
         let segment = self.segments.get(known.location.segment);
         match segment.and_then(|segment| segment.read_record(known.location.offset, 0, u32::MAX)) {
             Ok(found) => Ok(Some(found)),
-            // It may be sound: the device is opened when it can be read.
+            // The original may be intact, so refuse to open the device until it is readable.
             Err(RecordFault::Io(error)) => Err(error.into()),
             Err(_damaged) => Ok(None),
         }
     }
 
-    /// Puts a bad record aside and reports it.
+    /// Reports a corrupt record and queues a tombstone for it.
     pub(super) fn quarantine(&mut self, location: Location, header: Option<&RecordHeader>) {
         let shard = header.filter(|header| header.kind == RecordKind::Shard);
         self.quarantined.extend(shard.map(|header| entry(location, header)));

@@ -1,4 +1,4 @@
-//! Reads sealed segments, and the newest of a class, which may end in the middle of a write.
+//! Replays sealed segments and the newest segment of a class, which may end in a torn write.
 
 use std::io;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::device_store::record::{Location, RecordHeader};
 use crate::device_store::scan::{ScanItem, SegmentScan};
 use crate::device_store::segment::{RecordFault, Segment};
 
-/// Why a segment can't be taken in.
+/// An error from replaying a segment.
 #[derive(Debug)]
 pub(super) enum ReadSegmentError {
     Io(io::Error),
@@ -39,7 +39,7 @@ impl From<IndexError> for ReadSegmentError {
     }
 }
 
-/// Takes in a segment that was durable as a whole before the next one began.
+/// Replays a segment that was fully synced before the next one was created.
 pub(super) fn read_sealed(
     segment: &Segment,
     from: u64,
@@ -64,41 +64,41 @@ pub(super) fn read_sealed(
     Ok(())
 }
 
-/// A place of the newest segment that is bad, and not yet known to be in its middle.
-struct Doubtful {
+/// A corrupt region in the newest segment. It is part of a torn tail unless a valid record follows.
+struct SuspectRegion {
     offset: u64,
     header: Option<RecordHeader>,
 }
 
-/// Where the newest segment of a class ends.
+/// The end of the newest segment of a class.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SegmentEnd {
     /// The end of its last good record.
     pub(super) end: u64,
-    /// Whether nothing stood behind that. Otherwise the next record must begin a new segment, so that a location names
-    /// one record for ever.
+    /// True if nothing followed that record. Otherwise appends must go to a new segment, so that no
+    /// location is reused.
     pub(super) is_whole: bool,
 }
 
-/// Takes in the newest segment of a class and cuts a torn tail off.
+/// Replays the newest segment of a class and truncates a torn tail.
 pub(super) fn read_newest(
     segment: &Segment,
     from: u64,
     intake: &mut Intake<'_>,
 ) -> Result<SegmentEnd, ReadSegmentError> {
-    // What the last process wrote and didn't sync becomes durable, or it is gone: the cache is not believed.
+    // Do not trust the page cache: sync what the previous process wrote, then read from the disk.
     segment.file.sync_data()?;
     segment.file.forget_cached()?;
     let length = segment.file.length()?;
     let place = |offset| Location { segment: segment.header.number, offset };
     let synced = synced_mark(segment, from, length);
     let mut scan = SegmentScan::new(segment, from, length);
-    let mut doubtful: Vec<Doubtful> = Vec::new();
+    let mut suspects: Vec<SuspectRegion> = Vec::new();
     let mut good_end = from;
     let mut is_unreadable = false;
     for item in scan.by_ref() {
         match item {
-            ScanItem::Bad { offset } => doubtful.push(Doubtful { offset, header: None }),
+            ScanItem::Bad { offset } => suspects.push(SuspectRegion { offset, header: None }),
             ScanItem::Record { offset, header, end } => {
                 let fault = if end <= synced {
                     None
@@ -110,10 +110,10 @@ pub(super) fn read_newest(
                     fault.is_some() && complete_copy(segment, offset, &header, intake)?;
                 if let Some(fault) = fault.filter(|_fault| !is_completed) {
                     is_unreadable |= matches!(fault, RecordFault::Io(_));
-                    doubtful.push(Doubtful { offset, header: Some(header) });
+                    suspects.push(SuspectRegion { offset, header: Some(header) });
                     continue;
                 }
-                for Doubtful { offset, header } in doubtful.drain(..) {
+                for SuspectRegion { offset, header } in suspects.drain(..) {
                     intake.quarantine(place(offset), header.as_ref());
                 }
                 intake.take(place(offset), &header)?;
@@ -126,12 +126,12 @@ pub(super) fn read_newest(
         intake.report(None, place(good_end));
         return Ok(SegmentEnd { end: good_end, is_whole: false });
     }
-    let is_torn = tail.garbage || !doubtful.is_empty();
+    let is_torn = tail.garbage || !suspects.is_empty();
     if is_torn {
         tracing::info!(
             segment = segment.header.number,
             offset = good_end,
-            "the torn tail of a segment is cut off"
+            "truncating the torn tail of a segment"
         );
         segment.file.set_length(good_end)?;
         segment.file.sync_data()?;
@@ -139,8 +139,11 @@ pub(super) fn read_newest(
     Ok(SegmentEnd { end: good_end, is_whole: !is_torn })
 }
 
-/// Writes the payload of a torn copy again, from the record that compaction copied. Left as it is, the copy would be put
-/// aside as the last record of its shard, and with it the original, which was never to be lost.
+/// Rewrites the payload of a torn compaction copy from its original. Returns `false` if there is no
+/// original.
+///
+/// Otherwise the copy would be quarantined as the shard's last record, which would also lose the
+/// acknowledged original.
 fn complete_copy(
     segment: &Segment,
     offset: u64,
@@ -156,10 +159,10 @@ fn complete_copy(
     Ok(true)
 }
 
-/// Everything before this was durable while the last process ran.
+/// Returns the offset up to which the previous process is known to have synced.
 fn synced_mark(segment: &Segment, from: u64, length: u64) -> u64 {
     let marks = SegmentScan::new(segment, from, length).filter_map(|item| match item {
-        // A mark beyond its own record is none of ours.
+        // The writer never stores a mark beyond the record's own offset, so ignore such marks.
         ScanItem::Record { offset, header, .. } => {
             (header.synced <= offset).then_some(header.synced)
         }

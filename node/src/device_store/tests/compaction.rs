@@ -1,4 +1,5 @@
-//! Compaction: space comes back, and no shard is lost or comes back, whatever step the process dies at.
+//! Tests that compaction reclaims space, and that a crash at any step neither loses nor resurrects
+//! a shard.
 
 use futures_util::future::join_all;
 
@@ -7,10 +8,10 @@ use super::*;
 const LIMIT: Duration = Duration::from_secs(60);
 const SMALL: u32 = 3_000;
 const LARGE: u32 = 66_000;
-/// Less than this is left to reclaim once the tests' segments are compacted, and more before.
+/// The reclaimable space in these tests is above this value before compaction and below it after.
 const RECLAIMED: u64 = 128 * 1024;
 
-/// Stores the test's shards of these numbers at once.
+/// Stores test shards concurrently, given their numbers and lengths.
 async fn put_all(store: &DeviceStore, shards: impl IntoIterator<Item = (u64, u32)>) {
     let puts = shards.into_iter().map(|(number, length)| store.put(shard(number, length)));
     join_all(puts).await.into_iter().for_each(|stored| stored.expect("stored"));
@@ -30,15 +31,15 @@ async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
 }
 
 #[tokio::test]
-async fn space_of_deleted_shards_comes_back() {
-    let mut bench = Bench::new();
+async fn space_of_deleted_shards_is_reclaimed() {
+    let mut bench = TestDevice::new();
     let store = bench.open();
     let length = |number: u64| {
         [5_000, 9_000, 40_000, 70_000, 300_000][usize::try_from(number % 5).expect("below 5")]
     };
     let numbers = 0..500;
     put_all(&store, numbers.clone().map(|number| (number, length(number)))).await;
-    // Four of five, of all sizes alike.
+    // Delete four out of five shards of each size.
     delete_all(&store, numbers.clone().filter(|number| number / 5 % 5 != 0)).await;
     let left: Vec<u64> = numbers.filter(|number| number / 5 % 5 == 0).collect();
     let live_bytes: u64 = left.iter().map(|number| u64::from(length(*number))).sum();
@@ -64,16 +65,16 @@ async fn space_of_deleted_shards_comes_back() {
     );
 }
 
-/// The shards of the tests below: number and length, and whether it is deleted.
+/// Returns the number, length and deletion flag of each shard in the tests below.
 fn few() -> impl Iterator<Item = (u64, u32, bool)> {
     (0..40).map(|number| {
         (number, if number % 4 == 3 { LARGE } else { SMALL }, number % 8 > 1 && number != 11)
     })
 }
 
-/// A device on which each class has a segment with much that is dead and something that lives.
-async fn device_to_compact() -> Bench {
-    let bench = Bench::new();
+/// Returns a device on which each class has a mostly dead segment with some live records.
+async fn device_to_compact() -> TestDevice {
+    let bench = TestDevice::new();
     bench.files.plan().is_unpunchable = true;
     let store = bench.open();
     put_all(&store, few().map(|(number, length, _is_deleted)| (number, length))).await;
@@ -97,9 +98,9 @@ async fn check_few(store: &DeviceStore, when: &str) {
     }
 }
 
-/// Compacts until nothing is left to do or the device is out; whether all was done.
-async fn compact(bench: &Bench) -> bool {
-    // A process may also die while it starts.
+/// Compacts until done or until the simulated crash. Returns whether compaction finished.
+async fn compact(bench: &TestDevice) -> bool {
+    // The crash may also happen during startup.
     let Ok(store) = bench.compacting() else { return false };
     let is_dead = || bench.files.plan().steps_left == Some(0);
     let is_done = || {
@@ -113,30 +114,30 @@ async fn compact(bench: &Bench) -> bool {
 }
 
 #[tokio::test]
-async fn death_at_any_step_of_a_compaction_loses_nothing() {
+async fn crash_at_any_step_of_a_compaction_loses_nothing() {
     for steps in 0.. {
         let mut bench = device_to_compact().await;
         bench.files.plan().steps_left = Some(steps);
         let is_done = compact(&bench).await;
         bench.files.plan().steps_left = None;
-        // What wasn't synced survives in part: all, half, or with a hole in it.
+        // Unsynced data survives fully, by half, with a hole, or not at all.
         let (keep, hole) = [(256, 256), (128, 256), (256, 100), (0, 0)]
             [usize::try_from(steps % 4).expect("below 4")];
         bench.files.lose_unsynced(keep, hole);
         let store = bench.open();
-        check_few(&store, &format!("after a death at step {steps}")).await;
+        check_few(&store, &format!("after a crash at step {steps}")).await;
         store.crash().await;
         bench.lose_index();
         let store = bench.open();
-        check_few(&store, &format!("without the index after a death at step {steps}")).await;
-        // What happens later must not bring an original back either.
+        check_few(&store, &format!("without the index after a crash at step {steps}")).await;
+        // Later operations must not resurrect an original either.
         delete_all(&store, [0, 11]).await;
         store.put(shard(0, SMALL)).await.expect("stored");
         store.put(shard(11, LARGE)).await.expect("stored");
         store.crash().await;
-        assert!(compact(&bench).await, "the next process goes on");
+        assert!(compact(&bench).await, "compaction resumes after a restart");
         bench.lose_index();
-        check_few(&bench.open(), &format!("at the end after a death at step {steps}")).await;
+        check_few(&bench.open(), &format!("at the end after a crash at step {steps}")).await;
         if is_done {
             assert!(steps > 20, "it took {steps} steps only");
             return;
@@ -175,7 +176,7 @@ async fn readers_get_the_right_bytes_while_segments_are_compacted() {
 }
 
 #[tokio::test]
-async fn damaged_shard_is_reported_and_holds_nothing_up() {
+async fn damaged_shard_is_reported_and_does_not_block_compaction() {
     let mut bench = device_to_compact().await;
     let store = bench.open();
     let place = |number| {
@@ -206,8 +207,8 @@ async fn damaged_shard_is_reported_and_holds_nothing_up() {
     }
 }
 
-impl Bench {
-    /// Opens the device and compacts it all the time.
+impl TestDevice {
+    /// Opens the device with continuous compaction.
     fn compacting(&self) -> Result<DeviceStore, OpenError> {
         DeviceStore::open(DeviceOptions {
             compaction_interval: Duration::from_millis(1),
@@ -217,8 +218,13 @@ impl Bench {
 }
 
 impl DeviceEvent {
-    /// Whether an event reports damage of a shard.
+    /// Returns a predicate for events that report damage to the shard.
     fn is_about(key: ShardKey) -> impl Fn(&DeviceEvent) -> bool {
-        move |event| matches!(event, DeviceEvent::Corrupt { shard: Some(shard), .. } if *shard == key)
+        move |event| {
+            matches!(
+                event,
+                DeviceEvent::Corrupt { shard: Some(shard), .. } if *shard == key
+            )
+        }
     }
 }

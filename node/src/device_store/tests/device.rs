@@ -1,4 +1,4 @@
-//! What callers see: storing, reading, listing, deleting, fencing, and a device that is full or out.
+//! Tests of the public operations, including on full and failed devices.
 
 use super::*;
 
@@ -7,7 +7,7 @@ const ENOSPC: i32 = 28;
 
 #[tokio::test]
 async fn shards_of_every_size_are_read_back() {
-    let bench = Bench::new();
+    let bench = TestDevice::new();
     let store = bench.open();
     let lengths = [1, 7, 4096, 65_535, 65_536, 65_537, 131_072, 400_000, limits::PAYLOAD_BYTES_MAX];
     for (number, length) in (0..).zip(lengths) {
@@ -27,7 +27,7 @@ async fn shards_of_every_size_are_read_back() {
 
 #[tokio::test]
 async fn ranges_of_blocks_are_read() {
-    let bench = Bench::new();
+    let bench = TestDevice::new();
     let store = bench.open();
     let written = shard(1, 200_000);
     store.put(written.clone()).await.expect("stored");
@@ -46,8 +46,8 @@ async fn ranges_of_blocks_are_read() {
 }
 
 #[tokio::test]
-async fn same_again_succeeds_and_other_content_is_refused() {
-    let bench = Bench::new();
+async fn put_is_idempotent_and_rejects_different_content() {
+    let bench = TestDevice::new();
     let store = bench.open();
     let written = shard(1, 70_000);
     store.put(written.clone()).await.expect("stored");
@@ -67,8 +67,8 @@ async fn same_again_succeeds_and_other_content_is_refused() {
 }
 
 #[tokio::test]
-async fn what_arrives_damaged_is_refused() {
-    let bench = Bench::new();
+async fn invalid_puts_are_rejected() {
+    let bench = TestDevice::new();
     let store = bench.open();
     let good = shard(1, 200_000);
     let mut payload = good.payload.to_vec();
@@ -89,7 +89,7 @@ async fn what_arrives_damaged_is_refused() {
 
 #[tokio::test]
 async fn shards_are_listed_group_by_group() {
-    let bench = Bench::new();
+    let bench = TestDevice::new();
     let store = bench.open();
     for number in (0..100).rev() {
         store.put(shard(number, 50)).await.expect("stored");
@@ -122,12 +122,12 @@ async fn shards_are_listed_group_by_group() {
 
 #[tokio::test]
 async fn deleted_shards_stay_deleted_and_free_their_space() {
-    let mut bench = Bench::new();
+    let mut bench = TestDevice::new();
     let store = bench.open();
     for (number, length) in [(1, 300_000), (2, 300), (3, 300_000)] {
         store.put(shard(number, length)).await.expect("stored");
     }
-    let allocated = |bench: &Bench| {
+    let allocated = |bench: &TestDevice| {
         use std::os::unix::fs::MetadataExt;
         bench
             .segment_paths()
@@ -164,8 +164,8 @@ async fn deleted_shards_stay_deleted_and_free_their_space() {
 }
 
 #[tokio::test]
-async fn fence_refuses_older_epochs_for_ever() {
-    let bench = Bench::new();
+async fn fence_rejects_older_epochs_across_restarts() {
+    let bench = TestDevice::new();
     let store = bench.open();
     store.put(shard(1, 50)).await.expect("stored");
     assert_eq!(store.fence(pg(1), Epoch(11)).await, Ok(Epoch(11)));
@@ -184,8 +184,8 @@ async fn fence_refuses_older_epochs_for_ever() {
 }
 
 #[tokio::test]
-async fn full_device_refuses_writes_and_goes_on_reading() {
-    let bench = Bench::new();
+async fn full_device_rejects_writes_but_serves_reads() {
+    let bench = TestDevice::new();
     let reserve = DeviceOptions { reserve_bytes: 1_000_000, ..bench.options() };
     let store = DeviceStore::open(reserve).expect("opens");
     store.put(shard(1, 100_000)).await.expect("stored");
@@ -196,14 +196,14 @@ async fn full_device_refuses_writes_and_goes_on_reading() {
     assert_stored(&store, &shard(1, 100_000)).await;
     bench.files.plan().free_bytes = Some(0);
     assert_eq!(store.put(shard(4, 10)).await, Err(PutError::Full));
-    assert_eq!(store.delete(key(1)).await, Ok(true), "deletions go on, on the reserve");
+    assert_eq!(store.delete(key(1)).await, Ok(true), "deletions may use the reserve");
     bench.files.plan().free_bytes = None;
     store.put(shard(4, 10)).await.expect("stored");
 }
 
 #[tokio::test]
 async fn state_follows_the_free_space_without_a_write() {
-    let bench = Bench::new();
+    let bench = TestDevice::new();
     let store = bench.open();
     let state = || store.usage().expect("a usage").state;
     bench.files.plan().free_bytes = Some(1_000);
@@ -217,7 +217,7 @@ async fn state_follows_the_free_space_without_a_write() {
 
 #[tokio::test]
 async fn disk_that_fills_up_in_a_write_loses_nothing() {
-    let mut bench = Bench::new();
+    let mut bench = TestDevice::new();
     let store = bench.open();
     store.put(shard(1, 5_000)).await.expect("stored");
     bench.files.plan().write_error = Some(ENOSPC);
@@ -244,8 +244,8 @@ async fn disk_that_fills_up_in_a_write_loses_nothing() {
 }
 
 #[tokio::test]
-async fn failed_sync_takes_the_device_out_and_reading_goes_on() {
-    let mut bench = Bench::new();
+async fn failed_sync_makes_the_device_read_only() {
+    let mut bench = TestDevice::new();
     let store = bench.open();
     store.put(shard(1, 5_000)).await.expect("stored");
     bench.files.plan().sync_error = Some(EIO);
@@ -271,8 +271,8 @@ async fn failed_sync_takes_the_device_out_and_reading_goes_on() {
 }
 
 #[tokio::test]
-async fn failed_write_takes_the_device_out() {
-    let bench = Bench::new();
+async fn failed_write_makes_the_device_read_only() {
+    let bench = TestDevice::new();
     let store = bench.open();
     store.put(shard(1, 5_000)).await.expect("stored");
     bench.files.plan().write_error = Some(EIO);
@@ -285,7 +285,7 @@ async fn failed_write_takes_the_device_out() {
 #[tokio::test]
 async fn unreadable_sector_is_damage_and_a_lack_of_descriptors_is_not() {
     const EMFILE: i32 = 24;
-    let mut bench = Bench::new();
+    let mut bench = TestDevice::new();
     let store = bench.open();
     store.put(shard(1, 5_000)).await.expect("stored");
     bench.files.plan().read_error = Some(EMFILE);
@@ -293,16 +293,17 @@ async fn unreadable_sector_is_damage_and_a_lack_of_descriptors_is_not() {
     assert_eq!(bench.taken_events(), []);
     bench.files.plan().read_error = Some(EIO);
     assert!(matches!(read_all(&store, key(1)).await, Err(ReadError::Corrupt(_))));
-    assert!(
-        matches!(bench.taken_events().as_slice(), [DeviceEvent::Corrupt { shard: Some(found), .. }] if *found == key(1))
-    );
+    assert!(matches!(
+        bench.taken_events().as_slice(),
+        [DeviceEvent::Corrupt { shard: Some(found), .. }] if *found == key(1)
+    ));
     bench.files.plan().read_error = None;
     assert_stored(&store, &shard(1, 5_000)).await;
 }
 
 #[tokio::test]
-async fn writes_that_wait_share_a_sync() {
-    let bench = Bench::new();
+async fn queued_writes_share_a_sync() {
+    let bench = TestDevice::new();
     let store = Arc::new(bench.open());
     let before = bench.files.plan().syncs;
     let puts: Vec<_> = (0..200)

@@ -1,4 +1,4 @@
-//! A file system that fails when it is told to, and forgets in a crash what wasn't synced.
+//! A file system that injects errors and loses unsynced data in a simulated crash.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,21 +12,21 @@ const EOPNOTSUPP: i32 = 95;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FaultyFiles {
-    plan: Arc<Mutex<Plan>>,
+    plan: Arc<Mutex<FileFaults>>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Plan {
+pub(super) struct FileFaults {
     pub(super) sync_error: Option<i32>,
     pub(super) write_error: Option<i32>,
     pub(super) read_error: Option<i32>,
     pub(super) free_bytes: Option<u64>,
     pub(super) syncs: u64,
-    /// The process dies after so many more steps that change a file: none of the later ones is done.
+    /// The number of modifying operations until a simulated crash. All later ones fail.
     pub(super) steps_left: Option<u64>,
     /// The file system can't punch holes.
     pub(super) is_unpunchable: bool,
-    /// Up to where each file was synced.
+    /// The synced length of each file.
     synced: BTreeMap<PathBuf, u64>,
 }
 
@@ -38,11 +38,11 @@ struct FaultyFile {
 }
 
 impl FaultyFiles {
-    pub(super) fn plan(&self) -> MutexGuard<'_, Plan> {
+    pub(super) fn plan(&self) -> MutexGuard<'_, FileFaults> {
         self.plan.lock().expect("no test panics with the plan")
     }
 
-    /// Does a step, unless the process has died before.
+    /// Counts one modifying operation, or fails if the simulated crash has happened.
     fn step(&self) -> io::Result<()> {
         let mut plan = self.plan();
         match &mut plan.steps_left {
@@ -55,8 +55,8 @@ impl FaultyFiles {
         }
     }
 
-    /// Loses a part of what wasn't synced: cuts each file somewhere behind its synced length, `keep` of 256 parts of
-    /// the rest survive; then zeros lie where `hole` of 256 parts begin.
+    /// Simulates a power failure. Each file keeps `keep`/256 of its unsynced bytes, and gets a run
+    /// of zeros at `hole`/256 of the kept part.
     pub(super) fn lose_unsynced(&self, keep: u64, hole: u64) {
         for (path, synced) in &self.plan().synced {
             let Ok(file) = SystemFiles.open(path) else { continue };
@@ -113,11 +113,11 @@ impl SegmentFile for FaultyFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        // A statement of its own: it lets go of the plan, which the step locks again.
+        // A separate statement releases the lock before `step` takes it again.
         let write_error = self.files.plan().write_error;
         let allowed = fault(write_error).and_then(|()| self.files.step());
         if let Err(error) = allowed {
-            // Some of it is written, as when a disk fills up.
+            // Write half of the bytes, as when a disk fills up.
             self.inner.write_all_at(&bytes[..bytes.len() / 2], offset)?;
             return Err(error);
         }

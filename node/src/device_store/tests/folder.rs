@@ -1,17 +1,17 @@
-//! Which folders are taken for the device, and what the others are told.
+//! Tests which folders are accepted as a device, and the errors for the others.
 
 use super::*;
 
 fn refused(options: DeviceOptions) -> OpenError {
     let folder = options.folder.display().to_string();
     let error = DeviceStore::open(options).expect_err("the folder is refused");
-    assert!(error.to_string().contains(&folder), "the sentence names the folder: {error}");
+    assert!(error.to_string().contains(&folder), "the message includes the folder: {error}");
     error
 }
 
-/// A device that was opened and closed once.
-async fn closed() -> Bench {
-    let bench = Bench::new();
+/// Returns a device that was opened and closed once.
+async fn closed() -> TestDevice {
+    let bench = TestDevice::new();
     let store = bench.open();
     store.put(shard(1, 100)).await.expect("stored");
     store.close().await.expect("closed");
@@ -20,7 +20,7 @@ async fn closed() -> Bench {
 
 #[tokio::test]
 async fn other_folders_are_refused() {
-    let bench = Bench::new();
+    let bench = TestDevice::new();
     let not_asked_for = DeviceOptions { initialize: false, ..bench.options() };
     assert!(matches!(refused(not_asked_for), OpenError::NotADevice { .. }));
     std::fs::write(bench.folder.path().join("letter.txt"), "dear").expect("a file");
@@ -67,7 +67,7 @@ async fn nothing_is_written_to_a_foreign_device() {
 
 #[tokio::test]
 async fn second_process_is_refused_until_the_first_ends() {
-    let bench = Bench::new();
+    let bench = TestDevice::new();
     let store = bench.open();
     assert!(matches!(refused(bench.options()), OpenError::Locked { .. }));
     store.close().await.expect("closed");
@@ -111,7 +111,9 @@ async fn damaged_or_newer_identity_is_refused() {
     assert!(matches!(refused(bench.options()), OpenError::Format { found: 3, .. }));
     std::fs::write(&path, r#"{"format": 1, "anything": "else"}"#).expect("written");
     let old = refused(bench.options()).to_string();
-    assert!(old.contains("has format 1, from a development version of skep. This version needs format 2 and cannot convert it."), "{old}");
+    let expected = "has format 1, from a development version of skep. \
+                    This version needs format 2 and cannot convert it.";
+    assert!(old.contains(expected), "{old}");
     std::fs::write(&path, text).expect("written");
     bench.open().close().await.expect("closed");
 }
@@ -138,8 +140,8 @@ async fn unfinished_initialization_is_done_again() {
 }
 
 #[tokio::test]
-async fn wrong_options_are_all_named() {
-    let bench = Bench::new();
+async fn all_invalid_options_are_reported() {
+    let bench = TestDevice::new();
     let options = DeviceOptions {
         segment_bytes: 1,
         readers: 0,

@@ -1,5 +1,5 @@
-//! A device against a map, through crashes: an acknowledged shard is there with its bytes, an acknowledged deletion
-//! holds, and what got no answer is there as it was sent or not at all.
+//! A model test that compares a device with a map across crashes. Acknowledged puts and deletions
+//! must persist. Unacknowledged ones must take effect completely or not at all.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ const NUMBERS: u64 = 12;
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// `is_other`: with a content that isn't the shard's own, if the shard is stored.
+    /// Stores a shard. With `is_other`, sends conflicting content if the shard already exists.
     Put {
         number: u64,
         is_other: bool,
@@ -22,7 +22,7 @@ enum Step {
     },
     Close,
     Crash,
-    /// Syncs fail for these numbers' puts or deletions, then the power goes.
+    /// Runs these puts and deletions with failing syncs, then cuts the power.
     PowerLoss {
         puts: Vec<u64>,
         deletions: Vec<u64>,
@@ -30,7 +30,7 @@ enum Step {
         hole: u64,
     },
     LoseIndex,
-    /// The file system can punch holes or can't: then large records are copied, too.
+    /// Enables or disables hole punching. Without it, compaction also copies large records.
     Punch(bool),
 }
 
@@ -47,29 +47,32 @@ fn step() -> impl Strategy<Value = Step> {
         0..=256_u64,
     );
     prop_oneof![
-        12 => (number.clone(), proptest::bool::weighted(0.1)).prop_map(|(number, is_other)| Step::Put { number, is_other }),
+        12 => (number.clone(), proptest::bool::weighted(0.1))
+            .prop_map(|(number, is_other)| Step::Put { number, is_other }),
         5 => number.prop_map(|number| Step::Delete { number }),
         1 => Just(Step::Close),
         2 => Just(Step::Crash),
-        3 => power_loss.prop_map(|(puts, deletions, keep, hole)| Step::PowerLoss { puts, deletions, keep, hole }),
+        3 => power_loss.prop_map(|(puts, deletions, keep, hole)| {
+            Step::PowerLoss { puts, deletions, keep, hole }
+        }),
         1 => Just(Step::LoseIndex),
         1 => any::<bool>().prop_map(Step::Punch),
     ]
 }
 
-/// What may be found of a number.
+/// The expected state of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Known {
+enum ExpectedShard {
     Stored,
-    /// There or not there.
+    /// The shard may or may not exist.
     Unknown,
 }
 
 struct Run {
-    bench: Bench,
+    bench: TestDevice,
     store: Option<DeviceStore>,
-    model: BTreeMap<u64, Known>,
-    /// An instance has one content, so a shard has one length.
+    model: BTreeMap<u64, ExpectedShard>,
+    /// The length of each shard, which is fixed because instances are immutable.
     lengths: Vec<u32>,
 }
 
@@ -120,7 +123,7 @@ impl Run {
             assert_eq!(answer, Err(PutError::Conflict));
         } else {
             assert_eq!(answer, Ok(()));
-            self.model.insert(number, Known::Stored);
+            self.model.insert(number, ExpectedShard::Stored);
         }
     }
 
@@ -132,17 +135,17 @@ impl Run {
             if self.model.contains_key(&number) {
                 continue;
             }
-            self.model.insert(number, Known::Unknown);
+            self.model.insert(number, ExpectedShard::Unknown);
             let (store, length) = (Arc::clone(&store), self.length(number));
             tasks.push(tokio::spawn(async move {
                 assert!(store.put(shard(number, length)).await.is_err(), "nothing is acknowledged");
             }));
         }
         for number in deletions {
-            if self.model.get(&number) != Some(&Known::Stored) {
+            if self.model.get(&number) != Some(&ExpectedShard::Stored) {
                 continue;
             }
-            self.model.insert(number, Known::Unknown);
+            self.model.insert(number, ExpectedShard::Unknown);
             let store = Arc::clone(&store);
             tasks.push(tokio::spawn(async move {
                 assert!(store.delete(key(number)).await.is_err(), "nothing is acknowledged");
@@ -159,14 +162,14 @@ impl Run {
         self.store = Some(self.bench.open());
     }
 
-    /// Takes what is found of the unknown for the truth from now on.
+    /// Resolves the unknown shards in the model to the state found on the device.
     async fn adopt(&mut self) {
         for (number, known) in self.model.clone() {
-            if known == Known::Stored {
+            if known == ExpectedShard::Stored {
                 continue;
             }
             match read_all(self.store(), key(number)).await {
-                Ok(_checked_later) => self.model.insert(number, Known::Stored),
+                Ok(_checked_later) => self.model.insert(number, ExpectedShard::Stored),
                 Err(ReadError::NotFound) => self.model.remove(&number),
                 Err(error) => panic!("shard {number}: {error}"),
             };
@@ -177,11 +180,11 @@ impl Run {
         let mut live_bytes = 0;
         for number in 0..NUMBERS {
             match self.model.get(&number) {
-                Some(Known::Stored) => {
+                Some(ExpectedShard::Stored) => {
                     assert_stored(self.store(), &shard(number, self.length(number))).await;
                     live_bytes += u64::from(self.length(number));
                 }
-                Some(Known::Unknown) => panic!("adopted before"),
+                Some(ExpectedShard::Unknown) => panic!("adopted before"),
                 None => {
                     let found = read_all(self.store(), key(number)).await.map(|found| found.header);
                     assert!(
@@ -204,7 +207,11 @@ impl Run {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 48,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn device_is_a_map(
@@ -213,8 +220,9 @@ proptest! {
     ) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         runtime.block_on(async {
-            // Segments are compacted all the time.
-            let bench = Bench { compaction_interval: Duration::from_millis(1), ..Bench::new() };
+            // Compaction runs continuously.
+            let bench =
+                TestDevice { compaction_interval: Duration::from_millis(1), ..TestDevice::new() };
             let store = Some(bench.open());
             let mut run = Run { bench, store, model: BTreeMap::new(), lengths };
             for step in steps {

@@ -1,4 +1,5 @@
-//! Starts after crashes and damage: what was acknowledged is there, what is bad is said, and nothing wrong is read.
+//! Tests recovery after crashes and corruption: acknowledged shards survive, damage is reported,
+//! and corrupt data is never returned.
 
 use super::*;
 use crate::device_store::segment::DATA_START;
@@ -11,9 +12,9 @@ fn corrupt(events: &[DeviceEvent]) -> Vec<(Option<ShardKey>, Location)> {
     events.iter().filter_map(damage).collect()
 }
 
-/// A device with the shards, crashed.
-async fn crashed_with(records: &[ShardRecord]) -> Bench {
-    let bench = Bench::new();
+/// Returns a device that crashed after storing `records`.
+async fn crashed_with(records: &[ShardRecord]) -> TestDevice {
+    let bench = TestDevice::new();
     let store = bench.open();
     for record in records {
         store.put(record.clone()).await.expect("stored");
@@ -22,8 +23,8 @@ async fn crashed_with(records: &[ShardRecord]) -> Bench {
     bench
 }
 
-/// Cuts the newest record at an offset, or zeroes it from there on; it is gone then, and everything else is there.
-async fn torn_at(bench: &mut Bench, class: &str, whole: &[u8], cut: usize, with_zeros: bool) {
+/// Truncates or zeroes the newest record from offset `cut`, and checks that only it is lost.
+async fn torn_at(bench: &mut TestDevice, class: &str, whole: &[u8], cut: usize, with_zeros: bool) {
     for path in bench.segment_paths() {
         std::fs::remove_file(path).expect("removed");
     }
@@ -45,7 +46,7 @@ async fn torn_at(bench: &mut Bench, class: &str, whole: &[u8], cut: usize, with_
     store.put(shard(4, 300)).await.expect("stored");
     assert_stored(&store, &shard(4, 300)).await;
     store.crash().await;
-    assert_eq!(corrupt(&bench.taken_events()), [], "a torn tail is nobody's damage");
+    assert_eq!(corrupt(&bench.taken_events()), [], "a torn tail is not reported as damage");
 }
 
 #[tokio::test]
@@ -77,7 +78,7 @@ async fn torn_tail_of_a_large_segment_is_ignored() {
 
 #[tokio::test]
 async fn flipped_bit_is_never_read_as_data() {
-    let mut bench = Bench::new();
+    let mut bench = TestDevice::new();
     let store = bench.open();
     let records = [shard(1, 70_000), shard(2, 900), shard(3, 900)];
     for record in &records {
@@ -112,7 +113,7 @@ async fn flipped_bit_is_never_read_as_data() {
 
 #[tokio::test]
 async fn damaged_block_leaves_the_others_readable() {
-    let bench = Bench::new();
+    let bench = TestDevice::new();
     let store = bench.open();
     let written = shard(1, 200_000);
     store.put(written.clone()).await.expect("stored");
@@ -163,7 +164,7 @@ async fn damage_in_the_middle_is_reported_and_the_rest_is_there() {
 }
 
 #[tokio::test]
-async fn unsynced_record_before_a_good_one_is_put_aside() {
+async fn torn_record_before_a_valid_one_is_quarantined() {
     let mut bench = crashed_with(&[shard(1, 300)]).await;
     let store = Arc::new(bench.open());
     bench.files.plan().sync_error = Some(5);
@@ -180,7 +181,7 @@ async fn unsynced_record_before_a_good_one_is_put_aside() {
     bench.files.plan().sync_error = None;
     let path = bench.segment_path("small");
     if std::fs::metadata(&path).expect("a segment").len() < DATA_START + 3 * 464 {
-        return; // The second came when the device was out already.
+        return; // The device had already failed when the second put arrived.
     }
     flip_bit(&path, (DATA_START + 464 + 200) * 8);
     for _index_kept_then_lost in 0..2 {
@@ -204,7 +205,7 @@ async fn listing(store: &DeviceStore) -> Vec<ShardHeader> {
 
 #[tokio::test]
 async fn index_is_rebuilt_as_it_was() {
-    let mut bench = Bench::new();
+    let mut bench = TestDevice::new();
     let store = bench.open();
     for number in 0..60 {
         let length = if number % 3 == 0 { 100_000 } else { 30_000 };
@@ -227,8 +228,8 @@ async fn index_is_rebuilt_as_it_was() {
 }
 
 #[tokio::test]
-async fn index_that_knows_more_than_the_segments_is_made_anew() {
-    let mut bench = Bench::new();
+async fn index_is_rebuilt_if_a_segment_is_missing() {
+    let mut bench = TestDevice::new();
     let store = bench.open();
     for number in 0..10 {
         store.put(shard(number, 100_000)).await.expect("stored");
@@ -273,7 +274,7 @@ async fn one_damaged_segment_header_is_no_loss_and_two_are_reported() {
 }
 
 #[tokio::test]
-async fn record_inside_a_payload_is_not_believed() {
+async fn record_inside_a_payload_is_ignored() {
     let mut bench = crashed_with(&[shard(1, 300), shard(2, 300)]).await;
     let segment = std::fs::read(bench.segment_path("small")).expect("a segment");
     let first = usize::try_from(DATA_START).expect("small");
@@ -287,7 +288,7 @@ async fn record_inside_a_payload_is_not_believed() {
     store.put(nested).await.expect("stored");
     store.put(shard(4, 300)).await.expect("stored");
     store.crash().await;
-    // Its header damaged, the scan looks for a record inside its payload.
+    // Damage the outer header, so that the scan searches the payload for a record.
     let nested_at = DATA_START + 2 * 464 + 160;
     flip_bit(&bench.segment_path("small"), nested_at * 8 + 300);
     bench.lose_index();

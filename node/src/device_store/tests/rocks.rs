@@ -1,8 +1,8 @@
-//! The index in RocksDB: kept over a start, and made anew when it is lost or damaged.
+//! Tests that the RocksDB index survives a restart and is rebuilt if lost or damaged.
 
 use super::*;
 
-fn options(bench: &Bench) -> DeviceOptions {
+fn options(bench: &TestDevice) -> DeviceOptions {
     let cache = rocksdb::Cache::new_lru_cache(8 << 20);
     DeviceOptions {
         index: Arc::new(RocksIndexes::new(cache, None)),
@@ -11,7 +11,7 @@ fn options(bench: &Bench) -> DeviceOptions {
     }
 }
 
-fn open(bench: &Bench) -> DeviceStore {
+fn open(bench: &TestDevice) -> DeviceStore {
     DeviceStore::open(options(bench)).expect("the device opens")
 }
 
@@ -29,7 +29,7 @@ async fn listing(store: &DeviceStore) -> Vec<ShardHeader> {
     all
 }
 
-async fn filled(bench: &Bench) -> DeviceStore {
+async fn filled(bench: &TestDevice) -> DeviceStore {
     let store = open(bench);
     for number in 0..60 {
         let length = if number % 3 == 0 { 70_000 } else { 2_000 };
@@ -42,8 +42,8 @@ async fn filled(bench: &Bench) -> DeviceStore {
 }
 
 #[tokio::test]
-async fn index_is_kept_over_a_start() {
-    let mut bench = Bench::new();
+async fn index_survives_a_restart() {
+    let mut bench = TestDevice::new();
     let store = filled(&bench).await;
     let (before, usage) = (listing(&store).await, store.usage().expect("a usage"));
     assert_eq!(before.len(), 51);
@@ -58,8 +58,8 @@ async fn index_is_kept_over_a_start() {
 }
 
 #[tokio::test]
-async fn lost_or_damaged_index_is_made_anew() {
-    let mut bench = Bench::new();
+async fn lost_or_damaged_index_is_rebuilt() {
+    let mut bench = TestDevice::new();
     let store = filled(&bench).await;
     let before = listing(&store).await;
     store.close().await.expect("closed");
@@ -87,11 +87,11 @@ async fn lost_or_damaged_index_is_made_anew() {
 
 #[tokio::test]
 async fn unflushed_index_is_completed_from_the_segments() {
-    let mut bench = Bench::new();
+    let mut bench = TestDevice::new();
     let store = filled(&bench).await;
     store.close().await.expect("closed");
     drop(store);
-    // The index as it was, the segments as they are later: what a crash leaves.
+    // Simulate a crash by combining an old copy of the index with newer segments.
     let saved = bench.folder.path().join("index-saved");
     copy_folder(&bench.folder.path().join("index"), &saved);
     let store = open(&bench);

@@ -1,24 +1,27 @@
-//! The writer's part in compaction: it alone appends records and changes the index.
+//! The compaction steps that run on the writer thread, which alone may append records and change
+//! the index.
 
-use super::{DeleteStop, Fatal, Writer};
+use super::{Fatal, StageChangeError, Writer};
 use crate::device_store::appender::AppendError;
-use crate::device_store::batch::Batch;
+use crate::device_store::batch::WriterBatch;
 use crate::device_store::compaction::{CompactionStep, MovedRecord};
 use crate::device_store::errors::IndexError;
 use crate::device_store::index::{IndexChange, IndexEntry};
 use crate::device_store::segment::SegmentClass;
 
-fn index_failed(error: IndexError) -> DeleteStop {
-    DeleteStop::Fatal(Fatal::Index(error.to_string()))
+fn index_failed(error: IndexError) -> StageChangeError {
+    StageChangeError::Fatal(Fatal::Index(error.to_string()))
 }
 
 impl Writer {
-    /// Does a step of a compaction; false if it can't be done now.
+    /// Performs a compaction step. Returns `false` if the segment to forget is still in use.
     pub(super) fn compact(
         &mut self,
         step: CompactionStep,
-        batch: &mut Batch,
-    ) -> Result<bool, DeleteStop> {
+        batch: &mut WriterBatch,
+    ) -> Result<bool, StageChangeError> {
+        // `is_live` reads the index, which does not show changes staged in this batch.
+        assert!(batch.changes.is_empty(), "a compaction step must have its own batch");
         match step {
             CompactionStep::Seal(segment) => {
                 self.seal(segment)?;
@@ -36,7 +39,7 @@ impl Writer {
         }
     }
 
-    /// Makes sure that nothing is appended to a segment any more.
+    /// Ensures that a segment receives no further appends.
     fn seal(&mut self, segment: u64) -> Result<(), AppendError> {
         for class in [SegmentClass::Large, SegmentClass::Small] {
             if self.appender.segments.numbers(class).last() == Some(&segment) {
@@ -46,12 +49,20 @@ impl Writer {
         Ok(())
     }
 
-    /// Appends a record again. The index names the new place as soon as the batch is durable.
-    fn relocate(&mut self, record: MovedRecord, batch: &mut Batch) -> Result<(), DeleteStop> {
+    /// Appends a copy of a record. The index switches to the copy once the batch is durable.
+    fn relocate(
+        &mut self,
+        record: MovedRecord,
+        batch: &mut WriterBatch,
+    ) -> Result<(), StageChangeError> {
         match record {
             MovedRecord::Shard { from, record } => {
                 if self.is_live(&from)? {
                     let copy = self.appender.append_shard(&record)?;
+                    assert_ne!(
+                        copy.location.segment, from.location.segment,
+                        "a segment must be sealed before its records are copied"
+                    );
                     batch.changes.push(IndexChange::Remove(from));
                     batch.changes.push(IndexChange::Insert(copy));
                 }
@@ -66,8 +77,9 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether the index still names this place. Since it was read, the shard may have been deleted or repaired.
-    fn is_live(&self, entry: &IndexEntry) -> Result<bool, DeleteStop> {
+    /// Returns whether the index still points to this location. The shard may have been deleted or
+    /// repaired since compaction read it.
+    fn is_live(&self, entry: &IndexEntry) -> Result<bool, StageChangeError> {
         let known = self.shared.index.get(entry.header.key()).map_err(index_failed)?;
         Ok(known.is_some_and(|known| known.location == entry.location))
     }

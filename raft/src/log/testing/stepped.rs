@@ -1,4 +1,4 @@
-//! A log whose writer is driven by the test, so that a run repeats itself.
+//! A log whose writer is driven by the test, so that runs are deterministic.
 
 use std::sync::Arc;
 
@@ -6,10 +6,10 @@ use crate::log::files::LogFiles;
 use crate::log::writer::Writer;
 use crate::log::{Log, LogError, LogOptions};
 
-/// A log without a thread: its writer does a step when told to.
+/// A log without a writer thread. The caller triggers each write.
 #[derive(Debug)]
 pub struct SteppedLog {
-    /// The log.
+    /// The log under test.
     pub log: Log,
     writer: Writer,
 }
@@ -24,7 +24,7 @@ impl SteppedLog {
         Ok(Self { log, writer })
     }
 
-    /// Writes one batch of what waits; returns whether anything did.
+    /// Writes one batch of queued requests. Returns false if the queue was empty.
     ///
     /// # Errors
     /// The log has stopped.
@@ -32,7 +32,7 @@ impl SteppedLog {
         self.writer.step()
     }
 
-    /// Does what the writer does when it is quiet: follows the last batch by an empty one.
+    /// Writes the empty batch that an idle writer appends after the last one.
     ///
     /// # Errors
     /// The log has stopped.

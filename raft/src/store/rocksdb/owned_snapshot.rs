@@ -1,10 +1,11 @@
-//! A snapshot that owns its database, so that a view on a group's state can outlive the call that made it.
+//! A snapshot that owns its database, so that a view of a group's state can outlive the call that
+//! created it.
 //!
-//! The binding ties a snapshot to a borrow of its database. Here both lie in one value: the database behind an [`Arc`], which does not move,
-//! and the snapshot, which is dropped first.
+//! In the `rocksdb` crate, a snapshot borrows its database. This type holds both: the database is
+//! behind an [`Arc`] and never moves, and the snapshot is dropped first.
 #![expect(
     unsafe_code,
-    reason = "a value that borrows from another of its fields; the alternative is a lock and a copy a read"
+    reason = "a self-referential struct; the alternative is a lock and a copy per read"
 )]
 
 use std::mem;
@@ -12,20 +13,21 @@ use std::sync::Arc;
 
 use rocksdb::{DB, Snapshot};
 
-/// A database at one moment.
+/// A point-in-time view that keeps its database open.
 pub(super) struct OwnedSnapshot {
-    /// Borrows from `db`. Declared before it, so dropped before it.
+    /// Borrows from `db`. It must be declared first so that it is dropped first.
     snapshot: Snapshot<'static>,
     db: Arc<DB>,
 }
 
 impl OwnedSnapshot {
-    /// The database as it is now.
+    /// Takes a snapshot of the database.
     pub(super) fn of(db: Arc<DB>) -> Self {
         let snapshot: Snapshot<'_> = db.snapshot();
-        // SAFETY: only the lifetime changes. The snapshot borrows the `DB` inside the `Arc`, which stays where it is until the last clone of
-        // the `Arc` is dropped; this value holds one and drops the snapshot before it. The longer lifetime never leaves this module: the
-        // accessor below gives the snapshot out with the lifetime of `&self`, to which `Snapshot` is covariant.
+        // SAFETY: Only the lifetime changes. The snapshot borrows the `DB` inside the `Arc`, which
+        // does not move until the last clone is dropped. This value holds a clone and drops the
+        // snapshot first. The extended lifetime never leaves this module: `Snapshot` is covariant
+        // in it, and the accessor below shortens it to that of `&self`.
         let snapshot = unsafe { mem::transmute::<Snapshot<'_>, Snapshot<'static>>(snapshot) };
         Self { snapshot, db }
     }

@@ -1,22 +1,25 @@
-//! Brings back a folder that stays itself, where more differs than one change may touch: a workspace's root, or a folder that has one at or below it.
+//! Restores a folder that must keep its id when the differences do not fit into one command. Such a
+//! folder is a workspace root or contains one.
 //!
-//! What differs is looked at name by name: a folder below which little differs is undone in place, one below which much does is built anew as it was, hidden;
-//! folders that must stay themselves are entered. Then one command does all of it, if the folder is still what was looked at. If somebody has changed it
-//! meanwhile all is looked at again, and what is built is used again: the past does not change.
+//! Each differing member is planned separately. A subfolder with few differences is restored in
+//! place. One with many is rebuilt in a hidden location, unless it must also keep its id, in which
+//! case planning descends into it. One command then applies the whole plan, provided that the
+//! folder has not changed. If it has, planning starts over and reuses the staged parts, since the
+//! past is immutable.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use skep_placement::ids::EntryId;
-use skep_raft::system_view::SystemView;
-use skep_raft::wire::meta::v1::{
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
     BatchStep, CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, EntryPath, HoldsStill,
     MoveEntry, Precondition, TreeBatch, answer, batch_step, tree_command,
 };
+use skep_placement::ids::EntryId;
 
-use super::super::across::Builder;
-use super::super::ends::Ends;
-use super::super::running::Running;
+use super::super::claimed_job::ClaimedJob;
+use super::super::endpoints::TransferEndpoints;
+use super::super::staged_copy::StagedCopy;
 use super::super::transfer_job::step_as;
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -26,48 +29,51 @@ use crate::service::place::Place;
 use crate::service::restore::{Restored, is_bin, is_folder};
 use crate::service::tree::{StatRequest, absent_or_fault, entry_id};
 
-/// How often it is looked at again because something changed meanwhile.
+/// The maximum number of attempts while the folder keeps changing.
 const TRIES: usize = 8;
 
-/// A restoration in parts.
-pub(super) struct Parts<'a> {
-    running: &'a Running,
+/// A restore that is staged in several parts.
+pub(super) struct MultipartRestore<'a> {
+    running: &'a ClaimedJob,
     proof: Authorized<WriteTree, Place>,
     at: u64,
-    /// Folders that are roots of workspaces or lie above one.
+    /// The folders that must keep their ids: workspace roots and their ancestors.
     kept: BTreeSet<EntryId>,
-    /// Names of the parts that are built.
+    /// The relative paths of the parts that are already staged.
     built: BTreeSet<Vec<String>>,
 }
 
-/// What one look has found to do.
+/// The work found by one comparison.
 #[derive(Default)]
-struct Plan {
-    /// The folder's ETag when it was looked at.
+struct RestorePlan {
+    /// The folder's ETag at the time of the comparison.
     etag: String,
     steps: Vec<batch_step::What>,
-    /// Names of the folders that are built anew.
+    /// The relative paths of the folders to rebuild.
     parts: Vec<Vec<String>>,
     restored: Restored,
-    /// Differences that are dealt with.
+    /// The number of differences that the plan covers.
     differences: u64,
 }
 
-impl Plan {
-    /// Differences that one command has room for still.
+impl RestorePlan {
+    /// Returns how many more differences fit into the command.
     fn room(&self) -> u64 {
         u64::try_from(limits::BATCH_STEPS).unwrap_or(u64::MAX).saturating_sub(self.differences)
     }
 }
 
-impl<'a> Parts<'a> {
-    /// The restoration of a place that must stay itself; none for one that may be replaced.
-    pub(super) async fn of(running: &'a Running, ends: &mut Ends) -> Result<Option<Self>, Failure> {
+impl<'a> MultipartRestore<'a> {
+    /// Prepares the restore, or returns `None` if the folder can simply be replaced.
+    pub(super) async fn of(
+        running: &'a ClaimedJob,
+        endpoints: &mut TransferEndpoints,
+    ) -> Result<Option<Self>, Failure> {
         let context = running.context();
-        let place = ends.target.subject().clone();
+        let place = endpoints.target.subject().clone();
         let Some(there) = running
             .service()
-            .stat_if_there(&mut ends.target, StatRequest::default(), &context)
+            .stat_if_exists(&mut endpoints.target, StatRequest::default(), &context)
             .await?
         else {
             return Ok(None);
@@ -77,43 +83,44 @@ impl<'a> Parts<'a> {
         if !place.is_workspace_root() && !kept.contains(&entry_id(&there)) {
             return Ok(None);
         }
-        let proof = Authorized::decide(&view, Arc::clone(ends.target.who()), place)?;
+        let proof = Authorized::decide(&view, Arc::clone(endpoints.target.who()), place)?;
         Ok(Some(Self {
             running,
             proof,
-            at: ends.source.subject().instant(),
+            at: endpoints.source.subject().instant(),
             kept,
             built: BTreeSet::new(),
         }))
     }
 
-    /// Restores. What is built in vain is taken away, unless nobody knows whether it was.
+    /// Runs the restore, then discards unused parts unless the outcome is unknown.
     pub(super) async fn restore(mut self) -> Result<(), Failure> {
-        let restored = self.look_build_and_put().await;
+        let restored = self.try_restore().await;
         if restored.as_ref().is_err_and(|failure| failure.code == ErrorCode::Unknown) {
             return restored;
         }
-        Builder::discard_parts(self.running, &self.proof).await;
+        StagedCopy::discard_parts(self.running, &self.proof).await;
         restored
     }
 
-    async fn look_build_and_put(&mut self) -> Result<(), Failure> {
+    async fn try_restore(&mut self) -> Result<(), Failure> {
         for _ in 0..TRIES {
             if self.is_in_place().await? {
-                self.running.show(1_000, "brought back in parts".to_owned());
+                self.running.show(1_000, "restored in parts".to_owned());
                 return Ok(());
             }
             self.running.show(100, "comparing".to_owned());
             let plan = self.plan().await?;
             self.build(&plan).await?;
-            let said = said(&plan);
-            match self.put(plan).await {
+            let summary = summary(&plan);
+            match self.commit(plan).await {
                 Ok(()) => {
-                    self.running.show(1_000, said);
+                    self.running.show(1_000, summary);
                     return Ok(());
                 }
                 Err(failure) if failure.code == ErrorCode::PreconditionFailed => {}
-                // The answer was lost, or another owner of this job was faster.
+                // The response may have been lost, or another owner of this job may have finished
+                // first.
                 Err(failure) => {
                     return if self.is_in_place().await? {
                         Ok(())
@@ -124,18 +131,18 @@ impl<'a> Parts<'a> {
             }
         }
         let why = format!(
-            "{}: it is changed all the time; nothing was restored, try again",
+            "{}: it kept changing during the restore; nothing was restored. Try again.",
             self.place().path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Looks at what differs, from the folder down.
-    async fn plan(&mut self) -> Result<Plan, Failure> {
-        let mut plan = Plan::default();
+    /// Compares the folder with its past state, from the top down.
+    async fn plan(&mut self) -> Result<RestorePlan, Failure> {
+        let mut plan = RestorePlan::default();
         let mut folders: Vec<Vec<String>> = vec![Vec::new()];
         while let Some(names) = folders.pop() {
-            let page = self.ask(&names, true).await?;
+            let page = self.diff(&names, true).await?;
             if names.is_empty() {
                 plan.etag =
                     page.folder.as_ref().map(|folder| folder.etag.clone()).unwrap_or_default();
@@ -147,12 +154,13 @@ impl<'a> Parts<'a> {
             plan.restored.looked_at += page.looked_at;
             for difference in page.differences {
                 if difference.names.is_empty() {
-                    // The folder itself: its time.
+                    // The folder's own modification time differs.
                     self.undo(&mut plan, &names, std::slice::from_ref(&difference))?;
                     continue;
                 }
                 let names: Vec<String> = names.iter().chain(&difference.names).cloned().collect();
-                if !is_bin(self.place(), &names) && self.name(&mut plan, &names, difference).await?
+                if !is_bin(self.place(), &names)
+                    && self.plan_difference(&mut plan, &names, difference).await?
                 {
                     folders.push(names);
                 }
@@ -161,10 +169,10 @@ impl<'a> Parts<'a> {
         Ok(plan)
     }
 
-    /// Deals with a name that differs. Whether it is a folder to be entered.
-    async fn name(
+    /// Plans how to undo one difference. Returns true if planning must descend into this folder.
+    async fn plan_difference(
         &mut self,
-        plan: &mut Plan,
+        plan: &mut RestorePlan,
         names: &[String],
         difference: Difference,
     ) -> Result<bool, Failure> {
@@ -175,11 +183,11 @@ impl<'a> Parts<'a> {
             self.undo(plan, beside, std::slice::from_ref(&difference))?;
             return Ok(false);
         }
-        // A folder that is there becomes again what stood there then, also if it has taken another one's place.
+        // Try to restore the existing folder in place, even if it is not the original entry.
         if let Some(is) = is.filter(|is| is_folder(is)) {
-            let below = self.ask(names, false).await?;
+            let below = self.diff(names, false).await?;
             plan.restored.looked_at += below.looked_at;
-            // The name itself is counted already.
+            // The folder itself has already been counted.
             if below.total <= plan.room() {
                 plan.differences += below.total;
                 return self.undo(plan, names, &below.differences).map(|()| false);
@@ -196,8 +204,8 @@ impl<'a> Parts<'a> {
                 ..DeleteEntry::default()
             }));
         }
-        // By its id: the names of ten thousand must fit into one command.
-        let part = id_bytes(Builder::part_entry(self.running, names).0);
+        // Address the part by id, which is short, so that a full batch fits into one command.
+        let part = id_bytes(StagedCopy::part_entry(self.running, names).0);
         let from = Some(EntryPath { base: part.clone(), names: Vec::new() });
         let to = Some(self.entry(names));
         plan.steps.push(batch_step::What::MoveEntry(MoveEntry {
@@ -210,10 +218,11 @@ impl<'a> Parts<'a> {
         Ok(false)
     }
 
-    /// Undoes differences in a folder. Nothing is looked for that was moved from one folder to another: it is made again where it was.
+    /// Plans the steps that undo differences in a folder. Moves between folders are not detected,
+    /// so a moved entry is recreated at its old path.
     fn undo(
         &self,
-        plan: &mut Plan,
+        plan: &mut RestorePlan,
         folder: &[String],
         differences: &[Difference],
     ) -> Result<(), Failure> {
@@ -230,7 +239,7 @@ impl<'a> Parts<'a> {
         Ok(())
     }
 
-    /// Refuses to delete a folder that must stay itself: one that came there since.
+    /// Fails if the restore would delete a newer folder that is or contains a workspace root.
     fn check_kept(&self, names: &[String], difference: &Difference) -> Result<(), Failure> {
         let stays =
             |is: &CurrentRecord| is_folder(is) && difference.was.as_ref().is_some_and(is_folder);
@@ -239,16 +248,18 @@ impl<'a> Parts<'a> {
             return Ok(());
         }
         let why = format!(
-            "{}: a workspace's root is or lies in this folder, which came here since; nothing was restored. Restore the folders beside it one by one",
+            "{}: this folder was added after that instant and is or contains a workspace's \
+             root; nothing was restored. Restore the folders beside it one by one",
             self.below(names)?.path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Builds the parts that are not built yet. An owner before has built the first of them if the same was looked at.
-    async fn build(&mut self, plan: &Plan) -> Result<(), Failure> {
+    /// Stages the remaining parts. Resumes from the saved position if the folder's ETag is
+    /// unchanged.
+    async fn build(&mut self, plan: &RestorePlan) -> Result<(), Failure> {
         let mut position = self.running.position();
-        if !position.is_begun() || position.source_etag.as_ref() != Some(&plan.etag) {
+        if !position.is_started() || position.source_etag.as_ref() != Some(&plan.etag) {
             (position.item, position.after) = (0, Vec::new());
         }
         position.stepwise = true;
@@ -260,7 +271,7 @@ impl<'a> Parts<'a> {
             .map(|names| self.below(names).map(|place| place.path().to_string()))
             .transpose()?;
         self.built.extend(plan.parts.iter().take(position.item).cloned());
-        self.running.reach(position.clone());
+        self.running.set_position(position.clone());
         self.running.save().await?;
         for names in plan.parts.iter().skip(position.item) {
             if !self.built.contains(names) {
@@ -273,9 +284,9 @@ impl<'a> Parts<'a> {
                     .system(self.running.context().deadline())
                     .await?;
                 let who = Arc::clone(self.proof.who());
-                let mut ends = Ends {
+                let mut endpoints = TransferEndpoints {
                     source: Authorized::decide(&view, Arc::clone(&who), place.clone().at(self.at))?,
-                    leaving: None,
+                    removal: None,
                     target: Authorized::decide(&view, who, place)?,
                     overwrite: false,
                     condition: None,
@@ -284,18 +295,22 @@ impl<'a> Parts<'a> {
                 let was = match self
                     .running
                     .service()
-                    .look(&mut ends.source, StatRequest::default(), &self.running.context())
+                    .stat_creating_home(
+                        &mut endpoints.source,
+                        StatRequest::default(),
+                        &self.running.context(),
+                    )
                     .await?
                 {
                     Ok(was) => was,
                     Err(absence) => {
                         return Err(absent_or_fault(
-                            ends.source.subject(),
+                            endpoints.source.subject(),
                             Some(answer::What::Absence(absence)),
                         ));
                     }
                 };
-                Builder::new(self.running, &mut ends, &was)
+                StagedCopy::new(self.running, &mut endpoints, &was)
                     .part(names.clone())
                     .build_part(&mut position)
                     .await?;
@@ -303,13 +318,13 @@ impl<'a> Parts<'a> {
             }
             position.item += 1;
             position.after.clear();
-            self.running.reach(position.clone());
+            self.running.set_position(position.clone());
         }
         Ok(())
     }
 
-    /// Puts everything in place by one command.
-    async fn put(&mut self, plan: Plan) -> Result<(), Failure> {
+    /// Applies the whole plan in one command.
+    async fn commit(&mut self, plan: RestorePlan) -> Result<(), Failure> {
         if plan.steps.is_empty() {
             return Ok(());
         }
@@ -319,10 +334,13 @@ impl<'a> Parts<'a> {
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(plan.steps);
         let batch = TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).collect() };
         let what = tree_command::What::Batch(batch);
-        step_as(self.running, &self.proof, what, &self.running.deciding()).await.map(|_done| ())
+        step_as(self.running, &self.proof, what, &self.running.commit_context())
+            .await
+            .map(|_done| ())
     }
 
-    /// Whether an owner before, or a command whose answer was lost, has put everything in place: then the first part is there.
+    /// Returns true if the plan was already applied, by a previous owner or by a command whose
+    /// response was lost. The command is atomic, so checking the first part suffices.
     async fn is_in_place(&mut self) -> Result<bool, Failure> {
         let Some(target) = self.running.position().target else { return Ok(false) };
         let place = self.place().with_path(target.parse()?);
@@ -339,12 +357,13 @@ impl<'a> Parts<'a> {
         let there = self
             .running
             .service()
-            .stat_if_there(&mut proof, StatRequest::default(), &self.running.context())
+            .stat_if_exists(&mut proof, StatRequest::default(), &self.running.context())
             .await?;
-        Ok(there.is_some_and(|there| entry_id(&there) == Builder::part_entry(self.running, &names)))
+        Ok(there
+            .is_some_and(|there| entry_id(&there) == StagedCopy::part_entry(self.running, &names)))
     }
 
-    async fn ask(&mut self, names: &[String], shallow: bool) -> Result<DiffPage, Failure> {
+    async fn diff(&mut self, names: &[String], shallow: bool) -> Result<DiffPage, Failure> {
         let question = DiffQuery {
             path: Some(self.entry(names)),
             at: self.at,
@@ -360,8 +379,9 @@ impl<'a> Parts<'a> {
             .collect::<Vec<_>>()
             .join("/");
         let why = format!(
-            "{place}: {total} names directly in it differ from then, with those beside it more than the {} that one change may touch; nothing was \
-             restored. Restore the folders in it one by one",
+            "{place}: {total} of its direct members differ from that instant, which brings the \
+             total above the {} that one change may touch; nothing was restored. Restore the \
+             folders in it one by one",
             limits::BATCH_STEPS
         );
         Failure::new(ErrorCode::TooLarge, why)
@@ -381,7 +401,7 @@ impl<'a> Parts<'a> {
         self.proof.subject()
     }
 
-    /// The place of names below what is restored.
+    /// Resolves a path relative to the restored folder.
     fn below(&self, names: &[String]) -> Result<Place, Failure> {
         let path =
             names.iter().try_fold(self.place().path().clone(), |path, name| path.child(name))?;
@@ -395,17 +415,18 @@ impl<'a> Parts<'a> {
     }
 }
 
-fn said(plan: &Plan) -> String {
+fn summary(plan: &RestorePlan) -> String {
     let Restored { made, reverted, removed, looked_at, .. } = plan.restored;
     format!(
-        "{} folders built anew as they were; {made} made again, {reverted} got an older version, {removed} removed in place; {looked_at} names compared",
+        "{} folders rebuilt as they were; {made} recreated, {reverted} got an older version, \
+         {removed} removed in place; {looked_at} names compared",
         plan.parts.len()
     )
 }
 
-/// The roots of workspaces in the datasource of a place, and the folders above them.
+/// Returns all workspace roots in the place's datasource, and their ancestors.
 async fn kept(
-    running: &Running,
+    running: &ClaimedJob,
     view: &SystemView,
     place: &Place,
 ) -> Result<BTreeSet<EntryId>, Failure> {

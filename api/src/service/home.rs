@@ -1,0 +1,88 @@
+//! Creates home folders, in workspaces that give each user one.
+//!
+//! A home folder is created on first use. A write calls [`Service::ensure_home`] beforehand. A read
+//! whose result depends on the folder existing uses [`Service::query_creating_home`]. All other
+//! reads use [`Service::query`], which never writes.
+
+use skep_metadata::wire::meta::v1::{Answer, CreateFolder, answer, query, tree_command};
+use skep_placement::ids::RecordId;
+
+use super::place::Place;
+use super::{Service, id_bytes};
+use crate::auth::rights::{Action, Authorized};
+use crate::error_code::Failure;
+use crate::limits;
+use crate::request_context::RequestContext;
+
+impl Service {
+    /// Runs a query. If it finds the user's home folder missing, creates it and queries again.
+    ///
+    /// The query runs first so that reading an existing home folder never costs a write.
+    pub(crate) async fn query_creating_home<A: Action>(
+        &self,
+        proof: &mut Authorized<A, Place>,
+        what: query::What,
+        context: &RequestContext,
+    ) -> Result<Answer, Failure> {
+        let answer = self.query(proof, what.clone(), context).await?;
+        if proof.subject().instant() != 0 || !home_is_missing(proof.subject(), &answer) {
+            return Ok(answer);
+        }
+        self.create_home(proof, context).await?;
+        self.query(proof, what, context).await
+    }
+
+    /// Creates the user's home folder before a change inside it, unless it is known to exist.
+    pub(crate) async fn ensure_home<A: Action>(
+        &self,
+        proof: &mut Authorized<A, Place>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        match proof.subject().home() {
+            Some(home) if !self.home_is_known(home) => self.create_home(proof, context).await,
+            _ => Ok(()),
+        }
+    }
+
+    async fn create_home<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let command = CreateFolder {
+            path: Some(proof.subject().root()),
+            entry: id_bytes(self.draw_entry().0),
+            existing_ok: true,
+            ..CreateFolder::default()
+        };
+        self.propose_tree(proof, tree_command::What::CreateFolder(command), &context.aside())
+            .await?;
+        if let Some(home) = proof.subject().home() {
+            self.remember_home(home);
+        }
+        Ok(())
+    }
+
+    fn home_is_known(&self, home: (RecordId, RecordId)) -> bool {
+        self.homes.lock().expect("no holder of this lock panics").contains(&home)
+    }
+
+    fn remember_home(&self, home: (RecordId, RecordId)) {
+        let mut homes = self.homes.lock().expect("no holder of this lock panics");
+        if homes.len() >= limits::HOMES_REMEMBERED {
+            homes.pop_first();
+        }
+        homes.insert(home);
+    }
+
+    pub(crate) fn forget_home(&self, home: (RecordId, RecordId)) {
+        self.homes.lock().expect("no holder of this lock panics").remove(&home);
+    }
+}
+
+fn home_is_missing(place: &Place, answer: &Answer) -> bool {
+    let Some(answer::What::Absence(absence)) = &answer.what else { return false };
+    place.home().is_some()
+        && !absence.not_a_folder
+        && usize::try_from(absence.depth).is_ok_and(|depth| depth < place.root_depth())
+}

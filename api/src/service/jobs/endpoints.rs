@@ -1,0 +1,158 @@
+//! The source and target of one item of a copy or move.
+
+use std::sync::Arc;
+
+use skep_metadata::wire::meta::v1::{
+    BatchStep, Entry, EntryPath, HoldsStill, MoveEntry, Precondition, StatQuery, TreeBatch, answer,
+    batch_step, query, tree_command,
+};
+use skep_placement::ids::EntryId;
+
+use super::claimed_job::ClaimedJob;
+use super::record::{JobKind, TransferParameters, derived_id};
+use super::transfer_job::step;
+use crate::auth::authenticator::SignedIn;
+use crate::auth::rights::{Authorized, ReadContent, WriteTree};
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::content::may_hold;
+use crate::service::id_bytes;
+use crate::service::place::Place;
+use crate::service::recycle::{bin_root, note_of_place};
+use crate::service::tree::absent_or_fault;
+use crate::service::user_path::UserPath;
+
+/// The source and target of a transfer, with their proofs and preconditions.
+pub(super) struct TransferEndpoints {
+    pub(super) source: Authorized<ReadContent, Place>,
+    /// The proof for removing the source. Set only for a move.
+    pub(super) removal: Option<Authorized<WriteTree, Place>>,
+    pub(super) target: Authorized<WriteTree, Place>,
+    /// Replaces an existing target.
+    pub(super) overwrite: bool,
+    /// The precondition on the source.
+    pub(super) condition: Option<Precondition>,
+    /// The precondition on the target.
+    pub(super) target_condition: Option<Precondition>,
+}
+
+impl TransferEndpoints {
+    /// Authorizes the source and target with the current rights of the job's user.
+    pub(super) async fn decide(
+        running: &ClaimedJob,
+        kind: JobKind,
+        parameters: &TransferParameters,
+        node: &str,
+        target: &UserPath,
+    ) -> Result<Self, Failure> {
+        let view = running.service().metadata().system(running.context().deadline()).await?;
+        let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
+        let from = Place::find(&view, &who, node.parse()?)?;
+        let to = Place::find(&view, &who, target.clone())?;
+        if from.is_workspace_root() || to.is_workspace_root() {
+            return Err(Failure::new(
+                ErrorCode::Forbidden,
+                "a workspace root cannot be copied, moved or replaced",
+            ));
+        }
+        let removal = match kind {
+            JobKind::Move => Some(Authorized::decide(&view, Arc::clone(&who), from.clone())?),
+            JobKind::Copy | JobKind::Delete | JobKind::Recycled | JobKind::Restore => None,
+        };
+        Ok(Self {
+            source: Authorized::decide(&view, Arc::clone(&who), from)?,
+            removal,
+            target: Authorized::decide(&view, who, to)?,
+            overwrite: parameters.overwrite,
+            condition: parameters.condition.clone().map(Into::into),
+            target_condition: parameters.target_condition.clone().map(Into::into),
+        })
+    }
+
+    /// Returns the current entry at a path in the source datasource, and the stamp it was read at.
+    pub(super) async fn stat_source(
+        &mut self,
+        running: &ClaimedJob,
+        path: EntryPath,
+    ) -> Result<Option<(Entry, u64)>, Failure> {
+        let question = query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() });
+        let answer =
+            running.service().query(&mut self.source, question, &running.context()).await?;
+        match answer.what {
+            Some(answer::What::Entry(entry)) => Ok(Some((entry, answer.stamp))),
+            Some(answer::What::Absence(_)) => Ok(None),
+            other => Err(absent_or_fault(self.source.subject(), other)),
+        }
+    }
+
+    /// Fails early if the source cannot be removed, because someone else has locked it or it
+    /// contains a workspace.
+    pub(super) async fn check_removable(&self, running: &ClaimedJob) -> Result<(), Failure> {
+        let Some(removal) = &self.removal else { return Ok(()) };
+        let still = HoldsStill {
+            path: Some(removal.subject().entry()),
+            removable: true,
+            ..HoldsStill::default()
+        };
+        let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(still)) }];
+        step(running, removal, tree_command::What::Batch(TreeBatch { steps })).await.map(|_done| ())
+    }
+
+    /// Returns true if the source and target are in different datasources.
+    pub(super) fn is_across(&self) -> bool {
+        self.source.subject().datasource() != self.target.subject().datasource()
+    }
+
+    /// Checks the source precondition in the source's group, against exactly the state that will be
+    /// copied.
+    pub(super) async fn check_source(
+        &self,
+        running: &ClaimedJob,
+        source: &Entry,
+    ) -> Result<(), Failure> {
+        let Some(condition) = self.condition.clone() else { return Ok(()) };
+        if self.source.subject().instant() != 0 {
+            // The past is immutable, so a local check suffices.
+            let why = "the entry at that instant does not match the request's condition";
+            return if may_hold(&condition, source) {
+                Ok(())
+            } else {
+                Err(Failure::new(ErrorCode::PreconditionFailed, why))
+            };
+        }
+        let path = Some(self.source.subject().entry());
+        let as_seen =
+            Precondition { etags_any: vec![source.etag.clone()], ..Precondition::default() };
+        let steps = [condition, as_seen].map(|condition| {
+            let still = HoldsStill {
+                path: path.clone(),
+                condition: Some(condition),
+                ..HoldsStill::default()
+            };
+            BatchStep { what: Some(batch_step::What::HoldsStill(still)) }
+        });
+        let batch = tree_command::What::Batch(TreeBatch { steps: steps.to_vec() });
+        step(running, &self.source, batch).await.map(|_done| ())
+    }
+
+    /// Builds the command that moves the entry `expected` from `from` to the target. Any overwrite
+    /// happens in the same command.
+    pub(super) fn move_to_target(
+        &self,
+        running: &ClaimedJob,
+        from: EntryPath,
+        expected: EntryId,
+    ) -> MoveEntry {
+        let place = self.target.subject();
+        MoveEntry {
+            from: Some(from),
+            to: Some(place.entry()),
+            expected: id_bytes(expected.0),
+            overwrite: self.overwrite,
+            recycle_root: bin_root(place).filter(|_| self.overwrite),
+            recycle_note_json: note_of_place(place),
+            bin: id_bytes(derived_id(running.id(), running.position().item, "bin", b"")),
+            target_condition: self.target_condition.clone(),
+            ..MoveEntry::default()
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The last phase of a move between datasources: removes the source once its copy is linked.
+//!
+//! The source and the target belong to different groups, so both are briefly visible. There is
+//! never a moment when neither is.
+//!
+//! Invariant: the source is removed only if it is still the same entry at the same path and has not
+//! changed since it was copied. Otherwise the copy is hidden again.
+//!
+//! The source is first moved into a hidden folder that is unique to this item of this job, and
+//! deleted there. A retry can therefore distinguish its own removal from someone else's deletion.
+
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{
+    BatchStep, DeleteEntry, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, TreeBatch,
+    batch_step, tree_command,
+};
+
+use super::claimed_job::ClaimedJob;
+use super::endpoints::TransferEndpoints;
+use super::position::JobPosition;
+use super::record::derived_id;
+use super::transfer_job::step;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::id_bytes;
+
+/// The outcome of trying to remove a move's source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SourceRemoval {
+    /// The source was removed from its path.
+    Removed,
+    /// The source has changed since it was copied.
+    Changed,
+    /// Someone else moved or deleted the source.
+    Elsewhere,
+}
+
+/// Moves the source into a hidden folder, if it still matches the copy.
+///
+/// # Errors
+/// [`ErrorCode::Unknown`] if the source may have been removed, or may yet be. The copy must then be
+/// kept.
+pub(super) async fn remove_source(
+    running: &ClaimedJob,
+    endpoints: &mut TransferEndpoints,
+    position: &JobPosition,
+) -> Result<SourceRemoval, Failure> {
+    let Some(removal) = &endpoints.removal else { return Ok(SourceRemoval::Removed) };
+    let hidden = OpenHidden { entry: hidden(running, position) };
+    step(running, removal, tree_command::What::OpenHidden(hidden)).await?;
+    let entry = position.source_bytes();
+    let mut is_decided = true;
+    for _ in 0..=limits::JOB_TRIES {
+        let Some(removal) = &endpoints.removal else { return Ok(SourceRemoval::Removed) };
+        let place = removal.subject().entry();
+        let batch = removal_steps(place.clone(), running, position);
+        let refused = match step(running, removal, tree_command::What::Batch(batch)).await {
+            Ok(_done) => return Ok(SourceRemoval::Removed),
+            Err(failure) => failure,
+        };
+        // A retry resolves the outcome, because the log orders it after the first attempt.
+        if refused.code == ErrorCode::Unknown {
+            is_decided = false;
+            continue;
+        }
+        let by_id = EntryPath { base: entry.clone(), names: Vec::new() };
+        let there = endpoints.stat_source(running, by_id).await?;
+        if there.is_some_and(|(there, _)| there.parent == self::hidden(running, position)) {
+            return Ok(SourceRemoval::Removed);
+        }
+        let at_place = endpoints
+            .stat_source(running, place)
+            .await?
+            .is_some_and(|(there, _)| there.entry == entry);
+        return match refused.code {
+            ErrorCode::PreconditionFailed if at_place => Ok(SourceRemoval::Changed),
+            _ if !is_decided => Err(Failure::new(ErrorCode::Unknown, refused.detail)),
+            _ if !at_place => Ok(SourceRemoval::Elsewhere),
+            _ => Err(refused),
+        };
+    }
+    Err(Failure::new(
+        ErrorCode::Unknown,
+        "it was copied, but it is unknown whether the source was removed",
+    ))
+}
+
+fn removal_steps(place: EntryPath, running: &ClaimedJob, position: &JobPosition) -> TreeBatch {
+    let as_copied = Precondition {
+        etags_any: position.source_etag.clone().into_iter().collect(),
+        ..Precondition::default()
+    };
+    let still = HoldsStill {
+        path: Some(place.clone()),
+        condition: Some(as_copied),
+        removable: true,
+        ..HoldsStill::default()
+    };
+    let leaves = MoveEntry {
+        from: Some(place),
+        to: Some(left(running, position)),
+        expected: position.source_bytes(),
+        ..MoveEntry::default()
+    };
+    let steps = [batch_step::What::HoldsStill(still), batch_step::What::MoveEntry(leaves)];
+    TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).to_vec() }
+}
+
+/// Deletes the hidden source. If that fails, it remains orphaned and invisible.
+pub(super) async fn delete_hidden_source(
+    running: &ClaimedJob,
+    endpoints: &TransferEndpoints,
+    position: &JobPosition,
+) {
+    let Some(removal) = &endpoints.removal else { return };
+    let delete = DeleteEntry {
+        path: Some(left(running, position)),
+        permanently: true,
+        ..DeleteEntry::default()
+    };
+    match step(running, removal, tree_command::What::DeleteEntry(delete)).await {
+        Err(failure) if failure.code != ErrorCode::NotFound => {
+            tracing::warn!(
+                job = %running.id(),
+                %failure,
+                "could not delete the hidden source of a move"
+            );
+        }
+        Ok(_) | Err(_) => {}
+    }
+}
+
+fn left(running: &ClaimedJob, position: &JobPosition) -> EntryPath {
+    EntryPath { base: hidden(running, position), names: vec!["left".to_owned()] }
+}
+
+fn hidden(running: &ClaimedJob, position: &JobPosition) -> Bytes {
+    id_bytes(derived_id(running.id(), position.item, "left", b""))
+}

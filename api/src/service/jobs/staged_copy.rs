@@ -1,0 +1,357 @@
+//! Stages one item of a copy or move, entry by entry, in a hidden folder of the target datasource.
+//! One command then links it into place.
+//!
+//! The ids of staged entries are derived from the job and the source entry, so a retry produces the
+//! same entries and recognizes existing ones. For each file, only the version that was current at
+//! the source instant is copied, with its modification time.
+//!
+//! Invariant: a folder is copied as a snapshot of one instant: the one that the user named, or the
+//! one at which work on it started. The folder is addressed by id and its history is immutable, so
+//! despite any concurrent changes the copy is complete or the job fails.
+//!
+//! Invariant: copied bytes are linked only if their size and BLAKE3 hash match the source version.
+
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use skep_metadata::wire::meta::v1::{
+    CopyEntry, CreateFolder, Entry, EntryPath, OpenHidden, Precondition, UseVersion, WalkEntry,
+    tree_command,
+};
+use skep_placement::ids::EntryId;
+
+use super::carried_notes;
+use super::claimed_job::ClaimedJob;
+use super::endpoints::TransferEndpoints;
+use super::position::JobPosition;
+use super::record::derived_id;
+use super::transfer_job::step;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::id_bytes;
+use crate::service::tree::{entry_id, is_folder};
+
+mod catch_up;
+mod content;
+mod link;
+mod parts;
+
+/// The name of the item in the hidden folder.
+const ITEM: &str = "item";
+/// The maximum number of files whose bytes are copied concurrently.
+const FILES_AT_ONCE: usize = 4;
+
+/// Stages and links one item.
+pub(super) struct StagedCopy<'a> {
+    running: &'a ClaimedJob,
+    endpoints: &'a mut TransferEndpoints,
+    source: &'a Entry,
+    /// The path at which the source is read.
+    source_root: EntryPath,
+    /// The instant at which the source is read, or 0 for a single current file.
+    source_instant: u64,
+    /// True if contents can be shared instead of copied.
+    same_datasource: bool,
+    item: usize,
+    /// If set, the copy replaces the target, provided that this condition holds. Otherwise the
+    /// target must not exist.
+    replacing: Option<Precondition>,
+    /// The path relative to the restored folder, if this is one part of a restore.
+    part: Option<Vec<String>>,
+}
+
+impl<'a> StagedCopy<'a> {
+    pub(super) fn new(
+        running: &'a ClaimedJob,
+        endpoints: &'a mut TransferEndpoints,
+        source: &'a Entry,
+    ) -> Self {
+        let same_datasource =
+            endpoints.source.subject().datasource() == endpoints.target.subject().datasource();
+        let (place, position) = (endpoints.source.subject(), running.position());
+        let (source_root, source_instant) = match place.instant() {
+            0 => (
+                EntryPath { base: source.entry.clone(), names: Vec::new() },
+                if is_folder(source) { position.at } else { 0 },
+            ),
+            instant => (place.entry(), instant),
+        };
+        Self {
+            running,
+            endpoints,
+            source,
+            source_root,
+            source_instant,
+            same_datasource,
+            item: position.item,
+            replacing: None,
+            part: None,
+        }
+    }
+
+    /// Makes the copy replace the target, provided that `condition` holds.
+    pub(super) fn replacing(self, condition: Precondition) -> Self {
+        Self { replacing: Some(condition), ..self }
+    }
+
+    /// Returns the id of a staged item's root entry.
+    pub(super) fn root_entry(running: &ClaimedJob, item: usize) -> EntryId {
+        EntryId(derived_id(running.id(), item, "item", b""))
+    }
+
+    /// Stages the missing entries and links the item. A definite failure discards the staged
+    /// entries.
+    pub(super) async fn build(mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        let built = self.build_and_link(position).await;
+        if built.as_ref().is_err_and(|failure| failure.code != ErrorCode::Unknown) {
+            self.discard().await;
+        }
+        built
+    }
+
+    async fn build_and_link(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        let hidden = OpenHidden { entry: id_bytes(self.hidden()) };
+        step(self.running, &self.endpoints.target, tree_command::What::OpenHidden(hidden)).await?;
+        if is_folder(self.source) {
+            self.folder_with_members(position).await?;
+        } else {
+            self.file(&[], self.source).await?;
+            self.notes([(&[][..], self.source)]).await?;
+        }
+        self.renew().await?;
+        if self.endpoints.removal.is_some() {
+            self.catch_up(position).await?;
+        }
+        self.link(position).await
+    }
+
+    async fn folder_with_members(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        self.folder(&[], if self.is_past() { self.source.mtime } else { 0 }).await?;
+        self.notes([(&[][..], self.source)]).await?;
+        self.members(position).await
+    }
+
+    async fn members(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        loop {
+            let (entries, more) = self.members_after(&[], &mut position.after).await?;
+            position.built = position.built.saturating_add(entries);
+            position.work_done = self.running.work().done();
+            self.running.set_position(position.clone());
+            if !more {
+                return Ok(());
+            }
+            self.renew().await?;
+        }
+    }
+
+    /// Stages one page of the descendants of a source folder. Returns the number of entries and
+    /// whether more follow.
+    async fn members_after(
+        &mut self,
+        folder: &[String],
+        after: &mut Vec<String>,
+    ) -> Result<(u64, bool), Failure> {
+        let (service, context) = (self.running.service(), self.running.context());
+        let path = self.source_path(folder);
+        let mut page = service
+            .walk_page(
+                &mut self.endpoints.source,
+                path,
+                self.source_instant,
+                after.clone(),
+                &context,
+            )
+            .await?;
+        if let Some(last) = page.entries.last() {
+            after.clone_from(&last.names);
+        }
+        for walked in &mut page.entries {
+            walked.names.splice(0..0, folder.iter().cloned());
+        }
+        for folder in
+            page.entries.iter().filter(|walked| walked.entry.as_ref().is_some_and(is_folder))
+        {
+            let mtime = folder.entry.as_ref().map_or(0, |entry| entry.mtime);
+            self.folder(&folder.names, mtime).await?;
+            self.running.work().entry_done(0);
+        }
+        self.files(&page.entries).await?;
+        self.notes(
+            page.entries
+                .iter()
+                .filter_map(|walked| Some((walked.names.as_slice(), walked.entry.as_ref()?))),
+        )
+        .await?;
+        Ok((u64::try_from(page.entries.len()).unwrap_or(0), page.more && !page.entries.is_empty()))
+    }
+
+    async fn files(&self, entries: &[WalkEntry]) -> Result<(), Failure> {
+        let at_once = if self.same_datasource { limits::JOB_COMMANDS } else { FILES_AT_ONCE };
+        let files = entries.iter().filter_map(|walked| {
+            walked
+                .entry
+                .as_ref()
+                .filter(|entry| !is_folder(entry))
+                .map(|entry| (&walked.names, entry))
+        });
+        let mut begun: Vec<BoxFuture<'_, Result<(), Failure>>> = Vec::new();
+        for (names, entry) in files {
+            begun.push(Box::pin(self.file(names, entry)));
+        }
+        stream::iter(begun).buffer_unordered(at_once).try_collect::<()>().await
+    }
+
+    /// Copies the sources' notes to the staged entries. A single file that shares its content
+    /// already has its notes. Notes have no history, so a copy from the past gets none, except that
+    /// a restore keeps the current notes of the entries it replaces.
+    async fn notes<'e>(
+        &self,
+        entries: impl IntoIterator<Item = (&'e [String], &'e Entry)>,
+    ) -> Result<(), Failure> {
+        if self.is_past() && self.replacing.is_none() {
+            return Ok(());
+        }
+        let wanted =
+            entries.into_iter().filter(|_| self.source_instant != 0 || !self.same_datasource);
+        let wanted =
+            wanted.map(|(names, entry)| (entry_id(entry), self.built_path(names))).collect();
+        carried_notes::carry(self.running, self.endpoints, wanted).await
+    }
+
+    async fn folder(&self, names: &[String], mtime: u64) -> Result<(), Failure> {
+        let command = CreateFolder {
+            path: Some(self.built_path(names)),
+            entry: id_bytes(self.folder_id(names)),
+            existing_ok: true,
+            mtime,
+            ..CreateFolder::default()
+        };
+        step(self.running, &self.endpoints.target, tree_command::What::CreateFolder(command))
+            .await
+            .map(|_done| ())
+    }
+
+    /// Stages one file, unless an earlier attempt already did.
+    async fn file(&self, names: &[String], entry: &Entry) -> Result<(), Failure> {
+        let built = if self.same_datasource {
+            self.share(names, entry).await
+        } else {
+            self.copy_bytes(names, entry).await
+        };
+        match built {
+            Err(failure) if failure.code == ErrorCode::AlreadyExists => {}
+            other => other?,
+        }
+        // Copied bytes were already counted as they were streamed.
+        self.running.work().entry_done(if self.same_datasource { entry.size } else { 0 });
+        Ok(())
+    }
+
+    async fn share(&self, names: &[String], entry: &Entry) -> Result<(), Failure> {
+        if self.source_instant != 0 {
+            return self.share_version(names, entry).await;
+        }
+        let command = CopyEntry {
+            from: Some(self.source_path(names)),
+            to: Some(self.built_path(names)),
+            seed: id_bytes(self.derived("share", &entry.entry)),
+            ..CopyEntry::default()
+        };
+        step(self.running, &self.endpoints.target, tree_command::What::CopyEntry(command))
+            .await
+            .map(|_done| ())
+    }
+
+    /// Creates a file that shares the version which was current at the source instant.
+    async fn share_version(&self, names: &[String], entry: &Entry) -> Result<(), Failure> {
+        let about = names.join("/");
+        let command = UseVersion {
+            path: Some(self.built_path(names)),
+            entry: id_bytes(self.file_id(names)),
+            version: id_bytes(self.derived("version", about.as_bytes())),
+            of_entry: entry.entry.clone(),
+            of_version: entry.version.clone(),
+            condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
+            keep_mtime: true,
+            mtime: entry.mtime,
+            ..UseVersion::default()
+        };
+        match step(self.running, &self.endpoints.target, tree_command::What::UseVersion(command))
+            .await
+        {
+            Err(failure) if failure.code == ErrorCode::PreconditionFailed => Ok(()),
+            Err(failure) if failure.code == ErrorCode::VersionNotFound => {
+                Err(self.running.service().pruned(self.endpoints.source.subject()))
+            }
+            other => other.map(|_done| ()),
+        }
+    }
+
+    /// Renews the source and target proofs. Called between pages.
+    async fn renew(&mut self) -> Result<(), Failure> {
+        let service = self.running.service();
+        let deadline = self.running.context().deadline();
+        self.endpoints
+            .source
+            .renew_in_place(service.metadata(), service.now_micros(), deadline)
+            .await?;
+        self.endpoints
+            .target
+            .renew_in_place(service.metadata(), service.now_micros(), deadline)
+            .await
+    }
+
+    /// Returns true if the user asked for a past instant.
+    fn is_past(&self) -> bool {
+        self.endpoints.source.subject().instant() != 0
+    }
+
+    fn folder_id(&self, names: &[String]) -> [u8; 16] {
+        if names.is_empty() {
+            self.root().0
+        } else {
+            self.derived("folder", names.join("/").as_bytes())
+        }
+    }
+
+    fn file_id(&self, names: &[String]) -> [u8; 16] {
+        if names.is_empty() {
+            self.root().0
+        } else {
+            self.derived("file", names.join("/").as_bytes())
+        }
+    }
+
+    /// Returns the id of the staged root entry.
+    fn root(&self) -> EntryId {
+        match &self.part {
+            Some(names) => Self::part_entry(self.running, names),
+            None => Self::root_entry(self.running, self.item),
+        }
+    }
+
+    fn hidden(&self) -> [u8; 16] {
+        derived_id(self.running.id(), self.item, "hidden", b"")
+    }
+
+    /// Derives an id from a name and the source instant.
+    fn derived(&self, purpose: &str, about: &[u8]) -> [u8; 16] {
+        let part = self.part.as_ref().map(|part| part.join("/")).unwrap_or_default();
+        // NUL is a safe separator, because names cannot contain it.
+        let about =
+            [part.as_bytes(), b"\0", about, b"\0", &self.source_instant.to_be_bytes()].concat();
+        derived_id(self.running.id(), self.item, purpose, &about)
+    }
+
+    fn built_path(&self, names: &[String]) -> EntryPath {
+        let mut all = vec![ITEM.to_owned()];
+        all.extend(self.part.as_ref().map(|_| self.root().to_string()));
+        all.extend_from_slice(names);
+        EntryPath { base: id_bytes(self.hidden()), names: all }
+    }
+
+    fn source_path(&self, names: &[String]) -> EntryPath {
+        let mut path = self.source_root.clone();
+        path.names.extend_from_slice(names);
+        path
+    }
+}

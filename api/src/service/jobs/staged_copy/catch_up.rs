@@ -1,0 +1,191 @@
+//! Updates a staged folder with the changes made to its source since the snapshot.
+//!
+//! It compares two immutable instants of the source and derives new ids from the later one. Every
+//! step is therefore safe to repeat after a crash, on any node.
+
+use skep_metadata::wire::meta::v1::{
+    CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, EntryPath,
+    Query, SetTimes, StatQuery, answer, query, tree_command,
+};
+use skep_placement::ids::EntryId;
+
+use super::StagedCopy;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::jobs::position::JobPosition;
+use crate::service::jobs::transfer_job::step;
+use crate::service::tree::{absent_or_fault, entry_id};
+
+/// The maximum number of catch-up rounds before the copy is linked.
+const ROUNDS: usize = 4;
+
+impl StagedCopy<'_> {
+    /// Applies the source's recent changes to the staged folder. The copy may still be behind
+    /// afterwards; removing the source performs the final check.
+    pub(super) async fn catch_up(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        for _ in 0..ROUNDS {
+            if position.until == 0 {
+                let by_id = EntryPath { base: position.source_bytes(), names: Vec::new() };
+                let Some((source, stamp)) = self.endpoints.stat_source(self.running, by_id).await?
+                else {
+                    return Err(Failure::new(
+                        ErrorCode::Conflict,
+                        "somebody else deleted it during the move",
+                    ));
+                };
+                if position.at == 0 || position.source_etag.as_ref() == Some(&source.etag) {
+                    return Ok(());
+                }
+                (position.until, position.source_etag) = (stamp, Some(source.etag));
+                self.running.set_position(position.clone());
+                self.running.save().await?;
+            }
+            let page = self.changed(position).await?;
+            self.source_instant = position.until;
+            for difference in &page.differences {
+                self.follow(difference).await?;
+            }
+            self.recopy_notes().await?;
+            (position.at, position.until) = (position.until, 0);
+            self.running.set_position(position.clone());
+            self.renew().await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the source's differences between `position.at` and `position.until`.
+    async fn changed(&mut self, position: &JobPosition) -> Result<DiffPage, Failure> {
+        let limit = u32::try_from(limits::BATCH_STEPS).unwrap_or(u32::MAX);
+        let (path, at, until) = (Some(self.source_root.clone()), position.at, position.until);
+        let question = DiffQuery { path, at, until, limit, ..DiffQuery::default() };
+        let context = self.running.context();
+        let page = match self
+            .running
+            .service()
+            .query(&mut self.endpoints.source, query::What::Diff(question), &context)
+            .await?
+            .what
+        {
+            Some(answer::What::Diff(page)) => page,
+            other => return Err(absent_or_fault(self.endpoints.source.subject(), other)),
+        };
+        if page.total > u64::try_from(page.differences.len()).unwrap_or(u64::MAX) {
+            let why = format!(
+                "{} of its entries were changed during the move; it was left where it is, try \
+                 again",
+                page.total
+            );
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        Ok(page)
+    }
+
+    /// Copies all notes again, because changes to notes do not appear in a tree diff.
+    async fn recopy_notes(&mut self) -> Result<(), Failure> {
+        let mut after = Vec::new();
+        loop {
+            let (service, context) = (self.running.service(), self.running.context());
+            let page = service
+                .walk_page(
+                    &mut self.endpoints.source,
+                    self.source_root.clone(),
+                    self.source_instant,
+                    after,
+                    &context,
+                )
+                .await?;
+            self.notes(
+                page.entries
+                    .iter()
+                    .filter_map(|walked| Some((walked.names.as_slice(), walked.entry.as_ref()?))),
+            )
+            .await?;
+            match page.entries.into_iter().next_back() {
+                Some(last) if page.more => after = last.names,
+                Some(_) | None => return Ok(()),
+            }
+            self.renew().await?;
+        }
+    }
+
+    /// Applies one difference to the staged copy. Parents must be applied before their members.
+    async fn follow(&mut self, difference: &Difference) -> Result<(), Failure> {
+        let names = difference.names.as_slice();
+        let is = difference.is.as_ref().map(shown);
+        let is_folder = |record: &CurrentRecord| record.kind == i32::from(EntryKind::Folder);
+        let stays = difference.was.as_ref().is_some_and(is_folder)
+            && difference.is.as_ref().is_some_and(is_folder);
+        if let Some(is) = is.as_ref().filter(|_| stays) {
+            let times = SetTimes { path: Some(self.built_path(names)), mtime: is.mtime };
+            return step(self.running, &self.endpoints.target, tree_command::What::SetTimes(times))
+                .await
+                .map(|_done| ());
+        }
+        let wanted = is.as_ref().map(|is| {
+            if is.kind() == EntryKind::Folder { self.folder_id(names) } else { self.file_id(names) }
+        });
+        match self.built_entry(names).await? {
+            Some(there) if wanted == Some(there.0) => {}
+            Some(_older) => {
+                let delete = DeleteEntry {
+                    path: Some(self.built_path(names)),
+                    permanently: true,
+                    ..DeleteEntry::default()
+                };
+                step(self.running, &self.endpoints.target, tree_command::What::DeleteEntry(delete))
+                    .await?;
+            }
+            None => {}
+        }
+        match is {
+            Some(is) if is.kind() == EntryKind::Folder => {
+                self.folder(names, is.mtime).await?;
+                self.notes([(names, &is)]).await?;
+                let mut after = Vec::new();
+                while self.members_after(names, &mut after).await?.1 {
+                    self.renew().await?;
+                }
+                Ok(())
+            }
+            Some(is) => {
+                self.file(names, &is).await?;
+                self.notes([(names, &is)]).await
+            }
+            None => Ok(()),
+        }
+    }
+
+    async fn built_entry(&self, names: &[String]) -> Result<Option<EntryId>, Failure> {
+        let question = Query {
+            what: Some(query::What::Stat(StatQuery {
+                path: Some(self.built_path(names)),
+                ..StatQuery::default()
+            })),
+        };
+        let group = self.endpoints.target.subject().group();
+        match self
+            .running
+            .service()
+            .metadata()
+            .query(group, question, self.running.context().deadline())
+            .await?
+            .what
+        {
+            Some(answer::What::Entry(entry)) => Ok(Some(entry_id(&entry))),
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Converts a record into an entry with the fields that copying needs.
+fn shown(record: &CurrentRecord) -> Entry {
+    Entry {
+        entry: record.entry.clone(),
+        kind: record.kind,
+        size: record.size,
+        version: record.version.clone(),
+        mtime: record.mtime,
+        md5: record.md5.clone(),
+        ..Entry::default()
+    }
+}

@@ -1,0 +1,169 @@
+//! Links a staged copy at its target. One command reveals the whole copy and removes the entry that
+//! it replaces.
+
+use skep_metadata::wire::meta::v1::{
+    BatchStep, DeleteEntry, EntryPath, HoldsStill, MoveEntry, Precondition, Query, StatQuery,
+    TreeBatch, answer, batch_step, query, tree_command,
+};
+use skep_placement::ids::EntryId;
+
+use super::StagedCopy;
+use crate::auth::rights::{Authorized, WriteTree};
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::id_bytes;
+use crate::service::jobs::claimed_job::ClaimedJob;
+use crate::service::jobs::position::JobPosition;
+use crate::service::jobs::record::derived_id;
+use crate::service::jobs::transfer_job::{step, step_as};
+use crate::service::place::Place;
+use crate::service::tree::entry_id;
+
+impl StagedCopy<'_> {
+    pub(super) async fn link(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        let (root, etag) = self.built_root().await?;
+        if self.endpoints.removal.is_some() {
+            // Save the ETag first. The copy may be hidden again only if no one has changed it
+            // since.
+            position.copy_etag = Some(etag);
+            self.running.set_position(position.clone());
+            self.running.save().await?;
+        }
+        let moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
+        let what = match &self.replacing {
+            None => tree_command::What::MoveEntry(moved),
+            Some(condition) => tree_command::What::Batch(self.replacement(condition, moved)),
+        };
+        let linked =
+            step_as(self.running, &self.endpoints.target, what, &self.running.commit_context())
+                .await;
+        if let Err(failure) = linked {
+            let context = self.running.context();
+            let there = self
+                .running
+                .service()
+                .stat_if_exists(&mut self.endpoints.target, Default::default(), &context)
+                .await?;
+            there.filter(|there| entry_id(there) == root).ok_or(failure)?;
+        }
+        position.linked = true;
+        self.running.set_position(position.clone());
+        Ok(())
+    }
+
+    /// Returns true if the job's current item has been staged and linked.
+    pub(in crate::service::jobs) async fn is_linked(
+        running: &ClaimedJob,
+        target: &Authorized<WriteTree, Place>,
+    ) -> Result<bool, Failure> {
+        let item = running.position().item;
+        let path =
+            EntryPath { base: id_bytes(Self::root_entry(running, item).0), names: Vec::new() };
+        let question = Query {
+            what: Some(query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() })),
+        };
+        let answer = running
+            .service()
+            .metadata()
+            .query(target.subject().group(), question, running.context().deadline())
+            .await?;
+        let hidden = derived_id(running.id(), item, "hidden", b"");
+        let Some(answer::What::Entry(entry)) = answer.what else { return Ok(false) };
+        Ok(entry.parent.as_ref() != hidden.as_slice())
+    }
+
+    /// Moves the linked copy back into the hidden folder, unless someone has changed it.
+    pub(in crate::service::jobs) async fn unlink(
+        &mut self,
+        position: &mut JobPosition,
+    ) -> Result<(), Failure> {
+        let root = Self::root_entry(self.running, self.item);
+        let condition = Precondition {
+            etags_any: position.copy_etag.clone().into_iter().collect(),
+            ..Precondition::default()
+        };
+        let back = MoveEntry {
+            from: Some(EntryPath { base: id_bytes(root.0), names: Vec::new() }),
+            to: Some(self.built_path(&[])),
+            condition: Some(condition),
+            ..MoveEntry::default()
+        };
+        if let Err(failure) =
+            step(self.running, &self.endpoints.target, tree_command::What::MoveEntry(back)).await
+            && Self::is_linked(self.running, &self.endpoints.target).await?
+        {
+            let why = format!(
+                "the source was changed during the move and is still there; so is its copy, \
+                 which was also changed or could not be removed ({})",
+                failure.detail
+            );
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        // The original target is now in the recycle bin, so its precondition no longer applies.
+        self.endpoints.target_condition = None;
+        position.linked = false;
+        self.running.set_position(position.clone());
+        Ok(())
+    }
+
+    /// Builds the batch that replaces the target with the staged copy if `condition` still holds.
+    fn replacement(&self, condition: &Precondition, moved: MoveEntry) -> TreeBatch {
+        let path = Some(self.endpoints.target.subject().entry());
+        let mut steps = vec![batch_step::What::HoldsStill(HoldsStill {
+            path: path.clone(),
+            condition: Some(condition.clone()),
+            ..HoldsStill::default()
+        })];
+        if !condition.must_not_exist {
+            steps.push(batch_step::What::DeleteEntry(DeleteEntry {
+                path,
+                permanently: true,
+                ..DeleteEntry::default()
+            }));
+        }
+        steps.push(batch_step::What::MoveEntry(moved));
+        TreeBatch { steps: steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect() }
+    }
+
+    /// Deletes the staged copy. If that fails, it remains orphaned and invisible.
+    pub(in crate::service::jobs) async fn discard(&self) {
+        let command = DeleteEntry {
+            path: Some(self.built_path(&[])),
+            permanently: true,
+            ..DeleteEntry::default()
+        };
+        match step(self.running, &self.endpoints.target, tree_command::What::DeleteEntry(command))
+            .await
+        {
+            Err(failure) if failure.code != ErrorCode::NotFound => {
+                tracing::warn!(
+                    job = %self.running.id(),
+                    %failure,
+                    "could not delete a job's unused staged copy"
+                );
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+
+    /// Returns the staged root's id and ETag. The id must be queried, because the state machine
+    /// chooses it for a shared file.
+    async fn built_root(&self) -> Result<(EntryId, String), Failure> {
+        let question = Query {
+            what: Some(query::What::Stat(StatQuery {
+                path: Some(self.built_path(&[])),
+                ..StatQuery::default()
+            })),
+        };
+        let group = self.endpoints.target.subject().group();
+        let answer = self
+            .running
+            .service()
+            .metadata()
+            .query(group, question, self.running.context().deadline())
+            .await?;
+        match answer.what {
+            Some(answer::What::Entry(entry)) => Ok((entry_id(&entry), entry.etag)),
+            _ => Ok((Self::root_entry(self.running, self.item), String::new())),
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Stages several folders (parts) in one hidden folder, so that one command can link them all.
+//!
+//! A part's ids are derived from its path below the restored folder. A retry therefore produces the
+//! same entries, even after a new comparison.
+
+use skep_metadata::wire::meta::v1::{
+    CreateFolder, DeleteEntry, EntryPath, OpenHidden, Precondition, tree_command,
+};
+use skep_placement::ids::EntryId;
+
+use super::{ITEM, StagedCopy};
+use crate::auth::rights::{Authorized, WriteTree};
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::id_bytes;
+use crate::service::jobs::claimed_job::ClaimedJob;
+use crate::service::jobs::position::JobPosition;
+use crate::service::jobs::record::derived_id;
+use crate::service::jobs::transfer_job::step;
+use crate::service::place::Place;
+
+impl StagedCopy<'_> {
+    /// Makes this copy the part at the relative path `names`.
+    pub(in crate::service::jobs) fn part(self, names: Vec<String>) -> Self {
+        // A part replaces existing entries, so it inherits their notes.
+        Self { item: 0, part: Some(names), replacing: Some(Precondition::default()), ..self }
+    }
+
+    /// Returns the id of a part's root folder.
+    pub(in crate::service::jobs) fn part_entry(running: &ClaimedJob, names: &[String]) -> EntryId {
+        EntryId(derived_id(running.id(), 0, "part", names.join("/").as_bytes()))
+    }
+
+    /// Stages a part's missing entries without linking it.
+    pub(in crate::service::jobs) async fn build_part(
+        mut self,
+        position: &mut JobPosition,
+    ) -> Result<(), Failure> {
+        let hidden = OpenHidden { entry: id_bytes(self.hidden()) };
+        step(self.running, &self.endpoints.target, tree_command::What::OpenHidden(hidden)).await?;
+        let beside = CreateFolder {
+            path: Some(all_parts(self.running)),
+            entry: id_bytes(derived_id(self.running.id(), 0, "parts", b"")),
+            existing_ok: true,
+            ..CreateFolder::default()
+        };
+        step(self.running, &self.endpoints.target, tree_command::What::CreateFolder(beside))
+            .await?;
+        self.folder_with_members(position).await
+    }
+
+    /// Deletes all parts that were not linked. If that fails, they remain orphaned and invisible.
+    pub(in crate::service::jobs) async fn discard_parts(
+        running: &ClaimedJob,
+        target: &Authorized<WriteTree, Place>,
+    ) {
+        let command = DeleteEntry {
+            path: Some(all_parts(running)),
+            permanently: true,
+            ..DeleteEntry::default()
+        };
+        match step(running, target, tree_command::What::DeleteEntry(command)).await {
+            Err(failure) if failure.code != ErrorCode::NotFound => {
+                tracing::warn!(
+                    job = %running.id(),
+                    %failure,
+                    "could not delete a job's unused staged copy"
+                );
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+}
+
+/// Returns the folder that contains the staged parts.
+fn all_parts(running: &ClaimedJob) -> EntryPath {
+    EntryPath {
+        base: id_bytes(derived_id(running.id(), 0, "hidden", b"")),
+        names: vec![ITEM.to_owned()],
+    }
+}

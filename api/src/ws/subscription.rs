@@ -1,0 +1,148 @@
+//! A socket's subscription to all workspaces that its user may read.
+//!
+//! Each workspace is followed by a separate task, and all tasks feed one event queue.
+
+use std::collections::BTreeMap;
+
+use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_placement::ids::RecordId;
+use tokio::sync::mpsc;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::Instant;
+
+use crate::app::Caller;
+use crate::auth::rights::{ReadAccount, ReadTree};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::rest::changes::{IdPlacement, message};
+use crate::service::feed::{FeedPoll, Follower};
+use crate::service::user_path::UserPath;
+
+/// A message from a workspace task to the socket.
+pub(super) enum SubscriptionEvent {
+    /// An event, serialized as JSON.
+    Event(String),
+    /// The user's credentials are no longer valid.
+    Ended(Failure),
+}
+
+/// The workspaces that one socket follows. Dropping it aborts their tasks.
+pub(super) struct Subscription {
+    caller: Caller,
+    tasks: JoinSet<()>,
+    followed: BTreeMap<RecordId, AbortHandle>,
+    events: mpsc::Receiver<SubscriptionEvent>,
+    to_events: mpsc::Sender<SubscriptionEvent>,
+    refreshed_at: Instant,
+}
+
+impl Subscription {
+    /// Subscribes to all future changes.
+    pub(super) async fn start(caller: Caller) -> Result<Self, Failure> {
+        let (to_events, events) = mpsc::channel(limits::SOCKET_EVENTS);
+        let (tasks, followed) = (JoinSet::new(), BTreeMap::new());
+        let mut subscription =
+            Self { caller, tasks, followed, events, to_events, refreshed_at: Instant::now() };
+        subscription.follow_all().await?;
+        Ok(subscription)
+    }
+
+    /// Waits for the next message.
+    ///
+    /// # Cancel safety
+    /// No message is lost if the future is dropped.
+    pub(super) async fn next_event(&mut self) -> SubscriptionEvent {
+        // The channel never closes, because `self` holds a sender.
+        self.events.recv().await.unwrap_or_else(|| {
+            SubscriptionEvent::Ended(Failure::new(
+                ErrorCode::Internal,
+                "the event queue was closed",
+            ))
+        })
+    }
+
+    /// Refreshes the set of workspaces that the user may read, if a refresh is due.
+    pub(super) async fn refresh(&mut self) -> Result<(), Failure> {
+        while self.tasks.try_join_next().is_some() {}
+        if self.refreshed_at.elapsed() < limits::STREAM_RIGHTS_CHECK {
+            return Ok(());
+        }
+        match self.caller.refreshed(&self.caller.context().continued()).await {
+            Ok(caller) => self.caller = caller,
+            // Skipping the refresh is safe: each follower rechecks its own rights, and delivers
+            // nothing while it cannot.
+            Err(failure) if failure.code == ErrorCode::Unavailable => return Ok(()),
+            Err(failure) => return Err(failure),
+        }
+        self.refreshed_at = Instant::now();
+        self.follow_all().await
+    }
+
+    async fn follow_all(&mut self) -> Result<(), Failure> {
+        let seen = self
+            .caller
+            .service()
+            .workspaces_of(self.caller.own::<ReadAccount>()?, self.caller.view())?;
+        self.followed.retain(|_, task| !task.is_finished());
+        for workspace in seen.into_iter().take(limits::SOCKET_WORKSPACES) {
+            let id = RecordId::try_from(workspace.record.id.as_ref()).unwrap_or_default();
+            if !self.followed.contains_key(&id) {
+                self.follow(id, &workspace.record).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn follow(&mut self, id: RecordId, workspace: &WorkspaceRecord) -> Result<(), Failure> {
+        let path: UserPath = workspace.slug.parse()?;
+        let started = match self.caller.at::<ReadTree>(&path) {
+            Ok(proof) => self.caller.service().follow(proof, None, self.caller.context()).await,
+            Err(failure) => Err(failure),
+        };
+        match started {
+            Ok(follower) => {
+                self.followed.insert(
+                    id,
+                    self.tasks.spawn(forward_changes(follower, self.to_events.clone())),
+                );
+                Ok(())
+            }
+            // Retry this workspace at the next refresh, and follow the others in the meantime.
+            Err(failure) => {
+                tracing::debug!(workspace = %workspace.slug, %failure, "cannot follow a workspace");
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Forwards a workspace's changes until the user loses access or the receiver is dropped.
+async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEvent>) {
+    loop {
+        match follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_HEARTBEAT).await {
+            Ok(FeedPoll::Changes { changes, .. }) => {
+                for change in &changes {
+                    let message = message(follower.place(), change, IdPlacement::Each);
+                    let text =
+                        serde_json::to_string(&message).expect("the message is serializable");
+                    if to.send(SubscriptionEvent::Event(text)).await.is_err() {
+                        return;
+                    }
+                }
+            }
+            // Events have no positions, so the client sees missed changes in its next listing.
+            Ok(FeedPoll::ResyncRequired) => {}
+            Err(failure) if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy) => {
+                tokio::time::sleep(limits::FEED_POLL_INTERVAL).await;
+            }
+            Err(failure) if failure.code == ErrorCode::Unauthorized => {
+                let _nobody_listens = to.send(SubscriptionEvent::Ended(failure)).await;
+                return;
+            }
+            Err(failure) => {
+                tracing::debug!(%failure, "stopped following a workspace");
+                return;
+            }
+        }
+    }
+}

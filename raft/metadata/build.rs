@@ -1,0 +1,18 @@
+//! Compiles the protocol buffers without `protoc`.
+
+use std::error::Error;
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let files = [
+        "proto/skep/meta/v1/values.proto",
+        "proto/skep/meta/v1/records.proto",
+        "proto/skep/meta/v1/system.proto",
+        "proto/skep/meta/v1/command.proto",
+        "proto/skep/meta/v1/query.proto",
+        "proto/skep/meta/v1/outcome.proto",
+    ];
+    println!("cargo::rerun-if-changed=proto");
+    let descriptors = protox::compile(files, ["proto"])?;
+    prost_build::Config::new().bytes(["."]).btree_map(["."]).compile_fds(descriptors)?;
+    Ok(())
+}

@@ -1,0 +1,80 @@
+//! The entry point of the state machine, which applies a committed log entry to a group's state.
+//!
+//! Applying is deterministic. It reads no clock, uses no randomness and does no I/O except through
+//! the given [`ReadState`], so all replicas compute the same changes from the same entries.
+//!
+//! Invariants:
+//! - Each log entry is applied once.
+//! - A proposal takes effect at most once, and atomically.
+//! - Stamps strictly increase.
+//!
+//! A rejection is an ordinary outcome. An error means that the local store has failed or is
+//! corrupt. The node must then stop, because skipping the entry would make the replicas diverge.
+#![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
+#![cfg_attr(not(test), deny(clippy::indexing_slicing))]
+
+mod audit;
+mod session;
+
+use crate::keys::{AppliedIndexKey, FormatKey, StampKey};
+use crate::state::transaction::Transaction;
+use crate::state::{ApplyPosition, GroupKind, read};
+use crate::store::{Changes, ReadState, StateError};
+use crate::wire::meta::v1::{Batch, Outcomes};
+
+/// The format version of the keys and records. A new version must come with a migration from this
+/// one.
+const FORMAT: u64 = 2;
+
+/// Applies the batch in one log entry. Each proposal gets its own stamp and succeeds or fails
+/// independently. Returns the changes to commit, and one outcome per proposal.
+///
+/// # Errors
+/// After an [`ApplyError`] the node must stop. Bad client input causes a rejection, never an error.
+pub fn apply_batch(
+    state: &dyn ReadState,
+    kind: GroupKind,
+    position: ApplyPosition,
+    batch: &Batch,
+) -> Result<(Changes, Outcomes), ApplyError> {
+    let applied = read::get(state, &AppliedIndexKey {})?.unwrap_or(0);
+    if position.index <= applied {
+        return Err(ApplyError::AlreadyApplied { index: position.index, applied });
+    }
+    let mut transaction = Transaction::begin(state, kind, position)?;
+    match read::get(state, &FormatKey {})? {
+        None => transaction.put(&FormatKey {}, &FORMAT),
+        Some(FORMAT) => {}
+        Some(other) => {
+            return Err(StateError::corrupt(format!(
+                "it has format {other}, but this release supports format {FORMAT}"
+            ))
+            .into());
+        }
+    }
+    let mut outcomes = Vec::with_capacity(batch.proposals.len());
+    for proposal in &batch.proposals {
+        transaction.advance(batch);
+        outcomes.push(session::apply(&mut transaction, proposal)?);
+    }
+    transaction.keep();
+    transaction.put(&StampKey {}, &transaction.stamp());
+    transaction.put(&AppliedIndexKey {}, &position.index);
+    Ok((transaction.into_changes(), Outcomes { outcomes }))
+}
+
+/// A failure to apply a log entry. It stops the node.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ApplyError {
+    /// The store failed or is corrupt.
+    #[error(transparent)]
+    State(#[from] StateError),
+    /// The log and the state disagree about what was applied.
+    #[error("cannot apply log entry {index}: entries up to {applied} are already applied")]
+    AlreadyApplied {
+        /// The index of the log entry.
+        index: u64,
+        /// The last index applied.
+        applied: u64,
+    },
+}

@@ -1,0 +1,154 @@
+//! Writes an audit record for each client command that succeeds or is rejected.
+//!
+//! Invariants: a change and its audit record are committed together. A rejected command leaves only
+//! its audit record. Idempotent replays and internal maintenance are not recorded.
+
+use bytes::Bytes;
+use skep_placement::ids::EntryId;
+
+use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
+use crate::state::audit::{put, shortened};
+use crate::state::path::{self, Lookup};
+use crate::state::transaction::Transaction;
+use crate::state::{GroupKind, limits};
+use crate::store::StateError;
+use crate::wire::meta::v1::outcome::What as Outcome;
+use crate::wire::meta::v1::{
+    AuditRecord, Command, Done, EntryPath, Rejection, RejectionCode, TreeBatch, TreeCommand,
+    command, tree_command,
+};
+
+/// Writes the audit record of a completed command. A successful batch gets one record per change.
+pub(super) fn record_outcome(
+    transaction: &mut Transaction<'_>,
+    command: &Command,
+    outcome: &Outcome,
+) -> Result<(), StateError> {
+    if transaction.actor().login.is_empty() && transaction.client_address().is_empty() {
+        return Ok(());
+    }
+    match outcome {
+        Outcome::Done(done) if done.replayed => {}
+        Outcome::Done(done) => record_success(transaction, command, done)?,
+        Outcome::Rejection(rejection) => record_rejection(transaction, command, rejection)?,
+        Outcome::SessionOpened(_)
+        | Outcome::SessionExpired(_)
+        | Outcome::Busy(_)
+        | Outcome::GivenUp(_) => {}
+    }
+    Ok(())
+}
+
+fn record_success(
+    transaction: &mut Transaction<'_>,
+    command: &Command,
+    done: &Done,
+) -> Result<(), StateError> {
+    let entry =
+        |done: &Done| done.entry.as_ref().map(|entry| entry.entry.clone()).unwrap_or_default();
+    if let Some(batch) = batch(command) {
+        for (step, done) in batch.steps.iter().zip(&done.steps) {
+            if let Some(about) = about_step(step) {
+                write_record(transaction, about, entry(done), None)?;
+            }
+        }
+    } else if let Some(about) = about(command) {
+        write_record(transaction, about, entry(done), None)?;
+    }
+    Ok(())
+}
+
+/// Records a rejection, with the id of the affected entry if it exists. For a batch, records the
+/// step that failed.
+fn record_rejection(
+    transaction: &mut Transaction<'_>,
+    command: &Command,
+    rejection: &Rejection,
+) -> Result<(), StateError> {
+    if transaction.kind() == GroupKind::System
+        && matches!(rejection.code(), RejectionCode::Stale | RejectionCode::RightsStale)
+    {
+        // The gateway reads the state again and retries, and the retry is audited instead.
+        return Ok(());
+    }
+    let step = usize::try_from(rejection.value)
+        .ok()
+        .and_then(|number| batch(command)?.steps.get(number.checked_sub(1)?));
+    let about = step
+        .and_then(about_refused_step)
+        .or_else(|| about(command))
+        .or_else(|| about_upload(command));
+    let Some(about) = about else { return Ok(()) };
+    let entry = entry_id_at(transaction, about.path)?;
+    write_record(transaction, about, entry, Some(rejection))
+}
+
+fn batch(command: &Command) -> Option<&TreeBatch> {
+    match &command.what {
+        Some(command::What::Tree(TreeCommand { what: Some(tree_command::What::Batch(batch)) })) => {
+            Some(batch)
+        }
+        Some(_) | None => None,
+    }
+}
+
+/// Returns the id of the entry at a path, or an empty id if there is none.
+fn entry_id_at(
+    transaction: &Transaction<'_>,
+    path: Option<&EntryPath>,
+) -> Result<Bytes, StateError> {
+    let Some(path) = path.filter(|path| path.names.len() <= limits::PATH_NAMES_MAX) else {
+        return Ok(Bytes::new());
+    };
+    let Ok(base) = EntryId::try_from(path.base.as_ref()) else { return Ok(Bytes::new()) };
+    Ok(match path::look_up(transaction.state(), base, &path.names)? {
+        Lookup::Found(located) => Bytes::copy_from_slice(&located.entry.0),
+        Lookup::Missing { .. } | Lookup::NoBase | Lookup::NotAFolder { .. } => Bytes::new(),
+    })
+}
+
+/// Replaces the id of the path's base in `subject` with the base's readable path.
+fn readable(
+    transaction: &Transaction<'_>,
+    subject: String,
+    path: Option<&EntryPath>,
+) -> Result<String, StateError> {
+    let base = path
+        .and_then(|path| EntryId::try_from(path.base.as_ref()).ok())
+        .filter(|base| *base != EntryId::ROOT);
+    let Some(base) = base else { return Ok(subject) };
+    let names = path::names_of(transaction.state(), base)?;
+    Ok(if names.is_empty() { subject } else { subject.replace(&hex(&base.0), &names.join("/")) })
+}
+
+fn write_record(
+    transaction: &mut Transaction<'_>,
+    about: AuditDescription<'_>,
+    entry: Bytes,
+    rejection: Option<&Rejection>,
+) -> Result<(), StateError> {
+    let (outcome, detail) = match rejection {
+        Some(rejection) => (code_name(rejection.code()), rejection.detail.as_str()),
+        None => ("done", ""),
+    };
+    let subject = readable(transaction, about.subject, about.path)?;
+    let record = AuditRecord {
+        stamp: transaction.stamp(),
+        actor: Some(transaction.actor().clone()),
+        from: transaction.client_address().to_owned(),
+        request_id: transaction.request_id().to_owned(),
+        action: about.action.to_owned(),
+        subject: shortened(subject),
+        entry,
+        outcome: outcome.to_owned(),
+        detail: shortened(detail.to_owned()),
+        rights_index: transaction.rights_index(),
+        count: 0,
+    };
+    put(transaction, &record)
+}
+
+/// Returns the protobuf name of a rejection code, without the common prefix.
+fn code_name(code: RejectionCode) -> &'static str {
+    code.as_str_name().strip_prefix("REJECTION_CODE_").unwrap_or("UNSPECIFIED")
+}

@@ -1,0 +1,117 @@
+//! Exactly-once execution of proposals.
+//!
+//! A proposal carries its session, its sequence number, and the lowest number that the sender still
+//! awaits an outcome for. Outcomes from that number on are stored, and returned again on a retry.
+//!
+//! Invariants, as in the `sessions` model:
+//! - No (session, number) pair takes effect twice.
+//! - While a session is open, every outcome that its sender still awaits is retained.
+//! - A proposal for an unknown session never opens that session implicitly.
+
+use super::audit;
+use crate::command;
+use crate::keys::{AnswerKey, SessionKey};
+use crate::state::rejection::Stop;
+use crate::state::transaction::Transaction;
+use crate::state::{idempotent, if_header, limits, lock, new_instances, quota};
+use crate::store::StateError;
+use crate::wire::meta::v1::outcome::What;
+use crate::wire::meta::v1::{Command, Outcome, Proposal, SessionRecord};
+
+/// Applies a proposal at most once. A retry returns the stored outcome.
+pub(super) fn apply(
+    transaction: &mut Transaction<'_>,
+    proposal: &Proposal,
+) -> Result<Outcome, StateError> {
+    let empty = Command::default();
+    let command = proposal.command.as_ref().unwrap_or(&empty);
+    if proposal.session == 0 {
+        return execute(transaction, command);
+    }
+    let key = SessionKey { session: proposal.session };
+    let Some(mut session) = transaction.get(&key)? else {
+        return Ok(outcome(transaction, What::SessionExpired(true)));
+    };
+    forget_answered(transaction, proposal, &mut session);
+    session.used_at = transaction.stamp();
+    transaction.put(&key, &session);
+    transaction.keep();
+    if proposal.number < session.lowest_unanswered {
+        return Ok(outcome(transaction, What::GivenUp(true)));
+    }
+    let kept = AnswerKey { session: proposal.session, number: proposal.number };
+    if let Some(answer) = transaction.get(&kept)? {
+        return Ok(answer);
+    }
+    if proposal.number - session.lowest_unanswered >= limits::SESSION_WINDOW {
+        return Ok(outcome(transaction, What::Busy(true)));
+    }
+    let answer = execute(transaction, command)?;
+    // The command may have closed its own session. No retry can read the outcome then.
+    if transaction.get(&key)?.is_some() {
+        transaction.put(&kept, &answer);
+    }
+    Ok(answer)
+}
+
+fn forget_answered(
+    transaction: &mut Transaction<'_>,
+    proposal: &Proposal,
+    session: &mut SessionRecord,
+) {
+    if proposal.lowest_unanswered <= session.lowest_unanswered {
+        return;
+    }
+    // Stored outcomes exist only within the window. Delete them by key, because a scan would have
+    // to skip the tombstones of all earlier ones.
+    let last = proposal
+        .lowest_unanswered
+        .min(session.lowest_unanswered.saturating_add(limits::SESSION_WINDOW));
+    for number in session.lowest_unanswered..last {
+        transaction.delete(&AnswerKey { session: proposal.session, number });
+    }
+    session.lowest_unanswered = proposal.lowest_unanswered;
+}
+
+/// Runs a command atomically, rolling it back if it is rejected, and audits the outcome.
+fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outcome, StateError> {
+    transaction.keep();
+    let totals = transaction.totals();
+    transaction.set_caller(command)?;
+    let what = match execute_once(transaction, command) {
+        Ok(what) => what,
+        Err(Stop::Refused(rejection)) => {
+            transaction.roll_back();
+            assert_eq!(transaction.totals(), totals, "a rejected command changed the totals");
+            What::Rejection(rejection)
+        }
+        Err(Stop::Failed(error)) => return Err(error),
+    };
+    audit::record_outcome(transaction, command, &what)?;
+    transaction.keep();
+    Ok(outcome(transaction, what))
+}
+
+/// Runs a command subject to its conditions, fence and quotas. Returns the stored result instead if
+/// it has already run under its idempotency key.
+fn execute_once(transaction: &mut Transaction<'_>, command: &Command) -> Result<What, Stop> {
+    new_instances::check(transaction, command)?;
+    if let Some(asked) = &command.idempotency
+        && let Some(done) = idempotent::replay(transaction, asked)?
+    {
+        return Ok(What::Done(done));
+    }
+    let before = quota::before(transaction, command)?;
+    if_header::check(transaction, command)?;
+    let what = command::apply(transaction, command)?;
+    lock::check_fence_met(transaction, command)?;
+    quota::check(transaction, &before)?;
+    if let Some(asked) = &command.idempotency {
+        idempotent::keep(transaction, asked, &what)?;
+    }
+    Ok(what)
+}
+
+fn outcome(transaction: &Transaction<'_>, what: What) -> Outcome {
+    Outcome { stamp: transaction.stamp(), index: transaction.position().index, what: Some(what) }
+}

@@ -1,0 +1,172 @@
+//! Records the results of chunk repair (rewritten shards, replaced instances and detected damage),
+//! and advances the collection horizon.
+//!
+//! Invariant: each report identifies the instance that its sender saw, and is rejected if the chunk
+//! now has a different one.
+
+use skep_placement::ids::ChunkId;
+use skep_placement::profile::{Code, FailureDomain, Profile};
+
+use crate::keys::{ChunkKey, HorizonKey};
+use crate::state::chunk;
+use crate::state::rejection::{Stop, invalid, refuse, required};
+use crate::state::transaction::Transaction;
+use crate::state::{limits, read};
+use crate::store::StateError;
+use crate::wire::meta::v1::{
+    self, AdvanceHorizon, ChunkRecord, CountSilent, Done, QueueRepairs, Reencoded, RejectionCode,
+    ReportDamage, ShardRepaired,
+};
+
+/// Records that shards of an instance have become durable.
+pub(super) fn shard_repaired(
+    transaction: &mut Transaction<'_>,
+    command: &ShardRepaired,
+) -> Result<Done, Stop> {
+    let (key, mut record) =
+        record_of(transaction, command.chunk.as_ref(), command.instance.as_ref())?;
+    if record.missing != command.missing_was {
+        let detail =
+            format!("shards {:#b} are missing now, not {:#b}", record.missing, command.missing_was);
+        return Err(refuse(RejectionCode::Stale, detail));
+    }
+    if record.damage_reports != command.damage_reports_was {
+        // A shard that was read before the report may be the damaged one.
+        return Err(refuse(
+            RejectionCode::Stale,
+            "damage was reported while the chunk was repaired",
+        ));
+    }
+    let code = chunk::code(record.code.as_ref(), 0)?;
+    chunk::check_missing(command.missing, code, 0)?;
+    chunk::check_devices(&command.devices, code, 0)?;
+    record.missing = command.missing;
+    record.devices.clone_from(&command.devices);
+    record.epoch = command.epoch;
+    transaction.put(&key, &record);
+    chunk::queue(transaction, key.chunk, &record, false)?;
+    Ok(Done::default())
+}
+
+/// Replaces a chunk's instance with a re-encoded one, and puts the old one on the delete list.
+pub(super) fn reencoded(
+    transaction: &mut Transaction<'_>,
+    command: &Reencoded,
+) -> Result<Done, Stop> {
+    let stored = required(command.instance.as_ref(), "instance")?;
+    let named = chunk::validate(stored, 0)?;
+    if stored.chunk != command.chunk || stored.missing != 0 {
+        return Err(invalid("a re-encoding must be for the same chunk and have no missing shards"));
+    }
+    let (_, record) = record_of(transaction, command.chunk.as_ref(), command.replaces.as_ref())?;
+    chunk::check_begun(transaction, stored.begun, 0)?;
+    if (stored.length, &stored.blake3) != (record.length, &record.blake3) {
+        return Err(refuse(
+            RejectionCode::SizeMismatch,
+            format!(
+                "the new instance does not match the {} bytes of chunk {}",
+                record.length, named.chunk
+            ),
+        ));
+    }
+    chunk::replace(transaction, &named, &record)?;
+    Ok(Done::default())
+}
+
+/// Records that shards of an instance are corrupt or missing.
+pub(super) fn report_damage(
+    transaction: &mut Transaction<'_>,
+    command: &ReportDamage,
+) -> Result<Done, Stop> {
+    let (key, mut record) =
+        record_of(transaction, command.chunk.as_ref(), command.instance.as_ref())?;
+    chunk::check_missing(command.missing, chunk::code(record.code.as_ref(), 0)?, 0)?;
+    if command.missing == 0 {
+        return Err(invalid("the damage report lists no shards"));
+    }
+    record.missing |= command.missing;
+    record.damage_reports = record.damage_reports.wrapping_add(1);
+    transaction.put(&key, &record);
+    chunk::queue(transaction, key.chunk, &record, true)?;
+    Ok(Done::default())
+}
+
+/// Records how many chunks have shards on unresponsive devices.
+pub(super) fn count_silent(
+    transaction: &mut Transaction<'_>,
+    command: &CountSilent,
+) -> Result<Done, Stop> {
+    transaction.count(|totals| {
+        totals.silent_chunks = command.chunks;
+        Ok(())
+    })?;
+    Ok(Done::default())
+}
+
+/// Returns a chunk's record, provided that it still has the instance that the sender saw.
+fn record_of(
+    transaction: &Transaction<'_>,
+    chunk: Option<&v1::InstanceId>,
+    instance: Option<&v1::InstanceId>,
+) -> Result<(ChunkKey, ChunkRecord), Stop> {
+    let key = ChunkKey { chunk: ChunkId(chunk::instance_id(chunk, "chunk id", 0)?) };
+    let instance = chunk::instance_id(instance, "instance id", 0)?;
+    let gone = |detail: String| refuse(RejectionCode::InstanceGone, detail);
+    let record =
+        transaction.get(&key)?.ok_or_else(|| gone(format!("there is no chunk {}", key.chunk)))?;
+    let current = chunk::stored_instance(&record)?;
+    if current != instance {
+        return Err(gone(format!("chunk {} has the instance {current} now", key.chunk)));
+    }
+    Ok((key, record))
+}
+
+/// Advances the collection horizon. It never moves backwards.
+pub(super) fn advance_horizon(
+    transaction: &mut Transaction<'_>,
+    command: &AdvanceHorizon,
+) -> Result<Done, Stop> {
+    if command.collection > transaction.stamp() {
+        return Err(invalid(format!(
+            "the horizon {} is later than the current stamp {}",
+            command.collection,
+            transaction.stamp()
+        )));
+    }
+    let horizon = transaction.get(&HorizonKey {})?.unwrap_or(0).max(command.collection);
+    transaction.put(&HorizonKey {}, &horizon);
+    Ok(Done { number: horizon, ..Done::default() })
+}
+
+/// Scans one page of chunks, and queues those whose erasure code is narrower than the profile
+/// requires.
+pub(super) fn queue_repairs(
+    transaction: &mut Transaction<'_>,
+    command: &QueueRepairs,
+) -> Result<Done, Stop> {
+    let profile = Profile {
+        code: chunk::code(command.profile.as_ref(), 0)?,
+        domain: FailureDomain::default(),
+    };
+    let most = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
+    // No chunk has the all-zero id, so the default starts at the first chunk.
+    let after = ChunkKey { chunk: ChunkId(command.after.unwrap_or_default().into()) };
+    let rows = read::rows_after::<ChunkKey>(transaction.state(), &[], &after).take(most);
+    let rows = rows.collect::<Result<Vec<(ChunkKey, ChunkRecord)>, StateError>>()?;
+    let cursor =
+        rows.get(most - 1).map(|(key, _)| key.chunk.0.to_bytes().to_vec()).unwrap_or_default();
+    let mut count = 0;
+    for (key, mut record) in rows {
+        let code = chunk::code(record.code.as_ref(), 0)?;
+        let wanted = Code::for_chunk(profile, u64::from(record.length));
+        let below = code.data() < wanted.data() || code.parity() < wanted.parity();
+        if below == record.below_profile {
+            continue;
+        }
+        record.below_profile = below;
+        transaction.put(&key, &record);
+        chunk::queue(transaction, key.chunk, &record, false)?;
+        count += u64::from(below);
+    }
+    Ok(Done { cursor: cursor.into(), count, ..Done::default() })
+}

@@ -1,0 +1,188 @@
+//! Restores, describes and deletes versions of a file.
+//!
+//! Invariants: a file's current version always exists. A version that reuses another's content
+//! holds its own reference on that content.
+
+use skep_placement::ids::{ContentId, EntryId, VersionId};
+
+use super::put_file;
+use crate::keys::{Descending, VersionByIdKey, VersionKey};
+use crate::state::feed::{self, TreeChange};
+use crate::state::path::{self, Located};
+use crate::state::rejection::{Stop, id, refuse, text};
+use crate::state::transaction::{Transaction, take};
+use crate::state::tree::{self, Parents};
+use crate::state::{content, entry, history, limits, lock, precondition, read};
+use crate::store::StateError;
+use crate::wire::meta::v1::{
+    ChangeKind, DeleteVersion, DescribeVersion, Done, RejectionCode, UseVersion, VersionRecord,
+};
+
+/// The namespace under which the feed reports version changes that do not replace the current
+/// version.
+const VERSIONS: &str = "skep:versions";
+
+/// Writes a new version at a path, reusing the content of an existing version.
+pub(super) fn use_again(
+    transaction: &mut Transaction<'_>,
+    command: &UseVersion,
+) -> Result<Done, Stop> {
+    let version_id: VersionId = id(&command.version, "version id")?;
+    text(&command.description, "description", limits::TEXT_BYTES_MAX)?;
+    let used = used(transaction, command)?;
+    let parents = Parents { recursive: command.recursive, ids: &command.parents };
+    let target = tree::target(transaction, command.path.as_ref(), parents)?;
+    if target.existing.as_ref().is_some_and(Located::is_folder) {
+        return Err(refuse(RejectionCode::IsAFolder, format!("{:?} is a folder", target.name)));
+    }
+    precondition::check(
+        transaction,
+        command.condition.as_ref(),
+        target.existing.as_ref(),
+        Some(&target.folder),
+    )?;
+    target.check_locks(transaction)?;
+    content::share(transaction, ContentId(used.content))?;
+    let stamp = transaction.stamp();
+    let mut version = VersionRecord {
+        version: version_id.0.to_vec().into(),
+        number: 0,
+        author: Some(transaction.actor().clone()),
+        created_at: stamp,
+        mtime: match command.mtime {
+            0 if command.keep_mtime => used.mtime,
+            0 => stamp,
+            mtime => mtime,
+        },
+        description: command.description.clone(),
+        rights_index: transaction.rights_index(),
+        ..used
+    };
+    let created = target.existing.is_none();
+    let located = match &target.existing {
+        Some(existing) => put_file::add_version(transaction, &target, existing, &mut version)?,
+        None => {
+            put_file::new_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
+        }
+    };
+    let shown = entry::show(transaction.state(), &located, false)?;
+    Ok(Done { entry: Some(shown), created, version: Some(version), ..Done::default() })
+}
+
+/// Finds the source version. It belongs to `of_entry` if that is set, and otherwise to the file at
+/// the path.
+fn used(transaction: &Transaction<'_>, command: &UseVersion) -> Result<VersionRecord, Stop> {
+    if !command.of_entry.is_empty() {
+        return find(transaction, id(&command.of_entry, "entry id")?, &command.of_version)
+            .map(|(_, version)| version);
+    }
+    let located = file(transaction, command.path.as_ref())?;
+    find_of(transaction, &located, &command.of_version).map(|(_, version)| version)
+}
+
+/// Sets a version's description.
+pub(super) fn describe(
+    transaction: &mut Transaction<'_>,
+    command: &DescribeVersion,
+) -> Result<Done, Stop> {
+    text(&command.description, "description", limits::TEXT_BYTES_MAX)?;
+    let located = file(transaction, command.path.as_ref())?;
+    lock::check_change(transaction, &located)?;
+    let (key, mut version) = find_of(transaction, &located, &command.version)?;
+    version.description.clone_from(&command.description);
+    transaction.put(&key, &version);
+    feed::record_note_change(
+        transaction,
+        TreeChange::in_place(ChangeKind::Meta, &located, false),
+        VERSIONS,
+    );
+    let shown = entry::show(transaction.state(), &located, false)?;
+    Ok(Done { entry: Some(shown), version: Some(version), ..Done::default() })
+}
+
+/// Deletes a version that is not the current one.
+pub(super) fn delete(
+    transaction: &mut Transaction<'_>,
+    command: &DeleteVersion,
+) -> Result<Done, Stop> {
+    let located = file(transaction, command.path.as_ref())?;
+    lock::check_change(transaction, &located)?;
+    let (key, version) = find_of(transaction, &located, &command.version)?;
+    if located.current.version == version.version {
+        return Err(refuse(
+            RejectionCode::AlreadyExists,
+            "this is the current version: revert to another one first, or delete the file",
+        ));
+    }
+    drop_version(transaction, &key, &version)?;
+    feed::record_note_change(
+        transaction,
+        TreeChange::in_place(ChangeKind::Meta, &located, false),
+        VERSIONS,
+    );
+    let shown = entry::show(transaction.state(), &located, false)?;
+    Ok(Done { entry: Some(shown), version: Some(version), ..Done::default() })
+}
+
+/// Deletes a version's records and releases its reference on the content.
+pub(super) fn drop_version(
+    transaction: &mut Transaction<'_>,
+    key: &VersionKey,
+    version: &VersionRecord,
+) -> Result<(), StateError> {
+    transaction.delete(key);
+    let version_id: VersionId = read::stored_id(&version.version, "a version id")?;
+    transaction.delete(&VersionByIdKey { entry: key.entry, version: version_id });
+    transaction.count(|totals| take(&mut totals.versions, 1, "versions"))?;
+    content::release(transaction, ContentId(version.content))
+}
+
+fn file(
+    transaction: &Transaction<'_>,
+    path: Option<&crate::wire::meta::v1::EntryPath>,
+) -> Result<Located, Stop> {
+    let located = path::existing(transaction.state(), path)?;
+    if located.is_folder() {
+        return Err(refuse(RejectionCode::IsAFolder, "a folder has no versions"));
+    }
+    Ok(located)
+}
+
+/// Finds a version of a linked file by id. Uses the history to distinguish a pruned version from
+/// one that never existed.
+fn find_of(
+    transaction: &Transaction<'_>,
+    located: &Located,
+    version: &[u8],
+) -> Result<(VersionKey, VersionRecord), Stop> {
+    let found = find(transaction, located.entry, version);
+    let unknown = matches!(
+        &found,
+        Err(Stop::Refused(rejection)) if rejection.code() == RejectionCode::VersionNotFound
+    );
+    if unknown && history::had_version(transaction.state(), located, version)? {
+        return Err(refuse(
+            RejectionCode::Pruned,
+            "it was deleted, or pruned by the versioning policy",
+        ));
+    }
+    found
+}
+
+/// Finds a version by id, even if its file has been deleted.
+fn find(
+    transaction: &Transaction<'_>,
+    entry: EntryId,
+    version: &[u8],
+) -> Result<(VersionKey, VersionRecord), Stop> {
+    let version: VersionId = id(version, "version id")?;
+    let Some(number) = transaction.get(&VersionByIdKey { entry, version })? else {
+        return Err(refuse(
+            RejectionCode::VersionNotFound,
+            format!("there is no version {version}; it may have been deleted or pruned"),
+        ));
+    };
+    let key = VersionKey { entry, number: Descending(number) };
+    let record = read::expect(transaction.state(), &key)?;
+    Ok((key, record))
+}

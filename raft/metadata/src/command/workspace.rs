@@ -1,0 +1,166 @@
+//! Workspaces, which expose one or more subtrees under a name.
+
+use bytes::Bytes;
+use skep_placement::ids::{DatasourceId, EntryId};
+
+use super::{compare_and_set, grant, rights_revision};
+use crate::keys::{DatasourceKey, NameRest, WorkspaceBySlugKey, WorkspaceKey};
+use crate::state::rejection::{Stop, id, invalid, refuse, refuse_at, required, text};
+use crate::state::transaction::Transaction;
+use crate::state::{cluster, limits, overlap, read};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{
+    DeleteWorkspace, Done, Permission, PutWorkspace, RejectionCode, WorkspaceRecord, WorkspaceScope,
+};
+
+/// Creates or updates a workspace.
+pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> Result<Done, Stop> {
+    cluster::require(transaction)?;
+    let given = required(command.workspace.as_ref(), "workspace")?;
+    let key = WorkspaceKey { workspace: id(&given.id, "workspace id")? };
+    let was = transaction.get(&key)?;
+    let changed_at = was.as_ref().map(|was| was.changed_at);
+    compare_and_set::check(
+        format_args!("workspace with the id {}", key.workspace),
+        changed_at,
+        command.changed_at_was,
+    )?;
+    let has_new_roots = was.as_ref().is_none_or(|was| was.roots != given.roots);
+    let opens_the_same = |was: &WorkspaceRecord| {
+        was.roots == given.roots
+            && was.owner == given.owner
+            && was.default_permission == given.default_permission
+    };
+    if was.as_ref().is_some_and(|was| !opens_the_same(was)) {
+        rights_revision::raise(transaction);
+    }
+    let created = write(transaction, given.clone(), was)?;
+    if has_new_roots && !command.may_overlap {
+        check_overlap(transaction, given)?;
+    }
+    Ok(Done { created, ..Done::default() })
+}
+
+/// Rejects a workspace that shares files with another one, whose users could then read and change
+/// them.
+fn check_overlap(transaction: &Transaction<'_>, given: &WorkspaceRecord) -> Result<(), Stop> {
+    let all = read::rows::<WorkspaceKey>(transaction.state(), &[], Direction::Forward)
+        .collect::<Result<Vec<_>, StateError>>()?;
+    match all.iter().find(|(_, other)| other.id != given.id && overlap::do_overlap(other, given)) {
+        Some((_, other)) => Err(refuse(
+            RejectionCode::Overlap,
+            format!("the workspace {:?} and {:?}", other.slug, given.slug),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Stores a workspace, replacing `was`. Returns true if it is new.
+pub(super) fn write(
+    transaction: &mut Transaction<'_>,
+    given: WorkspaceRecord,
+    was: Option<WorkspaceRecord>,
+) -> Result<bool, Stop> {
+    let key = WorkspaceKey { workspace: id(&given.id, "workspace id")? };
+    check(transaction, &given)?;
+    let by_slug = WorkspaceBySlugKey { slug: NameRest(given.slug.clone()) };
+    if transaction.get(&by_slug)?.is_some_and(|owner| owner != given.id) {
+        return Err(refuse(
+            RejectionCode::AlreadyExists,
+            format!("a workspace {:?} already exists", given.slug),
+        ));
+    }
+    if let Some(was) = was.as_ref().filter(|was| was.slug != given.slug) {
+        transaction.delete(&WorkspaceBySlugKey { slug: NameRest(was.slug.clone()) });
+    }
+    let stamp = transaction.stamp();
+    let created = was.is_none();
+    let record = WorkspaceRecord {
+        created_at: was.map_or(stamp, |was| was.created_at),
+        changed_at: stamp,
+        ..given
+    };
+    transaction.put(&by_slug, &Bytes::copy_from_slice(&key.workspace.0));
+    transaction.put(&key, &record);
+    Ok(created)
+}
+
+fn check(transaction: &Transaction<'_>, workspace: &WorkspaceRecord) -> Result<(), Stop> {
+    let fits =
+        |character: char| !character.is_control() && !matches!(character, '/' | '\\' | '?' | '#');
+    if matches!(workspace.slug.as_str(), "" | "." | "..") || !workspace.slug.chars().all(fits) {
+        return Err(refuse(
+            RejectionCode::NameInvalid,
+            format!("{:?} is not a valid slug", workspace.slug),
+        ));
+    }
+    text(&workspace.slug, "slug", limits::NAME_BYTES_MAX)?;
+    text(&workspace.label, "label", limits::TEXT_BYTES_MAX)?;
+    text(&workspace.description, "description", limits::TEXT_BYTES_MAX)?;
+    if WorkspaceScope::try_from(workspace.scope).unwrap_or_default() == WorkspaceScope::Unspecified
+    {
+        return Err(invalid("the workspace scope is not specified"));
+    }
+    if Permission::try_from(workspace.default_permission).is_err() {
+        return Err(invalid("the default permission is unknown"));
+    }
+    if !matches!(workspace.owner.len(), 0 | 16) {
+        return Err(invalid("the owner id is malformed"));
+    }
+    if workspace.roots.is_empty() || workspace.roots.len() > limits::WORKSPACE_ROOTS_MAX {
+        return Err(invalid(format!(
+            "a workspace must have 1 to {} roots",
+            limits::WORKSPACE_ROOTS_MAX
+        )));
+    }
+    for (place, root) in workspace.roots.iter().enumerate() {
+        id::<EntryId>(&root.entry, "entry id of a root")?;
+        if root.above.len() > limits::PATH_NAMES_MAX {
+            return Err(invalid(format!(
+                "a root with {} ancestors exceeds the maximum depth",
+                root.above.len()
+            )));
+        }
+        root.above.iter().try_for_each(|folder| {
+            id::<EntryId>(folder, "id of a folder above a root").map(|_id| ())
+        })?;
+        if transaction.get(&DatasourceKey { datasource: DatasourceId(root.datasource) })?.is_none()
+        {
+            return Err(refuse_at(
+                RejectionCode::NotFound,
+                format!("there is no datasource {}", root.datasource),
+                place,
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Deletes a workspace and its grants. Its files are kept.
+pub(super) fn delete(
+    transaction: &mut Transaction<'_>,
+    command: &DeleteWorkspace,
+) -> Result<Done, Stop> {
+    let (key, record) = existing(transaction, &command.workspace)?;
+    grant::delete_of_workspace(transaction, key.workspace)?;
+    transaction.delete(&WorkspaceBySlugKey { slug: NameRest(record.slug) });
+    transaction.delete(&key);
+    rights_revision::raise(transaction);
+    Ok(Done::default())
+}
+
+/// Returns a workspace's key and record. Rejects the command if the workspace does not exist.
+pub(super) fn existing(
+    transaction: &Transaction<'_>,
+    workspace: &[u8],
+) -> Result<(WorkspaceKey, WorkspaceRecord), Stop> {
+    let key = WorkspaceKey { workspace: id(workspace, "workspace id")? };
+    let record = transaction.get(&key)?;
+    let record = record.ok_or_else(|| {
+        refuse(
+            RejectionCode::NotFound,
+            format!("there is no workspace with the id {}", key.workspace),
+        )
+    })?;
+    Ok((key, record))
+}

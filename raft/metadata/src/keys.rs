@@ -1,0 +1,304 @@
+//! The keys of a group's state, one file per kind. The first byte of a key is its kind number.
+//!
+//! The key's parts follow without separators. Numbers are big-endian and ids are raw bytes. Stamps
+//! and version numbers that must sort newest first are complemented. A name either takes the rest
+//! of the key or is NUL-terminated (names never contain NUL).
+//!
+//! Invariants:
+//! - Decoding an encoded key yields the original value.
+//! - Keys of one kind sort like the tuples of their parts.
+//! - Kind numbers and families never change.
+
+mod answer;
+mod audit;
+mod by_id;
+mod change;
+mod chunk;
+mod cluster;
+mod condemned;
+mod content;
+mod counter;
+mod current;
+mod datasource;
+mod delete;
+mod device;
+mod entry_meta;
+mod folder_name;
+mod gone;
+mod grant;
+mod group;
+mod history;
+mod idempotent;
+mod inline;
+mod job;
+mod join_token;
+mod lock;
+mod manifest;
+mod meta_value;
+mod namespace;
+mod node;
+mod note_index;
+mod note_user;
+mod part;
+mod pg;
+mod pin;
+mod policy;
+mod pool;
+mod prune_due;
+mod reap;
+mod recycled;
+mod repair;
+mod root_within;
+mod session;
+mod singleton;
+mod sums;
+mod token;
+mod upload_expiry;
+mod user;
+mod user_note;
+#[cfg(test)]
+mod vectors;
+mod version;
+mod workspace;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use prost::Message;
+
+use crate::store::{Family, StateError};
+
+pub use answer::AnswerKey;
+pub use audit::AuditKey;
+pub use by_id::ByIdKey;
+pub use change::ChangeKey;
+pub use chunk::ChunkKey;
+pub use cluster::ClusterKey;
+pub use condemned::CondemnedKey;
+pub use content::ContentKey;
+pub use counter::{Counter, CounterKey};
+pub use current::CurrentKey;
+pub use datasource::{DatasourceByNameKey, DatasourceKey};
+pub use delete::DeleteKey;
+pub use device::{DeviceKey, DeviceNonceKey};
+pub use entry_meta::EntryMetaKey;
+pub use folder_name::FolderNameKey;
+pub use gone::GoneKey;
+pub use grant::{GrantByWorkspaceKey, GrantKey};
+pub use group::GroupKey;
+pub use history::HistoryKey;
+pub use idempotent::{IdempotentExpiryKey, IdempotentKey};
+pub use inline::inline;
+pub use job::{JobByStateKey, JobKey};
+pub use join_token::JoinTokenKey;
+pub use lock::{LockBelowKey, LockExpiryKey, LockKey};
+pub use manifest::ManifestKey;
+pub use meta_value::MetaValueKey;
+pub use namespace::NamespaceKey;
+pub use node::NodeKey;
+pub use note_index::NoteIndexKey;
+pub use note_user::NoteUserKey;
+pub use part::{Descending, KeyPart, NameRest, NameThen};
+pub use pg::PgKey;
+pub use pin::PinKey;
+pub use policy::PolicyKey;
+pub use pool::PoolKey;
+pub use prune_due::PruneDueKey;
+pub use reap::ReapKey;
+pub use recycled::RecycledKey;
+pub use repair::RepairKey;
+pub use root_within::RootWithinKey;
+pub use session::SessionKey;
+pub use singleton::{
+    AppliedIndexKey, ChecksumKey, FeedBeginKey, FormatKey, HistoryHorizonKey, HorizonKey,
+    LimitsKey, RightsIndexKey, RightsRevisionKey, StampKey, TotalsKey, applied,
+};
+pub use sums::SumsKey;
+pub use token::{TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
+pub use upload_expiry::UploadExpiryKey;
+pub use user::{UserByLoginKey, UserKey};
+pub use user_note::UserNoteKey;
+pub use version::{VersionByIdKey, VersionKey};
+pub use workspace::{WorkspaceBySlugKey, WorkspaceKey};
+
+pub(crate) use part::Reader;
+
+/// The kinds of keys. The numbers are stored on disk and must never change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(u8)]
+#[expect(missing_docs, reason = "each kind is described in its file")]
+pub enum KeyKind {
+    Applied = 1,
+    AppliedIndex = 2,
+    Stamp = 3,
+    Totals = 4,
+    Horizon = 5,
+    Counter = 6,
+    RightsIndex = 7,
+    Session = 8,
+    Answer = 9,
+    Format = 10,
+    Idempotent = 11,
+    IdempotentExpiry = 12,
+    HistoryHorizon = 13,
+    Limits = 14,
+    Audit = 15,
+    Current = 16,
+    History = 17,
+    Gone = 18,
+    ById = 19,
+    Sums = 20,
+    EntryMeta = 21,
+    Change = 22,
+    Lock = 23,
+    LockExpiry = 24,
+    Reap = 25,
+    MetaValue = 26,
+    UserNote = 27,
+    FeedBegin = 28,
+    Checksum = 44,
+    Recycled = 29,
+    NoteUser = 31,
+    LockBelow = 30,
+    Version = 32,
+    VersionById = 33,
+    Content = 34,
+    Manifest = 35,
+    Chunk = 36,
+    Repair = 37,
+    Delete = 38,
+    Condemned = 39,
+    UploadExpiry = 40,
+    PruneDue = 41,
+    NoteIndex = 42,
+    Pin = 43,
+    FolderName = 45,
+    RootWithin = 46,
+    Inline = 48,
+    Cluster = 64,
+    Node = 65,
+    Device = 66,
+    DeviceNonce = 67,
+    Group = 68,
+    Pool = 69,
+    Pg = 70,
+    Datasource = 71,
+    DatasourceByName = 72,
+    User = 73,
+    UserByLogin = 74,
+    Grant = 75,
+    GrantByWorkspace = 76,
+    Token = 77,
+    TokenById = 78,
+    TokenByUser = 79,
+    TokenExpiry = 80,
+    JoinToken = 81,
+    Workspace = 82,
+    WorkspaceBySlug = 83,
+    Job = 84,
+    JobByState = 85,
+    Policy = 86,
+    Namespace = 87,
+    RightsRevision = 100,
+}
+
+impl KeyKind {
+    /// The first byte of the kind's keys.
+    #[must_use]
+    pub const fn number(self) -> u8 {
+        self as u8
+    }
+}
+
+/// A typed key, which defines its encoding, its column family and the type of its value.
+pub trait StateKey: Sized {
+    /// The type of the value stored under the key.
+    type Record: Message + Default;
+    /// The kind, which is encoded as the first byte.
+    const KIND: KeyKind;
+    /// The column family that stores the key.
+    const FAMILY: Family;
+
+    /// Appends the encoded key to `bytes`.
+    fn write(&self, bytes: &mut BytesMut);
+
+    /// Encodes the key.
+    fn to_bytes(&self) -> Bytes {
+        let mut bytes = BytesMut::with_capacity(KEY_CAPACITY_BYTES);
+        self.write(&mut bytes);
+        bytes.freeze()
+    }
+
+    /// Decodes a key.
+    ///
+    /// # Errors
+    /// [`StateError::Corrupt`] if the bytes are not a valid key of this kind.
+    fn from_bytes(bytes: &[u8]) -> Result<Self, StateError>;
+}
+
+/// The initial capacity of a key buffer. Most keys fit in it.
+pub(crate) const KEY_CAPACITY_BYTES: usize = 64;
+
+/// Returns the common prefix of all keys of kind `K` that start with `parts`.
+pub fn prefix<K: StateKey>(parts: &[&dyn KeyPart]) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(KEY_CAPACITY_BYTES);
+    bytes.put_u8(K::KIND.number());
+    parts.iter().for_each(|part| part.write(&mut bytes));
+    bytes.freeze()
+}
+
+/// Returns the smallest byte string that sorts after every key with this prefix.
+///
+/// # Panics
+/// If the prefix is empty or all its bytes are 255. Neither is a valid key prefix.
+#[must_use]
+pub fn after_prefix(prefix: &[u8]) -> Bytes {
+    let kept = prefix
+        .iter()
+        .rposition(|byte| *byte != u8::MAX)
+        .expect("a key starts with its kind number, which is never 255");
+    let mut end: Vec<u8> = prefix.iter().take(kept + 1).copied().collect();
+    if let Some(last) = end.last_mut() {
+        *last += 1;
+    }
+    Bytes::from(end)
+}
+
+pub(crate) fn malformed(kind: KeyKind, bytes: &[u8]) -> StateError {
+    StateError::corrupt(format!("malformed key of kind {kind:?}: {bytes:02x?}"))
+}
+
+/// Defines a kind of key as a struct of its parts.
+macro_rules! state_key {
+    (
+        $(#[$meta:meta])*
+        $name:ident { $($(#[$part_meta:meta])* $part:ident: $part_type:ty),* $(,)? }
+        in $family:ident, $kind:ident holds $record:ty
+    ) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub struct $name {
+            $($(#[$part_meta])* pub $part: $part_type,)*
+        }
+
+        impl $crate::keys::StateKey for $name {
+            type Record = $record;
+            const KIND: $crate::keys::KeyKind = $crate::keys::KeyKind::$kind;
+            const FAMILY: $crate::store::Family = $crate::store::Family::$family;
+
+            fn write(&self, bytes: &mut bytes::BytesMut) {
+                bytes::BufMut::put_u8(bytes, $crate::keys::KeyKind::$kind.number());
+                $($crate::keys::KeyPart::write(&self.$part, bytes);)*
+            }
+
+            fn from_bytes(bytes: &[u8]) -> Result<Self, $crate::store::StateError> {
+                let malformed = || $crate::keys::malformed(Self::KIND, bytes);
+                let mut reader =
+                    $crate::keys::Reader::begin(Self::KIND, bytes).ok_or_else(malformed)?;
+                let key = Self {
+                    $($part: $crate::keys::KeyPart::read(&mut reader).ok_or_else(malformed)?,)*
+                };
+                if reader.finish() { Ok(key) } else { Err(malformed()) }
+            }
+        }
+    };
+}
+pub(crate) use state_key;

@@ -1,0 +1,14 @@
+//! `answer/session/number`: outcomes, retained until the session's owner acknowledges them.
+
+use super::state_key;
+use crate::wire::meta::v1::Outcome;
+
+state_key!(
+    /// The key of a retained outcome.
+    AnswerKey {
+        /// The id of the session.
+        session: u64,
+        /// The command's sequence number in the session.
+        number: u64,
+    } in Meta, Answer holds Outcome
+);

@@ -1,0 +1,40 @@
+//! `lock/entry/token`: locks, with indexes by expiry and by ancestor folder.
+
+use skep_placement::ids::{EntryId, Stamp};
+
+use super::state_key;
+use crate::wire::meta::v1::LockRecord;
+
+state_key!(
+    /// The key of a lock record.
+    LockKey {
+        /// The id of the locked entry.
+        entry: EntryId,
+        /// The lock token.
+        token: [u8; 16],
+    } in Tree, Lock holds LockRecord
+);
+
+state_key!(
+    /// Indexes locks by expiry. The value is empty.
+    LockExpiryKey {
+        /// The stamp at which the lock expires.
+        expires_at: Stamp,
+        /// The id of the locked entry.
+        entry: EntryId,
+        /// The lock token.
+        token: [u8; 16],
+    } in Tree, LockExpiry holds ()
+);
+
+state_key!(
+    /// Indexes a lock under each ancestor of its entry. The value is empty.
+    LockBelowKey {
+        /// The id of an ancestor of the locked entry.
+        folder: EntryId,
+        /// The id of the locked entry.
+        entry: EntryId,
+        /// The lock token.
+        token: [u8; 16],
+    } in Tree, LockBelow holds ()
+);

@@ -1,0 +1,295 @@
+//! Compares the subtree at a path between a past instant and the present. Unchanged folders are
+//! skipped.
+//!
+//! Invariant: the path is resolved separately at both times. The differences are therefore exactly
+//! what a restore must change for the path to look as it did, even if its ancestors were replaced
+//! in between. A path that did not exist at the instant is reported as absent.
+
+use std::cmp::Ordering;
+
+use skep_placement::ids::{EntryId, VersionId};
+
+use super::past::{self, NameState};
+use super::{Found, absent, not_a_folder};
+use crate::keys::{ByIdKey, SumsKey, VersionByIdKey};
+use crate::state::path::{self, Located, Lookup};
+use crate::state::{entry, read};
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
+
+/// The maximum number of differences listed in one answer.
+const LISTED_MAX: usize = 10_000;
+
+pub(super) fn diff(state: &dyn ReadState, query: &DiffQuery) -> Result<Found, StateError> {
+    let was = match past::look_up(state, query.path.as_ref(), query.at)? {
+        Ok(was) => was,
+        Err(absence) => return Ok(Found::Absence(absence)),
+    };
+    let names = query.path.as_ref().map_or(&[][..], |path| &path.names);
+    let base = query
+        .path
+        .as_ref()
+        .map_or(EntryId::ROOT, |path| EntryId::try_from(path.base.as_ref()).unwrap_or_default());
+    let is = match query.until {
+        0 => match path::look_up(state, base, names)? {
+            Lookup::Found(is) => Some(is),
+            Lookup::Missing { .. } => None,
+            Lookup::NoBase => return Ok(absent(0)),
+            Lookup::NotAFolder { at } => return Ok(Found::Absence(not_a_folder(at + 1))),
+        },
+        until => match past::look_up(state, query.path.as_ref(), until)? {
+            Ok(is) => Some(is),
+            Err(absence) if names.is_empty() => return Ok(Found::Absence(absence)),
+            Err(_absence) => None,
+        },
+    };
+    let mut walk = DiffWalk {
+        state,
+        at: query.at,
+        until: query.until,
+        root: is.as_ref().map_or(EntryId::ROOT, |is| is.entry),
+        // Entries can only be moved back within a folder that still exists.
+        moves: query.moves
+            && query.until == 0
+            && is.as_ref().is_some_and(|is| is.is_folder() && was.is_folder()),
+        shallow: query.shallow,
+        limit: match usize::try_from(query.limit) {
+            Ok(limit @ 1..=LISTED_MAX) => limit,
+            Ok(_) | Err(_) => LISTED_MAX,
+        },
+        page: DiffPage::default(),
+        names: Vec::new(),
+    };
+    if let Some(is) = &is {
+        let place = is.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
+        walk.page.folder = Some(if query.until == 0 {
+            entry::show(state, is, false)?
+        } else {
+            past::show(place, &is.current)?
+        });
+    }
+    match &is {
+        // Compare only the members: the base itself has no past mtime to restore.
+        Some(is) if names.is_empty() && is.is_folder() => walk.compare(was.entry, is.entry)?,
+        Some(_) | None => walk.pair(Some(was.current), is.map(|is| is.current))?,
+    }
+    Ok(Found::Diff(walk.page))
+}
+
+struct DiffWalk<'a> {
+    state: &'a dyn ReadState,
+    at: u64,
+    /// The instant of the newer side of the comparison (`is`), or 0 for the present.
+    until: u64,
+    root: EntryId,
+    moves: bool,
+    shallow: bool,
+    limit: usize,
+    page: DiffPage,
+    /// The path from the root to the current position.
+    names: Vec<String>,
+}
+
+impl DiffWalk<'_> {
+    /// Compares the old members of folder `was` with the new members of `is`, which is the same
+    /// folder or its replacement.
+    fn compare(&mut self, was: EntryId, is: EntryId) -> Result<(), StateError> {
+        if was == is && self.until == 0 {
+            self.compare_itself(is)
+        } else {
+            self.compare_two(was, is)
+        }
+    }
+
+    fn compare_itself(&mut self, folder: EntryId) -> Result<(), StateError> {
+        let state = self.state;
+        for row in past::names(state, folder, "") {
+            let (name, row) = row?;
+            self.page.looked_at += 1;
+            let is = match row {
+                NameState::Gone(gone) if gone.since <= self.at => continue,
+                NameState::Gone(_) => None,
+                NameState::Current(current) => Some(current),
+            };
+            let unchanged = is.as_ref().is_some_and(|is| is.changed_at <= self.at);
+            let was =
+                if unchanged { is.clone() } else { past::member(state, folder, &name, self.at)? };
+            self.member(name, was, is)?;
+        }
+        Ok(())
+    }
+
+    fn compare_two(&mut self, then: EntryId, now: EntryId) -> Result<(), StateError> {
+        let mut then = past::members(self.state, then, "", self.at).peekable();
+        let mut now = past::members(self.state, now, "", self.until).peekable();
+        loop {
+            let order = match (then.peek(), now.peek()) {
+                (None, None) => return Ok(()),
+                (Some(Ok((was, _))), Some(Ok((is, _)))) => was.cmp(is),
+                (Some(_), None) | (Some(Err(_)), Some(_)) => Ordering::Less,
+                (None, Some(_)) | (Some(Ok(_)), Some(Err(_))) => Ordering::Greater,
+            };
+            let was = if order.is_le() { then.next().transpose()? } else { None };
+            let is = if order.is_ge() { now.next().transpose()? } else { None };
+            self.page.looked_at += 1;
+            let name =
+                was.as_ref().or(is.as_ref()).map(|(name, _)| name.clone()).unwrap_or_default();
+            self.member(name, was.map(|(_, was)| was), is.map(|(_, is)| is))?;
+        }
+    }
+
+    fn member(
+        &mut self,
+        name: String,
+        was: Option<CurrentRecord>,
+        is: Option<CurrentRecord>,
+    ) -> Result<(), StateError> {
+        self.names.push(name);
+        self.pair(was, is)?;
+        self.names.pop();
+        Ok(())
+    }
+
+    fn pair(
+        &mut self,
+        was: Option<CurrentRecord>,
+        is: Option<CurrentRecord>,
+    ) -> Result<(), StateError> {
+        match (was, is) {
+            (None, None) => Ok(()),
+            (Some(was), Some(is))
+                if is_folder(&was) && is_folder(&is) && self.is_restored_in_place(&was, &is)? =>
+            {
+                let (then, now) = (
+                    read::stored_id(&was.entry, "an entry id")?,
+                    read::stored_id(&is.entry, "an entry id")?,
+                );
+                let sums = read::get(self.state, &SumsKey { folder: now })?.unwrap_or_default();
+                let may_differ_below = then != now || sums.changed_at > self.at;
+                let is_reported_whole = self.is_reported_whole();
+                if was.mtime != is.mtime || (is_reported_whole && may_differ_below) {
+                    self.report(Some(was), Some(is), None)?;
+                }
+                if may_differ_below && !is_reported_whole {
+                    self.compare(then, now)
+                } else {
+                    Ok(())
+                }
+            }
+            (Some(was), Some(is))
+                if !is_folder(&was) && !is_folder(&is) && is_same_file(&was, &is) =>
+            {
+                Ok(())
+            }
+            (was, is) => self.differs(was, is),
+        }
+    }
+
+    /// Returns true if folder `is` can be restored in place to the state of `was`, because it is
+    /// the same folder or a replacement. That is not possible if `is` existed elsewhere at the
+    /// instant, or if `was` can be moved back here.
+    fn is_restored_in_place(
+        &self,
+        was: &CurrentRecord,
+        is: &CurrentRecord,
+    ) -> Result<bool, StateError> {
+        if was.entry == is.entry || self.names.is_empty() || !self.moves {
+            return Ok(true);
+        }
+        let entry = read::stored_id(&is.entry, "an entry id")?;
+        let is_new = read::get(self.state, &ByIdKey { entry })?
+            .is_some_and(|record| record.created_at > self.at);
+        Ok(is_new && self.moved_to(was)?.is_none())
+    }
+
+    fn differs(
+        &mut self,
+        was: Option<CurrentRecord>,
+        is: Option<CurrentRecord>,
+    ) -> Result<(), StateError> {
+        let folder = match was.as_ref().filter(|was| is_folder(was)) {
+            Some(was) => Some(read::stored_id::<EntryId>(&was.entry, "an entry id")?),
+            None => None,
+        };
+        let moved = match &was {
+            Some(was) if self.moves => self.moved_to(was)?,
+            Some(_) | None => None,
+        };
+        let is_moved = moved.is_some();
+        self.report(was, is, moved)?;
+        match folder {
+            Some(_) if self.is_reported_whole() => Ok(()),
+            Some(folder) if is_moved => self.compare_itself(folder),
+            Some(folder) => self.all_below(folder),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns true if a folder at the current position is reported as a whole, without descending
+    /// into it.
+    fn is_reported_whole(&self) -> bool {
+        self.shallow && !self.names.is_empty()
+    }
+
+    /// Reports all former descendants of a folder that no longer exists.
+    fn all_below(&mut self, folder: EntryId) -> Result<(), StateError> {
+        let state = self.state;
+        for row in past::members(state, folder, "", self.at) {
+            let (name, was) = row?;
+            self.page.looked_at += 1;
+            self.names.push(name);
+            self.differs(Some(was), None)?;
+            self.names.pop();
+        }
+        Ok(())
+    }
+
+    /// Returns an entry's current location if it is within the compared subtree. A file only
+    /// qualifies if its version is unchanged.
+    fn moved_to(&self, was: &CurrentRecord) -> Result<Option<Located>, StateError> {
+        let entry = read::stored_id(&was.entry, "an entry id")?;
+        let located =
+            path::locate(self.state, entry)?.filter(|located| located.chain.contains(&self.root));
+        Ok(located.filter(|located| is_folder(was) || located.current.version == was.version))
+    }
+
+    fn report(
+        &mut self,
+        was: Option<CurrentRecord>,
+        is: Option<CurrentRecord>,
+        moved: Option<Located>,
+    ) -> Result<(), StateError> {
+        self.page.total += 1;
+        if self.page.differences.len() >= self.limit {
+            return Ok(());
+        }
+        let pruned = match &was {
+            Some(was) if !is_folder(was) => {
+                let version: VersionId = read::stored_id(&was.version, "a version id")?;
+                let entry = read::stored_id(&was.entry, "an entry id")?;
+                read::get(self.state, &VersionByIdKey { entry, version })?.is_none()
+            }
+            Some(_) | None => false,
+        };
+        let mut difference =
+            Difference { names: self.names.clone(), was, is, pruned, ..Difference::default() };
+        if let Some(located) = moved {
+            difference.moved = true;
+            difference.mtime_now = located.current.mtime;
+            let above = located.chain.iter().skip_while(|folder| **folder != self.root).skip(1);
+            difference.above = above.map(|folder| folder.0.to_vec().into()).collect();
+        }
+        self.page.differences.push(difference);
+        Ok(())
+    }
+}
+
+/// Returns true if two file records have the same content and mtime.
+fn is_same_file(was: &CurrentRecord, is: &CurrentRecord) -> bool {
+    let has_same_bytes = was.size == is.size && was.blake3 == is.blake3 && !was.blake3.is_empty();
+    (was.version == is.version || has_same_bytes) && was.mtime == is.mtime
+}
+
+fn is_folder(record: &CurrentRecord) -> bool {
+    record.kind == i32::from(EntryKind::Folder)
+}

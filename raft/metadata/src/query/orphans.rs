@@ -1,0 +1,38 @@
+//! Determines for the orphan sweep which of the instances found on devices are unreferenced.
+//!
+//! The sweep first commits its horizon, then lists its datasource's instances on the devices, and
+//! only then runs this query. Invariant: no later command can refer to an instance reported as an
+//! orphan, because its write started before the committed horizon.
+
+use skep_placement::ids::{ChunkId, InstanceId};
+
+use super::Found;
+use crate::keys::{ChunkKey, DeleteKey, HorizonKey};
+use crate::state::{chunk, limits, read};
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{FoundInstance, OrphansAnswer, OrphansQuery};
+
+pub(super) fn orphans(state: &dyn ReadState, query: &OrphansQuery) -> Result<Found, StateError> {
+    let horizon = read::get(state, &HorizonKey {})?.unwrap_or(0);
+    let mut answer = OrphansAnswer::default();
+    for (place, found) in (0_u32..).zip(query.instances.iter().take(limits::INSTANCES_NAMED_MAX)) {
+        if found.begun < horizon && is_unknown(state, found)? {
+            answer.places.push(place);
+        }
+    }
+    Ok(Found::Orphans(answer))
+}
+
+/// Returns true if an instance is neither in its chunk's record nor on the delete list. Instances
+/// on that list must be kept until all voters have replicated their removal.
+fn is_unknown(state: &dyn ReadState, found: &FoundInstance) -> Result<bool, StateError> {
+    let (Some(chunk), Some(instance)) = (found.chunk, found.instance) else { return Ok(false) };
+    let instance = InstanceId::from(instance);
+    if read::get(state, &DeleteKey { instance })?.is_some() {
+        return Ok(false);
+    }
+    match read::get(state, &ChunkKey { chunk: ChunkId(chunk.into()) })? {
+        Some(record) => Ok(chunk::stored_instance(&record)? != instance),
+        None => Ok(true),
+    }
+}

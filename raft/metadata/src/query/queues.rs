@@ -1,0 +1,66 @@
+//! Paged listings for background workers: the repair queue, all chunks, and the delete list.
+//!
+//! Each page starts after the id that the caller passes. No id is all zeros, so an absent id
+//! selects the first page.
+
+use skep_placement::ids::{ChunkId, InstanceId};
+
+use super::{Found, page};
+use crate::keys::{ChunkKey, DeleteKey, RepairKey, StateKey};
+use crate::state::read;
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{
+    ChunkRecord, CondemnedQuery, DeletePage, PlacedChunk, PlacedQuery, RepairPage, RepairQuery,
+};
+
+pub(super) fn repair(state: &dyn ReadState, query: &RepairQuery) -> Result<Found, StateError> {
+    let after = RepairKey { chunk: ChunkId(query.after.unwrap_or_default().into()) };
+    let (rows, more) = rows_after(state, &after, query.limit)?;
+    let chunks = rows.into_iter().map(|(key, _)| {
+        Ok(placed_chunk(key.chunk, read::expect(state, &ChunkKey { chunk: key.chunk })?))
+    });
+    Ok(Found::Repair(RepairPage { chunks: chunks.collect::<Result<_, StateError>>()?, more }))
+}
+
+/// Returns the records of all chunks, page by page.
+pub(super) fn placed(state: &dyn ReadState, query: &PlacedQuery) -> Result<Found, StateError> {
+    let after = ChunkKey { chunk: ChunkId(query.after.unwrap_or_default().into()) };
+    let (rows, more) = rows_after(state, &after, query.limit)?;
+    let chunks = rows.into_iter().map(|(key, record)| placed_chunk(key.chunk, record)).collect();
+    Ok(Found::Placed(RepairPage { chunks, more }))
+}
+
+/// Returns the delete list, page by page.
+pub(super) fn delete_list(
+    state: &dyn ReadState,
+    query: &CondemnedQuery,
+) -> Result<Found, StateError> {
+    let after = DeleteKey { instance: InstanceId::from(query.after.unwrap_or_default()) };
+    let (rows, more) = rows_after(state, &after, query.limit)?;
+    Ok(Found::Condemned(DeletePage {
+        instances: rows.into_iter().map(|(_, record)| record).collect(),
+        more,
+    }))
+}
+
+fn placed_chunk(chunk: ChunkId, record: ChunkRecord) -> PlacedChunk {
+    PlacedChunk { chunk: Some(chunk.0.into()), record: Some(record) }
+}
+
+/// Rows of one kind with their keys.
+type Rows<K> = Vec<(K, <K as StateKey>::Record)>;
+
+/// Returns a page of rows, and whether more follow.
+fn rows_after<K: StateKey>(
+    state: &dyn ReadState,
+    after: &K,
+    limit: u32,
+) -> Result<(Rows<K>, bool), StateError> {
+    let limit = page(limit);
+    let mut rows = read::rows_after(state, &[], after)
+        .take(limit + 1)
+        .collect::<Result<Vec<_>, StateError>>()?;
+    let more = rows.len() > limit;
+    rows.truncate(limit);
+    Ok((rows, more))
+}

@@ -1,0 +1,66 @@
+//! The building blocks of commands and queries: transactions, typed reads, and the rules for trees,
+//! contents, locks, quotas and rights.
+//!
+//! Everything here is deterministic, and does no I/O except through the store traits. This layer
+//! does not depend on [`crate::command`] or [`crate::apply`], which are built on it.
+#![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
+#![cfg_attr(not(test), deny(clippy::indexing_slicing))]
+
+pub(crate) mod audit;
+pub(crate) mod chunk;
+pub(crate) mod cluster;
+pub(crate) mod content;
+pub(crate) mod decoded;
+pub(crate) mod entry;
+pub(crate) mod feed;
+pub(crate) mod history;
+pub(crate) mod idempotent;
+pub(crate) mod if_header;
+pub mod limits;
+pub(crate) mod lock;
+pub(crate) mod manifest;
+pub mod namespace;
+pub(crate) mod new_instances;
+pub mod overlap;
+pub(crate) mod overlay;
+pub(crate) mod path;
+pub mod policy;
+pub(crate) mod precondition;
+pub(crate) mod quota;
+pub mod read;
+pub mod recovered;
+pub(crate) mod rejection;
+pub mod rights;
+pub(crate) mod root;
+pub(crate) mod transaction;
+pub(crate) mod tree;
+
+use skep_placement::ids::{DatasourceId, GroupId};
+
+/// The kind of a group, which determines the commands that it accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupKind {
+    /// The cluster map, identities, workspaces and jobs.
+    System,
+    /// The tree and contents of one datasource.
+    Datasource(DatasourceId),
+}
+
+impl From<GroupId> for GroupKind {
+    fn from(group: GroupId) -> Self {
+        if group == GroupId::SYSTEM {
+            GroupKind::System
+        } else {
+            GroupKind::Datasource(DatasourceId(group.0))
+        }
+    }
+}
+
+/// The position of an entry in its group's Raft log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ApplyPosition {
+    /// The log index.
+    pub index: u64,
+    /// The term in which the entry was proposed.
+    pub term: u64,
+}

@@ -1,0 +1,85 @@
+//! Stores and prunes audit records. `apply::audit` builds the records of commands. Gateways submit
+//! the records of requests that they denied without proposing a command.
+
+use crate::keys::{AuditKey, Counter, CounterKey};
+use crate::state::rejection::{Stop, invalid};
+use crate::state::transaction::Transaction;
+use crate::state::{limits, read};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{AuditRecord, Done, NoteRefusal, PruneMeta};
+
+/// The length in bytes beyond which subjects and details are truncated.
+const SUBJECT_BYTES_MAX: usize = 1_024;
+
+/// Records requests that gateways denied locally.
+pub(crate) fn refusals(
+    transaction: &mut Transaction<'_>,
+    command: &NoteRefusal,
+) -> Result<Done, Stop> {
+    if command.refusals.is_empty() || command.refusals.len() > limits::REFUSALS_NOTED_MAX {
+        return Err(invalid(format!(
+            "the command lists {} refusals; it must list 1 to {}",
+            command.refusals.len(),
+            limits::REFUSALS_NOTED_MAX
+        )));
+    }
+    for refusal in &command.refusals {
+        let record = AuditRecord {
+            stamp: transaction.stamp(),
+            subject: shortened(refusal.subject.clone()),
+            detail: shortened(refusal.detail.clone()),
+            ..refusal.clone()
+        };
+        put(transaction, &record)?;
+    }
+    Ok(Done::default())
+}
+
+/// Drops records that are past their retention, and the oldest records beyond the size limit.
+/// Returns the number dropped.
+pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> Result<u64, Stop> {
+    let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).min(limits::PAGE_MAX);
+    let oldest = transaction.clock().saturating_sub(limits::AUDIT_SECONDS * 1_000_000);
+    let rows = read::rows::<AuditKey>(transaction.state(), &[], Direction::Forward).take(limit);
+    let count = |which| transaction.get(&CounterKey { which }).map(|count| count.unwrap_or(0));
+    let lines = count(Counter::AuditWritten)?.saturating_sub(count(Counter::AuditPruned)?);
+    let lines_max = if command.audit_lines_max == 0 {
+        limits::AUDIT_LINES_MAX
+    } else {
+        command.audit_lines_max
+    };
+    let too_many = usize::try_from(lines.saturating_sub(lines_max)).unwrap_or(usize::MAX);
+    let mut old = Vec::new();
+    for row in rows {
+        let (key, record) = row?;
+        if record.stamp >= oldest && old.len() >= too_many {
+            break;
+        }
+        old.push(key);
+    }
+    for key in &old {
+        transaction.delete(key);
+        transaction.next(Counter::AuditPruned)?;
+    }
+    Ok(u64::try_from(old.len()).unwrap_or(u64::MAX))
+}
+
+/// Appends a record to the audit log.
+pub(crate) fn put(
+    transaction: &mut Transaction<'_>,
+    record: &AuditRecord,
+) -> Result<(), StateError> {
+    let key = AuditKey { index: transaction.position().index, sub: transaction.next_sub() };
+    transaction.put(&key, record);
+    transaction.next(Counter::AuditWritten).map(|_number| ())
+}
+
+/// Truncates an overlong subject or detail at a character boundary.
+pub(crate) fn shortened(mut text: String) -> String {
+    if text.len() > SUBJECT_BYTES_MAX {
+        let cut = (0..=SUBJECT_BYTES_MAX).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
+        text.truncate(cut);
+        text.push('…');
+    }
+    text
+}

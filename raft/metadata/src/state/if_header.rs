@@ -1,0 +1,102 @@
+//! Evaluates the WebDAV `If` header atomically with the change that it guards.
+//!
+//! Invariant: a tree command that carries state lists runs only if all tests of at least one list
+//! hold at its stamp. A lock token does not match if its lock is no longer live or does not cover
+//! the entry.
+//!
+//! Source: RFC 4918, section 10.4.
+
+use crate::state::path::{self, Located, Lookup};
+use crate::state::rejection::{Stop, invalid, refuse};
+use crate::state::transaction::Transaction;
+use crate::state::{entry, limits, lock};
+use crate::store::StateError;
+use crate::wire::meta::v1::command::What;
+use crate::wire::meta::v1::{Command, EntryPath, RejectionCode, StateList, StateTest};
+
+/// Rejects a command if it has state lists and none of them holds.
+pub(crate) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<(), Stop> {
+    if command.lock_tokens.len() > limits::LOCK_TOKENS_MAX {
+        return Err(invalid(format!(
+            "a command can submit at most {} lock tokens",
+            limits::LOCK_TOKENS_MAX
+        )));
+    }
+    let lists = &command.state_lists;
+    if lists.is_empty() || !matches!(command.what, Some(What::Tree(_))) {
+        return Ok(());
+    }
+    if lists.len() > limits::STATE_TESTS_MAX
+        || lists.iter().any(|list| list.tests.len() > limits::STATE_TESTS_MAX)
+    {
+        return Err(invalid(format!(
+            "a command has at most {0} lists of at most {0} states",
+            limits::STATE_TESTS_MAX
+        )));
+    }
+    for list in lists {
+        if holds(transaction, list)? {
+            return Ok(());
+        }
+    }
+    let detail =
+        "no condition in the If header holds: the lock may have expired, or the entry has changed";
+    Err(refuse(RejectionCode::PreconditionFailed, detail))
+}
+
+/// The resource that a state list refers to.
+enum ListResource {
+    Entry(Located),
+    /// An unused name in this folder.
+    Free(Located),
+    Nothing,
+}
+
+fn holds(transaction: &Transaction<'_>, list: &StateList) -> Result<bool, Stop> {
+    let about = about(transaction, list.path.as_ref())?;
+    for test in &list.tests {
+        if test_holds(transaction, &about, test)? == test.negated {
+            return Ok(false);
+        }
+    }
+    // An empty list never holds.
+    Ok(!list.tests.is_empty())
+}
+
+fn about(transaction: &Transaction<'_>, path: Option<&EntryPath>) -> Result<ListResource, Stop> {
+    let Some(path) = path else { return Ok(ListResource::Nothing) };
+    let (base, names) = path::checked(Some(path))?;
+    Ok(match path::look_up(transaction.state(), base, names)? {
+        Lookup::Found(located) => ListResource::Entry(located),
+        Lookup::Missing { at, folder } if at + 1 == names.len() => ListResource::Free(folder),
+        Lookup::Missing { .. } | Lookup::NoBase | Lookup::NotAFolder { .. } => {
+            ListResource::Nothing
+        }
+    })
+}
+
+fn test_holds(
+    transaction: &Transaction<'_>,
+    about: &ListResource,
+    test: &StateTest,
+) -> Result<bool, StateError> {
+    if !test.etag.is_empty() {
+        let ListResource::Entry(located) = about else { return Ok(false) };
+        return Ok(entry::etag(transaction.state(), located)? == test.etag);
+    }
+    if test.lock_token.is_empty() {
+        return Ok(false);
+    }
+    let stamp = transaction.stamp();
+    let locks = match about {
+        ListResource::Entry(located) => lock::in_scope(transaction.state(), located, stamp)?,
+        // Only deep locks cover an unused name.
+        ListResource::Free(folder) => {
+            let mut locks = lock::in_scope(transaction.state(), folder, stamp)?;
+            locks.retain(|(_, lock)| lock.deep);
+            locks
+        }
+        ListResource::Nothing => Vec::new(),
+    };
+    Ok(locks.iter().any(|(key, _)| test.lock_token.as_ref() == key.token))
+}

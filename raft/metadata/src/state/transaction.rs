@@ -1,0 +1,345 @@
+//! The context in which commands run: the state with the log entry's pending changes, the stamp,
+//! the caller and the group's counters.
+
+use std::rc::Rc;
+
+use bytes::{Bytes, BytesMut};
+use prost::Message;
+use skep_placement::ids::EntryId;
+
+use crate::keys::{Counter, CounterKey, RightsIndexKey, StampKey, StateKey, SumsKey, TotalsKey};
+use crate::state::overlay::Overlay;
+use crate::state::path::Located;
+use crate::state::{ApplyPosition, GroupKind, limits, read};
+use crate::store::{Changes, Family, ReadState, StateError};
+use crate::wire::meta::v1::{Actor, Batch, Command, FolderSums, GroupTotals};
+
+/// The size of the buffers that keys and records are encoded into. Dozens of rows share one
+/// allocation.
+const BUFFER_BYTES: usize = 16 << 10;
+
+/// The transaction that applies one log entry.
+pub(crate) struct Transaction<'a> {
+    overlay: Overlay<'a>,
+    kind: GroupKind,
+    position: ApplyPosition,
+    stamp: u64,
+    clock: u64,
+    /// The buffer that keys and records are encoded into.
+    buffer: BytesMut,
+    context: CommandContext,
+    /// The last sequence number assigned to a feed or audit row of this log entry.
+    sub: u32,
+    /// True if the command has changed something that its fence's lock covers.
+    fence_met: bool,
+    /// The number of recycle bins that the command has created.
+    bins_made: u64,
+    folder_cache: FolderCache,
+}
+
+/// A cache of the folder that the previous batch step wrote to. The next step usually writes to the
+/// same one.
+///
+/// Invariant: the cache is enabled only during steps that do not move or delete entries or write
+/// notes.
+#[derive(Default)]
+enum FolderCache {
+    /// Caching is off, because the current step could invalidate the folder.
+    #[default]
+    Disabled,
+    /// Caching is on, but no folder has been looked up yet.
+    Empty,
+    /// The cached folder and its path.
+    Cached { base: EntryId, names: Vec<String>, folder: Rc<Located> },
+}
+
+/// The caller of the current command, and the context of its request.
+#[derive(Clone, Debug, Default)]
+struct CommandContext {
+    actor: Actor,
+    rights_index: u64,
+    request_id: String,
+    from: String,
+    lock_tokens: Vec<Bytes>,
+    fence: u64,
+}
+
+impl<'a> Transaction<'a> {
+    pub(crate) fn begin(
+        state: &'a dyn ReadState,
+        kind: GroupKind,
+        position: ApplyPosition,
+    ) -> Result<Self, StateError> {
+        let stamp = read::get(state, &StampKey {})?.unwrap_or(0);
+        let mut overlay = Overlay::over(state);
+        if let Some(totals) = read::get(state, &TotalsKey {})? {
+            overlay.totals.hold((), totals);
+        }
+        Ok(Self {
+            overlay,
+            kind,
+            position,
+            stamp,
+            clock: 0,
+            buffer: BytesMut::with_capacity(BUFFER_BYTES),
+            context: CommandContext::default(),
+            sub: 0,
+            fence_met: false,
+            bins_made: 0,
+            folder_cache: FolderCache::Disabled,
+        })
+    }
+
+    /// Starts the next proposal: keeps the changes so far and assigns a higher stamp.
+    pub(crate) fn advance(&mut self, entry: &Batch) {
+        self.keep();
+        self.clock = entry.clock.min(limits::CLOCK_MAX);
+        let stamp = (self.stamp + 1).max(self.clock).max(entry.stamp_min.min(limits::CLOCK_MAX));
+        assert!(stamp > self.stamp, "stamps must increase, or history rows would be overwritten");
+        self.stamp = stamp;
+    }
+
+    /// Sets the caller and request context from a command.
+    pub(crate) fn set_caller(&mut self, command: &Command) -> Result<(), StateError> {
+        assert!(self.overlay.is_at_savepoint(), "a rejection would roll back earlier changes");
+        assert!(!self.is_folder_cache_enabled(), "the folder cache outlived its batch");
+        self.context = CommandContext {
+            actor: command.actor.clone().unwrap_or_default(),
+            rights_index: command.rights_index,
+            request_id: command.request_id.clone(),
+            from: command.from.clone(),
+            lock_tokens: command.lock_tokens.clone(),
+            fence: command.fence,
+        };
+        self.fence_met = false;
+        self.bins_made = 0;
+        let highest = self.get(&RightsIndexKey {})?.unwrap_or(0);
+        if command.rights_index > highest {
+            self.put(&RightsIndexKey {}, &command.rights_index);
+        }
+        Ok(())
+    }
+
+    /// Sets a savepoint: the changes so far can no longer be rolled back.
+    pub(crate) fn keep(&mut self) {
+        self.overlay.mark();
+    }
+
+    /// Undoes all changes since the last savepoint.
+    pub(crate) fn roll_back(&mut self) {
+        self.overlay.roll_back();
+        self.disable_folder_cache();
+    }
+
+    pub(crate) fn into_changes(self) -> Changes {
+        self.overlay.into_changes()
+    }
+
+    /// Returns the state, including pending changes.
+    pub(crate) fn state(&self) -> &dyn ReadState {
+        &self.overlay
+    }
+
+    pub(crate) fn kind(&self) -> GroupKind {
+        self.kind
+    }
+
+    pub(crate) fn position(&self) -> ApplyPosition {
+        self.position
+    }
+
+    /// Returns the stamp of the current command.
+    pub(crate) fn stamp(&self) -> u64 {
+        self.stamp
+    }
+
+    /// Returns the cluster's wall-clock time, or 0 if the leader does not know it. It is never
+    /// later than the stamp.
+    ///
+    /// **All deletion based on age must use this time.** Stamps never go backwards, so they can
+    /// stay far in the future after clocks have been wrong.
+    pub(crate) fn clock(&self) -> u64 {
+        self.clock
+    }
+
+    /// Returns the stamp that is `seconds` after the current one.
+    pub(crate) fn stamp_in(&self, seconds: u64) -> u64 {
+        self.stamp.saturating_add(seconds.saturating_mul(1_000_000))
+    }
+
+    pub(crate) fn actor(&self) -> &Actor {
+        &self.context.actor
+    }
+
+    pub(crate) fn rights_index(&self) -> u64 {
+        self.context.rights_index
+    }
+
+    /// Returns the id of the request that the command belongs to.
+    pub(crate) fn request_id(&self) -> &str {
+        &self.context.request_id
+    }
+
+    /// Returns the client's address, which is empty for internal commands.
+    pub(crate) fn client_address(&self) -> &str {
+        &self.context.from
+    }
+
+    /// Returns the lock tokens that the caller submitted.
+    pub(crate) fn lock_tokens(&self) -> &[Bytes] {
+        &self.context.lock_tokens
+    }
+
+    /// Returns the fence of the lock that the command relies on, or 0 if there is none.
+    pub(crate) fn fence(&self) -> u64 {
+        self.context.fence
+    }
+
+    /// Records that the command has changed something that its fence's lock covers.
+    pub(crate) fn meet_fence(&mut self) {
+        self.fence_met = true;
+    }
+
+    /// Returns true if the command has changed something that its fence's lock covers.
+    pub(crate) fn fence_is_met(&self) -> bool {
+        self.fence_met
+    }
+
+    /// Records that the command has created a recycle bin.
+    pub(crate) fn count_bin(&mut self) {
+        self.bins_made += 1;
+    }
+
+    /// Returns the number of recycle bins that the command has created.
+    pub(crate) fn bins_made(&self) -> u64 {
+        self.bins_made
+    }
+
+    /// Enables the folder cache. Until it is disabled, the caller may only create entries and
+    /// versions.
+    pub(crate) fn enable_folder_cache(&mut self) {
+        if !self.is_folder_cache_enabled() {
+            self.folder_cache = FolderCache::Empty;
+        }
+    }
+
+    /// Disables and clears the folder cache, which makes any change safe again.
+    pub(crate) fn disable_folder_cache(&mut self) {
+        self.folder_cache = FolderCache::Disabled;
+    }
+
+    pub(crate) fn is_folder_cache_enabled(&self) -> bool {
+        !matches!(self.folder_cache, FolderCache::Disabled)
+    }
+
+    /// Returns the folder at a path, if it is cached.
+    pub(crate) fn cached_folder(&self, base: EntryId, names: &[String]) -> Option<Rc<Located>> {
+        match &self.folder_cache {
+            FolderCache::Cached { base: of, names: known, folder }
+                if *of == base && known == names =>
+            {
+                Some(Rc::clone(folder))
+            }
+            FolderCache::Cached { .. } | FolderCache::Empty | FolderCache::Disabled => None,
+        }
+    }
+
+    /// Caches a resolved folder, if the cache is enabled.
+    pub(crate) fn cache_folder(&mut self, base: EntryId, names: &[String], folder: &Rc<Located>) {
+        if self.is_folder_cache_enabled() {
+            self.folder_cache =
+                FolderCache::Cached { base, names: names.to_vec(), folder: Rc::clone(folder) };
+        }
+    }
+
+    /// Allocates the sequence number for this log entry's next feed or audit row.
+    pub(crate) fn next_sub(&mut self) -> u32 {
+        self.sub += 1;
+        self.sub
+    }
+
+    pub(crate) fn get<K: StateKey>(&self, key: &K) -> Result<Option<K::Record>, StateError> {
+        read::get(&self.overlay, key)
+    }
+
+    pub(crate) fn put<K: StateKey>(&mut self, key: &K, record: &K::Record) {
+        let key = self.key(key);
+        record.encode(&mut self.buffer).expect("the buffer grows as needed");
+        let record = self.buffer.split().freeze();
+        self.overlay.set(K::FAMILY, key, Some(record));
+    }
+
+    pub(crate) fn delete<K: StateKey>(&mut self, key: &K) {
+        let key = self.key(key);
+        self.overlay.set(K::FAMILY, key, None);
+    }
+
+    fn key<K: StateKey>(&mut self, key: &K) -> Bytes {
+        assert!(self.buffer.is_empty(), "leftover bytes in the buffer would corrupt the next key");
+        key.write(&mut self.buffer);
+        self.buffer.split().freeze()
+    }
+
+    pub(crate) fn put_bytes(&mut self, family: Family, key: Bytes, value: Bytes) {
+        self.overlay.set(family, key, Some(value));
+    }
+
+    pub(crate) fn delete_bytes(&mut self, family: Family, key: Bytes) {
+        self.overlay.set(family, key, None);
+    }
+
+    /// Returns a folder's sums, or `None` if it has none yet.
+    pub(crate) fn sums(&self, folder: EntryId) -> Result<Option<FolderSums>, StateError> {
+        match self.overlay.sums.get(folder) {
+            Some(sums) => Ok(Some(sums)),
+            None => self.get(&SumsKey { folder }),
+        }
+    }
+
+    pub(crate) fn set_sums(&mut self, folder: EntryId, sums: FolderSums) {
+        self.overlay.sums.set(folder, sums);
+    }
+
+    /// Increments a counter and returns its new value. The first value is 1.
+    pub(crate) fn next(&mut self, which: Counter) -> Result<u64, StateError> {
+        let last = match self.overlay.counters.get(which) {
+            Some(last) => last,
+            None => self.get(&CounterKey { which })?.unwrap_or(0),
+        };
+        self.overlay.counters.set(which, last + 1);
+        Ok(last + 1)
+    }
+
+    /// Returns the group's totals.
+    pub(crate) fn totals(&self) -> GroupTotals {
+        self.overlay.totals.get(()).unwrap_or_default()
+    }
+
+    /// Updates the group's totals.
+    pub(crate) fn count(
+        &mut self,
+        change: impl FnOnce(&mut GroupTotals) -> Result<(), StateError>,
+    ) -> Result<(), StateError> {
+        let was = self.totals();
+        let mut is = was;
+        change(&mut is)?;
+        if is != was {
+            self.overlay.totals.set((), is);
+        }
+        Ok(())
+    }
+}
+
+/// Subtracts from a counter. An underflow is reported as corruption.
+pub(crate) fn take(counter: &mut u64, amount: u64, what: &str) -> Result<(), StateError> {
+    *counter = counter.checked_sub(amount).ok_or_else(|| {
+        StateError::corrupt(format!("{what}: cannot subtract {amount} from {counter}"))
+    })?;
+    Ok(())
+}
+
+/// Subtracts from a counter, stopping at 0. This is for counters that older releases did not
+/// maintain, and that may therefore be too low.
+pub(crate) fn take_saturating(counter: &mut u64, amount: u64) {
+    *counter = counter.saturating_sub(amount);
+}

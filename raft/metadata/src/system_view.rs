@@ -1,0 +1,372 @@
+//! Typed access to a snapshot of the system group: the cluster map, identities, workspaces and
+//! jobs.
+//!
+//! Invariant: all reads through one view see the same snapshot.
+
+use std::fmt;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use skep_placement::ids::{DatasourceId, DeviceId, GroupId, NodeId, PgId, PoolId, RecordId};
+
+use crate::keys::{
+    AppliedIndexKey, ClusterKey, DatasourceByNameKey, DatasourceKey, DeviceKey,
+    GrantByWorkspaceKey, GrantKey, GroupKey, JobByStateKey, JobKey, JoinTokenKey, KeyKind, KeyPart,
+    NameRest, NamespaceKey, NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey,
+    TokenKey, UserByLoginKey, UserKey, WorkspaceBySlugKey, WorkspaceKey,
+};
+use crate::state::{namespace, policy, read};
+use crate::store::{Changes, Direction, Family, MemoryStore, ReadState, StateError, StateStore};
+use crate::wire::meta::v1::{
+    ClusterRecord, DatasourceRecord, DeviceRecord, GrantRecord, GroupRecord, JobRecord, JobState,
+    JoinTokenRecord, NamespaceRecord, NodeRecord, PgRecord, PoolRecord, TokenRecord, UserRecord,
+    VersioningPolicyRecord, WorkspaceRecord,
+};
+
+/// A snapshot of the system group. It is cheap to clone, and is retained until the last clone is
+/// dropped.
+#[derive(Clone)]
+pub struct SystemView(Arc<dyn ReadState>);
+
+impl fmt::Debug for SystemView {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SystemView").field("index", &self.index()).finish_non_exhaustive()
+    }
+}
+
+/// A filter for listing jobs. Unset fields match every job.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct JobFilter {
+    /// The user who owns the jobs.
+    pub user: Option<RecordId>,
+    /// The states to include. An empty list includes all states.
+    pub states: Vec<JobState>,
+    /// The maximum number of jobs, or 0 for no limit.
+    pub limit: usize,
+}
+
+/// The getters fail only if the store fails or is corrupt. The node must then stop.
+#[expect(clippy::missing_errors_doc, reason = "documented on the impl block")]
+impl SystemView {
+    /// Wraps a snapshot of the system group's state.
+    #[must_use]
+    pub fn new(state: Box<dyn ReadState>) -> Self {
+        Self(Arc::from(state))
+    }
+
+    /// Copies the view into memory, so that the copy does not keep the store open.
+    pub fn copy(&self) -> Result<Self, StateError> {
+        let mut changes = Changes::new();
+        for family in Family::ALL {
+            for row in self.0.scan(family, Bound::Unbounded, Bound::Unbounded, Direction::Forward) {
+                let (key, value) = row?;
+                // Skip these kinds: they can be large, and no getter reads them.
+                let is_needed = ![
+                    KeyKind::Audit,
+                    KeyKind::Answer,
+                    KeyKind::Idempotent,
+                    KeyKind::IdempotentExpiry,
+                ]
+                .iter()
+                .any(|kind| key.first() == Some(&kind.number()));
+                if is_needed {
+                    changes.put(family, key, value);
+                }
+            }
+        }
+        let store = MemoryStore::new();
+        store.commit(changes)?;
+        Ok(Self::new(store.snapshot()))
+    }
+
+    fn one<K: StateKey>(&self, key: &K) -> Result<Option<K::Record>, StateError> {
+        read::get(&*self.0, key)
+    }
+
+    fn all<K: StateKey>(&self, parts: &[&dyn KeyPart]) -> Result<Vec<K::Record>, StateError> {
+        read::rows::<K>(&*self.0, parts, Direction::Forward)
+            .map(|row| row.map(|(_, record)| record))
+            .collect()
+    }
+
+    /// Returns the index of the last applied log entry that contained commands. Authorization
+    /// decisions are tagged with this index.
+    pub fn index(&self) -> Result<u64, StateError> {
+        Ok(self.one(&AppliedIndexKey {})?.unwrap_or(0))
+    }
+
+    /// Returns the last stamp assigned.
+    pub fn stamp(&self) -> Result<u64, StateError> {
+        Ok(self.one(&StampKey {})?.unwrap_or(0))
+    }
+
+    /// Returns the cluster record, or `None` before the cluster is initialized.
+    pub fn cluster(&self) -> Result<Option<ClusterRecord>, StateError> {
+        self.one(&ClusterKey {})
+    }
+
+    /// Looks up a node by id.
+    pub fn node(&self, node: NodeId) -> Result<Option<NodeRecord>, StateError> {
+        self.one(&NodeKey { node })
+    }
+
+    /// Returns all nodes that ever joined, ordered by id.
+    pub fn nodes(&self) -> Result<Vec<NodeRecord>, StateError> {
+        self.all::<NodeKey>(&[])
+    }
+
+    /// Looks up a device by id.
+    pub fn device(&self, device: DeviceId) -> Result<Option<DeviceRecord>, StateError> {
+        self.one(&DeviceKey { device })
+    }
+
+    /// Returns all devices ever added, ordered by id.
+    pub fn devices(&self) -> Result<Vec<DeviceRecord>, StateError> {
+        self.all::<DeviceKey>(&[])
+    }
+
+    /// Looks up a group by id.
+    pub fn group(&self, group: GroupId) -> Result<Option<GroupRecord>, StateError> {
+        self.one(&GroupKey { group })
+    }
+
+    /// Returns all groups, starting with the system group.
+    pub fn groups(&self) -> Result<Vec<GroupRecord>, StateError> {
+        self.all::<GroupKey>(&[])
+    }
+
+    /// Looks up a pool by id.
+    pub fn pool(&self, pool: PoolId) -> Result<Option<PoolRecord>, StateError> {
+        self.one(&PoolKey { pool })
+    }
+
+    /// Returns all pools, ordered by id.
+    pub fn pools(&self) -> Result<Vec<PoolRecord>, StateError> {
+        self.all::<PoolKey>(&[])
+    }
+
+    /// Looks up a placement group by id.
+    pub fn pg(&self, pg: PgId) -> Result<Option<PgRecord>, StateError> {
+        self.one(&PgKey { pool: pg.pool, index: pg.index })
+    }
+
+    /// Returns all placement groups of a pool, ordered by index.
+    pub fn pgs(&self, pool: PoolId) -> Result<Vec<PgRecord>, StateError> {
+        self.all::<PgKey>(&[&pool])
+    }
+
+    /// Looks up a built-in or custom versioning policy by id.
+    pub fn policy(&self, id: RecordId) -> Result<Option<VersioningPolicyRecord>, StateError> {
+        let built_in =
+            policy::built_in().into_iter().find(|policy| policy.id.as_ref() == id.0.as_slice());
+        if built_in.is_some() { Ok(built_in) } else { self.one(&PolicyKey { policy: id }) }
+    }
+
+    /// Returns all versioning policies, starting with the built-in ones.
+    pub fn policies(&self) -> Result<Vec<VersioningPolicyRecord>, StateError> {
+        let mut policies = policy::built_in();
+        policies.extend(self.all::<PolicyKey>(&[])?);
+        Ok(policies)
+    }
+
+    /// Returns a datasource's effective versioning policy. A datasource that never had a policy
+    /// keeps all versions. One whose policy was cleared keeps only current versions.
+    pub fn policy_of(
+        &self,
+        datasource: &DatasourceRecord,
+    ) -> Result<VersioningPolicyRecord, StateError> {
+        match RecordId::try_from(datasource.policy.as_ref()) {
+            Ok(id) => self.policy(id)?.ok_or_else(|| {
+                StateError::corrupt(format!(
+                    "datasource {} refers to the missing policy {id}",
+                    datasource.name
+                ))
+            }),
+            Err(_none) if datasource.current_only => Ok(policy::current_only()),
+            Err(_none) => Ok(policy::built_in().into_iter().next().unwrap_or_default()),
+        }
+    }
+
+    /// Looks up a datasource by id.
+    pub fn datasource(
+        &self,
+        datasource: DatasourceId,
+    ) -> Result<Option<DatasourceRecord>, StateError> {
+        self.one(&DatasourceKey { datasource })
+    }
+
+    /// Looks up a datasource by name.
+    pub fn datasource_by_name(&self, name: &str) -> Result<Option<DatasourceRecord>, StateError> {
+        match self.one(&DatasourceByNameKey { name: NameRest(name.to_owned()) })? {
+            Some(id) => {
+                read::expect(&*self.0, &DatasourceKey { datasource: DatasourceId(id) }).map(Some)
+            }
+            None => Ok(None),
+        }
+    }
+
+    /// Returns all datasources, ordered by id.
+    pub fn datasources(&self) -> Result<Vec<DatasourceRecord>, StateError> {
+        self.all::<DatasourceKey>(&[])
+    }
+
+    /// Looks up a user by id.
+    pub fn user(&self, user: RecordId) -> Result<Option<UserRecord>, StateError> {
+        self.one(&UserKey { user })
+    }
+
+    /// Looks up a user by login.
+    pub fn user_by_login(&self, login: &str) -> Result<Option<UserRecord>, StateError> {
+        match self.one(&UserByLoginKey { login: NameRest(login.to_owned()) })? {
+            Some(id) => self.promised_user(&id).map(Some),
+            None => Ok(None),
+        }
+    }
+
+    fn promised_user(&self, id: &[u8]) -> Result<UserRecord, StateError> {
+        read::expect(&*self.0, &UserKey { user: read::stored_id(id, "a user id")? })
+    }
+
+    /// Returns up to `limit` users whose login sorts after `after_login`, in byte order. Pass an
+    /// empty login for the first page.
+    pub fn users(&self, after_login: &str, limit: usize) -> Result<Vec<UserRecord>, StateError> {
+        let after = UserByLoginKey { login: NameRest(after_login.to_owned()) };
+        read::rows_after(&*self.0, &[], &after)
+            .take(limit)
+            .map(|row| self.promised_user(&row?.1))
+            .collect()
+    }
+
+    /// Returns a user's grant on a workspace, if any.
+    pub fn grant(
+        &self,
+        user: RecordId,
+        workspace: RecordId,
+    ) -> Result<Option<GrantRecord>, StateError> {
+        self.one(&GrantKey { user, workspace })
+    }
+
+    /// Returns all grants of a user.
+    pub fn grants_of(&self, user: RecordId) -> Result<Vec<GrantRecord>, StateError> {
+        self.all::<GrantKey>(&[&user])
+    }
+
+    /// Returns all grants on a workspace.
+    pub fn grants_on(&self, workspace: RecordId) -> Result<Vec<GrantRecord>, StateError> {
+        let rows = read::rows::<GrantByWorkspaceKey>(&*self.0, &[&workspace], Direction::Forward);
+        rows.map(|row| {
+            row.and_then(|(key, ())| {
+                read::expect(&*self.0, &GrantKey { user: key.user, workspace })
+            })
+        })
+        .collect()
+    }
+
+    /// Looks up a token by the SHA-256 of its secret. The caller must check whether it has expired.
+    pub fn token_by_hash(&self, hash: &[u8]) -> Result<Option<TokenRecord>, StateError> {
+        match hash.try_into() {
+            Ok(hash) => self.one(&TokenKey { hash }),
+            Err(_wrong_length) => Ok(None),
+        }
+    }
+
+    /// Returns all tokens of a user.
+    pub fn tokens_of(&self, user: RecordId) -> Result<Vec<TokenRecord>, StateError> {
+        let rows = read::rows::<TokenByUserKey>(&*self.0, &[&user], Direction::Forward);
+        rows.map(|row| {
+            let hash = read::stored_id(&row?.1, "a token's hash")?;
+            read::expect(&*self.0, &TokenKey { hash })
+        })
+        .collect()
+    }
+
+    /// Looks up a join token by the SHA-256 of its secret.
+    pub fn join_token(&self, hash: &[u8]) -> Result<Option<JoinTokenRecord>, StateError> {
+        match hash.try_into() {
+            Ok(hash) => self.one(&JoinTokenKey { hash }),
+            Err(_wrong_length) => Ok(None),
+        }
+    }
+
+    /// Looks up a workspace by id.
+    pub fn workspace(&self, workspace: RecordId) -> Result<Option<WorkspaceRecord>, StateError> {
+        self.one(&WorkspaceKey { workspace })
+    }
+
+    /// Looks up a workspace by slug.
+    pub fn workspace_by_slug(&self, slug: &str) -> Result<Option<WorkspaceRecord>, StateError> {
+        match self.one(&WorkspaceBySlugKey { slug: NameRest(slug.to_owned()) })? {
+            Some(id) => read::expect(
+                &*self.0,
+                &WorkspaceKey { workspace: read::stored_id(&id, "a workspace id")? },
+            )
+            .map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Returns all workspaces.
+    pub fn workspaces(&self) -> Result<Vec<WorkspaceRecord>, StateError> {
+        self.all::<WorkspaceKey>(&[])
+    }
+
+    /// Looks up a built-in or custom metadata namespace by name.
+    pub fn namespace(&self, name: &str) -> Result<Option<NamespaceRecord>, StateError> {
+        let stored = self.one(&NamespaceKey { name: NameRest(name.to_owned()) })?;
+        Ok(match namespace::built_in_of(name) {
+            Some(built_in) => Some(NamespaceRecord {
+                tags: stored.map(|record| record.tags).unwrap_or_default(),
+                ..built_in
+            }),
+            None => stored,
+        })
+    }
+
+    /// Returns all metadata namespaces, starting with the built-in ones.
+    pub fn namespaces(&self) -> Result<Vec<NamespaceRecord>, StateError> {
+        let mut all = Vec::new();
+        for built_in in namespace::built_in() {
+            all.extend(self.namespace(&built_in.name)?);
+        }
+        let stored = self.all::<NamespaceKey>(&[])?;
+        all.extend(
+            stored.into_iter().filter(|record| namespace::built_in_of(&record.name).is_none()),
+        );
+        Ok(all)
+    }
+
+    /// Looks up a job by id.
+    pub fn job(&self, job: RecordId) -> Result<Option<JobRecord>, StateError> {
+        self.one(&JobKey { job })
+    }
+
+    /// Returns the matching jobs, grouped by state and newest first within each state.
+    pub fn jobs(&self, filter: &JobFilter) -> Result<Vec<JobRecord>, StateError> {
+        const ALL: [JobState; 5] = [
+            JobState::Running,
+            JobState::Queued,
+            JobState::Finished,
+            JobState::Failed,
+            JobState::Cancelled,
+        ];
+        let states = if filter.states.is_empty() { &ALL[..] } else { &filter.states };
+        let limit = if filter.limit == 0 { usize::MAX } else { filter.limit };
+        let mut jobs = Vec::new();
+        for state in states {
+            for row in read::rows::<JobByStateKey>(
+                &*self.0,
+                &[&JobByStateKey::number(*state)],
+                Direction::Backward,
+            ) {
+                if jobs.len() >= limit {
+                    return Ok(jobs);
+                }
+                let job = read::expect(&*self.0, &JobKey { job: row?.0.job })?;
+                if filter.user.is_none_or(|user| job.user.as_ref() == user.0.as_slice()) {
+                    jobs.push(job);
+                }
+            }
+        }
+        Ok(jobs)
+    }
+}

@@ -1,0 +1,222 @@
+//! Plans the batch that restores a tree to a past instant. The batch is a single command, so it
+//! either restores the tree or changes nothing.
+//!
+//! Invariant: each step acts on the entry it was planned for. Existing entries are addressed by id.
+//! A name is used only as a destination, and the step is rejected if another entry has taken that
+//! name. The order of the steps keeps the destinations free:
+//!
+//! 1. Entries to be moved back leave the names that others need and the folders to be deleted.
+//! 2. Entries that did not exist at the instant are deleted.
+//! 3. Entries that did exist are restored, folders before their members.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use skep_placement::ids::{EntryId, VersionId};
+
+use crate::wire::meta::v1::batch_step::What;
+use crate::wire::meta::v1::{
+    CreateFolder, CurrentRecord, DeleteEntry, Difference, EntryKind, EntryPath, MoveEntry,
+    Precondition, SetTimes, UseVersion,
+};
+
+/// The steps of a restore, and a summary of their effect.
+#[derive(Clone, Debug, Default)]
+pub struct UndoPlan {
+    /// The steps, in execution order.
+    pub steps: Vec<What>,
+    /// The number of files and folders to recreate.
+    pub made: u64,
+    /// The number of files whose old content becomes a new version.
+    pub reverted: u64,
+    /// The number of entries to move back to their old location.
+    pub moved: u64,
+    /// The number of entries to delete because they did not exist at the instant. A folder counts
+    /// as one.
+    pub removed: u64,
+}
+
+/// Plans the steps that undo `differences` at or below `base`. Calls `draw` to generate new ids.
+pub fn undo(
+    base: &EntryPath,
+    differences: &[&Difference],
+    draw: &mut dyn FnMut() -> [u8; 16],
+) -> UndoPlan {
+    let moved = differences
+        .iter()
+        .filter(|difference| difference.moved)
+        .filter_map(|difference| difference.was.as_ref());
+    let mut planner = UndoPlanner {
+        base,
+        moved: moved.map(|was| was.entry.clone()).collect(),
+        draw,
+        plan: UndoPlan::default(),
+    };
+    planner.clear(differences);
+    for difference in differences {
+        if let Some(was) = &difference.was {
+            planner.put(difference, was);
+        }
+    }
+    planner.plan
+}
+
+struct UndoPlanner<'a> {
+    base: &'a EntryPath,
+    /// The ids of the entries to move back.
+    moved: BTreeSet<Bytes>,
+    draw: &'a mut dyn FnMut() -> [u8; 16],
+    plan: UndoPlan,
+}
+
+impl UndoPlanner<'_> {
+    /// Frees the names that restored entries will take.
+    fn clear(&mut self, differences: &[&Difference]) {
+        let deleted: BTreeSet<&Bytes> = differences
+            .iter()
+            .filter(|one| self.must_delete(one))
+            .filter_map(|one| Some(&one.is.as_ref()?.entry))
+            .collect();
+        let taken: BTreeSet<&Bytes> = differences
+            .iter()
+            .filter(|one| one.was.is_some())
+            .filter_map(|one| Some(&one.is.as_ref()?.entry))
+            .collect();
+        for difference in differences.iter().filter(|one| one.moved) {
+            let Some(was) = &difference.was else { continue };
+            if taken.contains(&was.entry)
+                || difference.above.iter().any(|folder| deleted.contains(folder))
+            {
+                // The temporary name is never visible, because all steps share one stamp.
+                let name = EntryId((self.draw)()).to_string();
+                let to = self.path(&[name]);
+                self.plan.steps.push(moving(&was.entry, to));
+            }
+        }
+        for entry in deleted {
+            self.plan.steps.push(What::DeleteEntry(DeleteEntry {
+                path: Some(by_id(entry)),
+                permanently: true,
+                ..DeleteEntry::default()
+            }));
+        }
+        self.plan.removed +=
+            count(differences.iter().filter(|one| one.was.is_none() && self.must_delete(one)));
+    }
+
+    /// Returns true if the entry now at this path must be deleted: it is neither moved back nor
+    /// reverted in place.
+    fn must_delete(&self, difference: &Difference) -> bool {
+        let Some(is) = difference.is.as_ref().filter(|is| !self.moved.contains(&is.entry)) else {
+            return false;
+        };
+        difference.was.as_ref().is_none_or(|was| difference.moved || is.kind != was.kind)
+    }
+
+    /// Plans the steps that restore `was` at its old path.
+    fn put(&mut self, difference: &Difference, was: &CurrentRecord) {
+        let path = self.path(&difference.names);
+        let stays = difference.is.as_ref().filter(|is| {
+            !difference.moved && !self.moved.contains(&is.entry) && is.kind == was.kind
+        });
+        if difference.moved {
+            self.plan.steps.push(moving(&was.entry, path));
+            self.plan.moved += 1;
+            if difference.mtime_now != was.mtime {
+                self.plan.steps.push(What::SetTimes(SetTimes {
+                    path: Some(by_id(&was.entry)),
+                    mtime: was.mtime,
+                }));
+            }
+        } else if !is_folder(was) {
+            let use_version = self.file(difference, was, stays);
+            self.plan.steps.push(What::UseVersion(use_version));
+            if stays.is_some() { self.plan.reverted += 1 } else { self.plan.made += 1 }
+        } else if let Some(stays) = stays {
+            self.plan.steps.push(What::SetTimes(SetTimes {
+                path: Some(by_id(&stays.entry)),
+                mtime: was.mtime,
+            }));
+        } else {
+            let (recursive, parents) = self.parents(difference);
+            let entry = self.id();
+            let folder = CreateFolder {
+                path: Some(path),
+                entry,
+                recursive,
+                parents,
+                mtime: was.mtime,
+                ..CreateFolder::default()
+            };
+            self.plan.steps.push(What::CreateFolder(folder));
+            self.plan.made += 1;
+        }
+    }
+
+    /// Builds the step that reverts the existing file, or recreates the file if there is none.
+    fn file(
+        &mut self,
+        difference: &Difference,
+        was: &CurrentRecord,
+        stays: Option<&CurrentRecord>,
+    ) -> UseVersion {
+        let condition = match stays {
+            // Version ids are unique, so this ETag cannot match any other file.
+            Some(is) => Precondition {
+                etags_any: vec![
+                    VersionId::try_from(is.version.as_ref()).unwrap_or_default().to_string(),
+                ],
+                ..Precondition::default()
+            },
+            None => Precondition { must_not_exist: true, ..Precondition::default() },
+        };
+        let (recursive, parents) = self.parents(difference);
+        UseVersion {
+            path: Some(self.path(&difference.names)),
+            entry: self.id(),
+            version: self.id(),
+            of_entry: was.entry.clone(),
+            of_version: was.version.clone(),
+            condition: Some(condition),
+            keep_mtime: true,
+            mtime: was.mtime,
+            recursive,
+            parents,
+            ..UseVersion::default()
+        }
+    }
+
+    /// Generates ids for recreating the ancestors of the base path, which may have been deleted
+    /// too.
+    fn parents(&mut self, difference: &Difference) -> (bool, Vec<Bytes>) {
+        let is_path_itself = difference.names.is_empty() && difference.is.is_none();
+        let above = if is_path_itself { self.base.names.len().saturating_sub(1) } else { 0 };
+        (above > 0, (0..above).map(|_| self.id()).collect())
+    }
+
+    fn path(&self, names: &[String]) -> EntryPath {
+        let mut path = self.base.clone();
+        path.names.extend_from_slice(names);
+        path
+    }
+
+    fn id(&mut self) -> Bytes {
+        Bytes::copy_from_slice(&(self.draw)())
+    }
+}
+
+fn moving(entry: &Bytes, to: EntryPath) -> What {
+    What::MoveEntry(MoveEntry { from: Some(by_id(entry)), to: Some(to), ..MoveEntry::default() })
+}
+
+fn by_id(entry: &Bytes) -> EntryPath {
+    EntryPath { base: entry.clone(), names: Vec::new() }
+}
+
+fn is_folder(record: &CurrentRecord) -> bool {
+    record.kind == i32::from(EntryKind::Folder)
+}
+
+fn count<T>(some: impl Iterator<Item = T>) -> u64 {
+    u64::try_from(some.count()).unwrap_or(u64::MAX)
+}

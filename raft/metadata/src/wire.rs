@@ -1,0 +1,46 @@
+//! The messages generated from `raft/metadata/proto`, by package and version.
+
+use skep_placement::ids::{BootNumber, InstanceId, NodeId};
+
+/// Stored values and records, commands, outcomes and queries.
+#[expect(missing_docs, clippy::all, reason = "generated code, documented in the proto files")]
+pub mod meta {
+    /// Version 1 of the package.
+    pub mod v1 {
+        include!(concat!(env!("OUT_DIR"), "/skep.meta.v1.rs"));
+    }
+}
+
+impl From<InstanceId> for meta::v1::InstanceId {
+    fn from(id: InstanceId) -> Self {
+        Self { node: id.node.0, boot: id.boot.0, counter: id.counter }
+    }
+}
+
+impl From<&meta::v1::StoredChunk> for meta::v1::ChunkRecord {
+    /// Returns the record of a newly stored chunk, which no content references yet.
+    fn from(stored: &meta::v1::StoredChunk) -> Self {
+        Self {
+            instance: stored.instance,
+            begun: stored.begun,
+            length: stored.length,
+            code: stored.code,
+            pool: stored.pool,
+            epoch: stored.epoch,
+            devices: stored.devices.clone(),
+            missing: stored.missing,
+            key_version: stored.key_version,
+            contents: 0,
+            blake3: stored.blake3.clone(),
+            below_profile: stored.below_profile,
+            nonce: stored.nonce.clone(),
+            damage_reports: 0,
+        }
+    }
+}
+
+impl From<meta::v1::InstanceId> for InstanceId {
+    fn from(id: meta::v1::InstanceId) -> Self {
+        Self { node: NodeId(id.node), boot: BootNumber(id.boot), counter: id.counter }
+    }
+}

@@ -1,0 +1,331 @@
+//! Tests that undoing the differences from a past instant in one command restores that tree.
+
+use super::group::{Group, id, path};
+use super::pair::{Pair, Tree, text, walk};
+use super::past_model::VersionBytes;
+use super::steps::{Place, Step, step};
+use bytes::Bytes;
+use proptest::prelude::*;
+use skep_metadata::undo::undo;
+use skep_metadata::wire::meta::v1::{
+    BatchStep, ContentQuery, CreateFolder, CurrentRecord, DeleteEntry, DiffPage, DiffQuery,
+    Difference, EntryKind, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, TreeBatch,
+    UseVersion, answer, batch_step::What, query, tree_command,
+};
+use std::collections::BTreeMap;
+
+fn diff(group: &Group, base: &str, at: u64, moves: bool) -> Option<DiffPage> {
+    ask(group, DiffQuery { path: path(base), at, moves, ..DiffQuery::default() })
+}
+
+fn ask(group: &Group, asked: DiffQuery) -> Option<DiffPage> {
+    match group.query(query::What::Diff(asked)) {
+        answer::What::Diff(page) => Some(page),
+        answer::What::Absence(absence) => {
+            assert_eq!(absence.horizon, 0);
+            None
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Returns the steps that undo a diff, guarded by a check that the folder has not changed.
+fn plan(base: &str, page: &DiffPage) -> Vec<BatchStep> {
+    let mut condition = Precondition::default();
+    match &page.folder {
+        Some(folder) => condition.etags_any.push(folder.etag.clone()),
+        None => condition.must_not_exist = true,
+    }
+    let still = What::HoldsStill(HoldsStill {
+        path: path(base),
+        condition: Some(condition),
+        ..HoldsStill::default()
+    });
+    let steps = std::iter::once(still).chain(undone(base, &page.differences, 9_000_000));
+    steps.map(|what| BatchStep { what: Some(what) }).collect()
+}
+
+/// Returns the undo steps without the guard, using ids from `first` onwards.
+fn undone(base: &str, differences: &[Difference], first: u64) -> Vec<What> {
+    let mut numbers = first..;
+    let mut draw = || *id(numbers.next().unwrap()).first_chunk::<16>().unwrap();
+    undo(&path(base).unwrap(), &differences.iter().collect::<Vec<_>>(), &mut draw).steps
+}
+
+/// Rebuilds a folder's past state inside a hidden folder.
+fn build(group: &mut Group, then: &Tree, name: &str, number: u64) {
+    let (hidden, mut numbers) = (id(number), number + 1..);
+    group.tree(tree_command::What::OpenHidden(OpenHidden { entry: hidden.clone() })).unwrap();
+    for (at, one) in then.iter().filter(|(at, _)| at.first().is_some_and(|first| first == name)) {
+        let (path, entry) = (
+            Some(EntryPath { base: hidden.clone(), names: at.clone() }),
+            id(numbers.next().unwrap()),
+        );
+        group
+            .tree(match &one.version {
+                None => tree_command::What::CreateFolder(CreateFolder {
+                    path,
+                    entry,
+                    mtime: one.mtime,
+                    ..CreateFolder::default()
+                }),
+                Some((_, of_version)) => tree_command::What::UseVersion(UseVersion {
+                    path,
+                    entry,
+                    version: id(numbers.next().unwrap()),
+                    of_entry: one.entry.clone(),
+                    of_version: of_version.clone(),
+                    mtime: one.mtime,
+                    ..UseVersion::default()
+                }),
+            })
+            .unwrap();
+    }
+}
+
+/// Returns the steps that restore the root member by member. Folders selected by `builds` are
+/// rebuilt and swapped in, and the others are restored in place.
+fn plan_in_parts(
+    group: &mut Group,
+    then: &Tree,
+    at: u64,
+    builds: impl Fn(usize) -> bool,
+) -> Vec<BatchStep> {
+    let page = ask(group, DiffQuery { path: path("/"), at, shallow: true, ..DiffQuery::default() })
+        .unwrap();
+    let etags_any = vec![page.folder.as_ref().unwrap().etag.clone()];
+    let condition = Some(Precondition { etags_any, ..Precondition::default() });
+    let mut steps =
+        vec![What::HoldsStill(HoldsStill { path: path("/"), condition, ..HoldsStill::default() })];
+    for (place, difference) in page.differences.iter().enumerate() {
+        let [name] = difference.names.as_slice() else {
+            panic!("{difference:?} is not a name in the root")
+        };
+        let number = 7_000_000 + 10_000 * u64::try_from(place).unwrap();
+        let (was, is) = (difference.was.as_ref(), difference.is.as_ref());
+        let stays = was.zip(is).is_some_and(|(was, is)| is_folder(was) && is_folder(is));
+        if stays && !builds(place) {
+            let below = diff(group, &format!("/{name}"), at, false).unwrap();
+            steps.extend(undone(&format!("/{name}"), &below.differences, number));
+        } else if was.is_some_and(is_folder) {
+            build(group, then, name, number);
+            let by_id = |base: &Bytes| Some(EntryPath { base: base.clone(), names: Vec::new() });
+            steps.extend(is.map(|is| {
+                What::DeleteEntry(DeleteEntry {
+                    path: by_id(&is.entry),
+                    permanently: true,
+                    ..DeleteEntry::default()
+                })
+            }));
+            let from = by_id(&id(number + 1));
+            steps.push(What::MoveEntry(MoveEntry {
+                from,
+                to: path(&format!("/{name}")),
+                ..MoveEntry::default()
+            }));
+        } else {
+            steps.extend(undone("/", std::slice::from_ref(difference), number));
+        }
+    }
+    steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect()
+}
+
+fn is_folder(record: &CurrentRecord) -> bool {
+    record.kind == i32::from(EntryKind::Folder)
+}
+
+/// Checks that exactly the deleted versions in a diff are marked as pruned. Returns true if any
+/// are.
+fn marks_pruned(pair: &Pair, page: &DiffPage) -> Result<bool, TestCaseError> {
+    let kept = pair.known_versions();
+    for one in &page.differences {
+        let is_gone = one.was.as_ref().is_some_and(|was| {
+            !is_folder(was) && !kept.contains(&(was.entry.clone(), was.version_number))
+        });
+        prop_assert_eq!(one.pruned, is_gone, "{:?}", one);
+    }
+    Ok(page.differences.iter().any(|one| one.pruned))
+}
+
+/// A tree without ids: modification times, and the bytes of files.
+type Plain = BTreeMap<Place, (u64, Option<Vec<u8>>)>;
+
+fn plain_then(tree: &Tree, written: &VersionBytes) -> Plain {
+    let bytes = |one: &super::pair::ComparedEntry| {
+        one.version.as_ref().map(|(number, _)| written.of(&one.entry, *number).to_vec())
+    };
+    tree.iter().map(|(at, one)| (at.clone(), (one.mtime, bytes(one)))).collect()
+}
+
+fn plain_now(group: &Group) -> Plain {
+    let bytes = |at: &Place| match group.query(query::What::Content(ContentQuery {
+        path: path(&text(at)),
+        ..ContentQuery::default()
+    })) {
+        answer::What::Content(content) => content.inlined.to_vec(),
+        other => panic!("{other:?}"),
+    };
+    let tree = walk(group, 0).unwrap();
+    tree.iter()
+        .map(|(at, one)| (at.clone(), (one.mtime, one.version.is_some().then(|| bytes(at)))))
+        .collect()
+}
+
+/// Splits a tree into the subtree at `base` and the rest.
+fn split(tree: Plain, base: &str) -> (Plain, Plain) {
+    let base: Place = base.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    tree.into_iter().partition(|(at, _)| at.starts_with(&base))
+}
+
+/// Applies the steps, each after its delay in seconds. Returns the pair and the bytes written.
+fn taken(steps: &[(Step, u64)]) -> Result<(Pair, VersionBytes), TestCaseError> {
+    let (mut pair, mut written) = (Pair::new(), VersionBytes::default());
+    for (step, seconds) in steps {
+        pair.group.clock += seconds * 1_000_000;
+        pair.take(step)?;
+        written.note(&pair);
+    }
+    Ok((pair, written))
+}
+
+#[test]
+fn a_file_that_was_moved_over_another_goes_back_and_so_does_the_other() {
+    for (from, to) in [("a", "b"), ("b", "a")] {
+        let mut group = Group::datasource();
+        group.mkdir("/d").unwrap();
+        let entries = ["a", "b"].map(|name| {
+            group.put(&format!("/d/{name}"), name.as_bytes()).unwrap().entry.unwrap().entry
+        });
+        let at = group.next_stamp() - 1;
+        let before = plain_now(&group);
+        let over = MoveEntry {
+            from: path(&format!("/d/{from}")),
+            to: path(&format!("/d/{to}")),
+            overwrite: true,
+            ..MoveEntry::default()
+        };
+        group.tree(tree_command::What::MoveEntry(over)).unwrap();
+        let page = diff(&group, "/d", at, true).unwrap();
+        group.tree(tree_command::What::Batch(TreeBatch { steps: plan("/d", &page) })).unwrap();
+        assert_eq!(plain_now(&group), before, "{from} was moved over {to}");
+        let back = walk(&group, 0).unwrap()[&vec!["d".to_owned(), from.to_owned()]].entry.clone();
+        assert_eq!(
+            back,
+            entries[usize::from(from == "b")],
+            "what was moved is the same entry, with all its versions"
+        );
+        group.check();
+    }
+}
+
+#[test]
+fn a_replaced_folder_is_restored_and_unrelated_entries_stay() {
+    let mut group = Group::datasource();
+    for at in ["/above", "/above/plans"] {
+        group.mkdir(at).unwrap();
+    }
+    group.put("/above/plans/plan", b"monday").unwrap();
+    let at = group.next_stamp() - 1;
+    group
+        .tree(tree_command::What::DeleteEntry(DeleteEntry {
+            path: path("/above"),
+            permanently: true,
+            ..DeleteEntry::default()
+        }))
+        .unwrap();
+    for at in ["/above", "/above/plans", "/above/new"] {
+        group.mkdir(at).unwrap();
+    }
+    group.put("/above/plans/plan", b"tuesday").unwrap();
+    assert!(diff(&group, "/above/new", at, true).is_none(), "there is nothing to bring back");
+    for base in ["/above/plans/plan", "/above/plans"] {
+        let page = diff(&group, base, at, true).unwrap();
+        group.tree(tree_command::What::Batch(TreeBatch { steps: plan(base, &page) })).unwrap();
+        let shown = &plain_now(&group)[&["above", "plans", "plan"].map(str::to_owned).to_vec()];
+        assert_eq!(shown.1.as_deref(), Some(b"monday".as_slice()), "{base}");
+    }
+    group.check();
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
+
+    #[test]
+    fn undoing_a_diff_restores_the_past_tree(
+        steps in proptest::collection::vec((step(), 0..2_u64), 1..40),
+        pick in any::<usize>(),
+        base in prop_oneof![
+            Just("/"), Just("/a"), Just("/b"), Just("/a/b"), Just("/b/a"), Just("/a/a/b")
+        ],
+    ) {
+        let (mut pair, written) = taken(&steps)?;
+        let Some((at, then)) = pair.past.get(pick % pair.past.len().max(1)).cloned() else {
+            return Ok(());
+        };
+        let now = pair.past.last().unwrap();
+        if let Some(page) = diff(&pair.group, base, at, false)
+            && then == now.1
+        {
+            prop_assert_eq!(page.total, 0, "nothing differs: {:?}", page);
+        }
+        let (then, now) = (plain_then(&then, &written), plain_then(&now.1, &written));
+        for moves in [true, false] {
+            let Some(page) = diff(&pair.group, base, at, moves) else {
+                prop_assert!(base != "/" && split(then, base).0.is_empty(), "{:?} was there", base);
+                return Ok(());
+            };
+            prop_assert_eq!(page.total, page.differences.len() as u64);
+            let is_pruned = marks_pruned(&pair, &page)?;
+            let steps = plan(base, &page);
+            let done =
+                pair.group.tree(tree_command::What::Batch(TreeBatch { steps: steps.clone() }));
+            let Err(rejection) = done else {
+                prop_assert!(!is_pruned, "what is not kept any more cannot be restored");
+                break;
+            };
+            prop_assert_eq!(&plain_now(&pair.group), &now, "a refused batch changed something");
+            if is_pruned {
+                return Ok(());
+            }
+            prop_assert!(false, "{:?} of {:?}", rejection, steps);
+        }
+        let (inside, outside) = split(plain_now(&pair.group), base);
+        // Ancestors keep their mtime when descendants change. Missing ancestors are recreated.
+        let mut outside_before = split(now, base).1;
+        let names: Place =
+            base.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
+        for depth in 1..names.len() {
+            let above = names[..depth].to_vec();
+            if let (Some(made), false) = (outside.get(&above), outside_before.contains_key(&above))
+            {
+                outside_before.insert(above, made.clone());
+            }
+        }
+        prop_assert_eq!(&outside, &outside_before, "outside of {:?} nothing changes", base);
+        prop_assert_eq!(inside, split(then, base).0);
+        pair.group.check();
+    }
+
+    #[test]
+    fn a_root_is_restored_in_parts(
+        steps in proptest::collection::vec((step(), 0..2_u64), 1..40),
+        pick in any::<usize>(),
+        builds in any::<u64>(),
+    ) {
+        let (mut pair, written) = taken(&steps)?;
+        let Some((at, then)) = pair.past.get(pick % pair.past.len().max(1)).cloned() else {
+            return Ok(());
+        };
+        if marks_pruned(&pair, &diff(&pair.group, "/", at, false).unwrap())? {
+            return Ok(());
+        }
+        let before = plain_now(&pair.group);
+        let steps =
+            plan_in_parts(&mut pair.group, &then, at, |place| builds >> (place % 64) & 1 == 1);
+        prop_assert_eq!(&plain_now(&pair.group), &before, "what is built is not seen");
+        let done = pair.group.tree(tree_command::What::Batch(TreeBatch { steps: steps.clone() }));
+        prop_assert!(done.is_ok(), "{:?} of {:?}", done, steps);
+        prop_assert_eq!(plain_now(&pair.group), plain_then(&then, &written));
+        pair.group.check();
+    }
+}

@@ -1,0 +1,143 @@
+//! A replica's periodic task. It takes snapshots so that the log can be purged, removes old
+//! folders, and runs the sweeps while the replica leads.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use openraft::async_runtime::watch::WatchReceiver;
+use skep_metadata::state::GroupKind;
+use skep_metadata::wire::meta::v1::{
+    CloseSessions, ContentCommand, ExpireUploads, PruneMeta, command, content_command,
+};
+use tokio::time::Instant;
+
+use super::sweep_step::propose;
+use super::{collecting, pruning};
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::replica::Replica;
+use crate::log::GroupKey;
+
+/// Runs until the replica stops.
+pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
+    let mut pressure = context.log.pressure();
+    let mut sweeps = Sweeps::new(&context);
+    let mut asked_at = None;
+    loop {
+        let wake = Instant::now() + limits::UPKEEP_INTERVAL;
+        tokio::select! {
+            woken = context.sleep_until(wake) => if !woken { return },
+            changed = pressure.changed() => if changed.is_err() { return },
+        }
+        let key = GroupKey { group: replica.group, raft: replica.id };
+        let pinned = pressure.borrow_and_update().pinning.contains(&key);
+        if let Some(failure) = replica.state.store().background_failure() {
+            (context.options.on_fatal)(&format!(
+                "the state of group {} failed in the background: {failure}",
+                replica.group
+            ));
+            return;
+        }
+        compact(&context, &replica, pinned, &mut asked_at).await;
+        let (state, latest) = (Arc::clone(&replica.state), Arc::clone(&replica.latest));
+        let removed = tokio::task::spawn_blocking(move || {
+            latest.expire();
+            state.remove_replaced();
+        });
+        if removed.await.is_err() {
+            return;
+        }
+        if replica.leads() {
+            sweeps.run(&context, &replica).await;
+        }
+    }
+}
+
+/// Triggers a snapshot when the log has grown, and purges the log up to it.
+async fn compact(context: &Context, replica: &Replica, pinned: bool, asked_at: &mut Option<u64>) {
+    let (applied, snapshot, purged) = {
+        let metrics = replica.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let index = |id: &Option<crate::types::LogId>| id.map_or(0, |id| id.index);
+        (index(&metrics.last_applied), index(&metrics.snapshot), index(&metrics.purged))
+    };
+    let grown = replica.state.bytes.load(Ordering::Relaxed) >= context.options.snapshot_log_bytes
+        || replica.state.commands.load(Ordering::Relaxed) >= context.options.snapshot_commands;
+    // A second request for the same state would build the same snapshot.
+    if (grown || (pinned && applied > snapshot)) && *asked_at != Some(applied) {
+        *asked_at = Some(applied);
+        if let Err(fatal) = replica.raft.trigger().snapshot().await {
+            tracing::debug!(group = %replica.group, %fatal, "cannot trigger a snapshot");
+        }
+    }
+    // openraft keeps a tail of the log after a snapshot. Purge that too if it pins the oldest
+    // segment.
+    if pinned
+        && snapshot > purged
+        && let Err(fatal) = replica.raft.trigger().purge_log(snapshot).await
+    {
+        tracing::debug!(group = %replica.group, %fatal, "the log cannot be purged");
+    }
+}
+
+/// The time at which each sweep is next due.
+struct Sweeps {
+    sessions: Instant,
+    uploads: Instant,
+    pruning: Instant,
+    collecting: Instant,
+}
+
+impl Sweeps {
+    fn new(context: &Context) -> Self {
+        let now = Instant::now();
+        Self {
+            sessions: now + context.options.session_sweep_interval,
+            uploads: now + context.options.upload_sweep_interval,
+            pruning: now + context.options.prune_sweep_interval,
+            collecting: now + collecting::interval(context.options.collect_after),
+        }
+    }
+
+    /// Runs the sweeps that are due. A failure is harmless, because the next round repeats the
+    /// work.
+    async fn run(&mut self, context: &Arc<Context>, replica: &Replica) {
+        let now = Instant::now();
+        if now >= self.sessions {
+            self.sessions = now + context.options.session_sweep_interval;
+            let close = CloseSessions { unused_seconds: limits::SESSION_UNUSED_SECONDS };
+            propose(context, replica, command::What::CloseSessions(close)).await;
+            propose(
+                context,
+                replica,
+                command::What::PruneMeta(PruneMeta {
+                    limit: limits::PRUNED_ROWS_MAX,
+                    ..PruneMeta::default()
+                }),
+            )
+            .await;
+        }
+        if now >= self.uploads && matches!(replica.kind, GroupKind::Datasource(_)) {
+            self.uploads = now + context.options.upload_sweep_interval;
+            let expire = content_command::What::ExpireUploads(ExpireUploads {
+                limit: limits::EXPIRED_UPLOADS_MAX,
+            });
+            propose(
+                context,
+                replica,
+                command::What::Content(ContentCommand { what: Some(expire) }),
+            )
+            .await;
+        }
+        if now >= self.pruning
+            && let GroupKind::Datasource(datasource) = replica.kind
+        {
+            self.pruning = now + context.options.prune_sweep_interval;
+            pruning::run(context, replica, datasource).await;
+        }
+        if now >= self.collecting && matches!(replica.kind, GroupKind::Datasource(_)) {
+            self.collecting = now + collecting::interval(context.options.collect_after);
+            collecting::run(context, replica).await;
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Polls the peers' clocks, and hands leadership over when this node's clock is off.
+//!
+//! A reading is dated to the midpoint of its round trip, and slow replies are discarded. A leader
+//! that is too far from its peers' median hands over to a voter that has caught up and has an
+//! accurate clock and free space. If there is none, it logs a warning and keeps leading: half of
+//! the nodes may be wrong, and a group whose leadership keeps bouncing serves no requests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use skep_metadata::wire::meta::v1::NodeState;
+use skep_placement::ids::{GroupId, NodeId, RaftId};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::clocks::{ClockOffsets, ClockReading, difference};
+use super::hand_over::{HandOver, Successor, hand_over};
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::placement::directory::Directory;
+use crate::consensus::replica::Replica;
+use crate::metrics as names;
+use crate::wire::raft::v1::ClockRequest;
+use crate::wire::raft::v1::metadata_client::MetadataClient;
+
+/// Polls the peers' clocks until the node shuts down.
+pub(crate) async fn run(context: Arc<Context>) {
+    let mut attempts = BTreeMap::new();
+    let mut pause = Duration::ZERO;
+    while context.sleep_until(Instant::now() + pause).await {
+        measure(&context).await;
+        let is_known = context.clocks.now().is_some();
+        pause = if is_known {
+            context.options.clock_interval
+        } else {
+            context.options.clock_interval.min(limits::FIRST_CLOCK_INTERVAL)
+        };
+        let offsets = context.clocks.offsets();
+        let millis = i32::try_from(offsets.own().unwrap_or(0) / 1_000).unwrap_or(i32::MAX);
+        metrics::gauge!(names::CLOCK_OFFSET_SECONDS).set(f64::from(millis) / 1e3);
+        if offsets.leader_is_off() {
+            for replica in context.replicas().into_iter().filter(|replica| replica.leads()) {
+                let last = attempts.get(&replica.group).copied();
+                if last.is_none_or(|at: Instant| at.elapsed() >= limits::CLOCK_HAND_OVER_PAUSE) {
+                    attempts.insert(replica.group, Instant::now());
+                    try_hand_over(&replica, &offsets).await;
+                }
+            }
+        }
+    }
+}
+
+/// Tries to hand a group over. The caller limits the rate, so that leadership does not circulate.
+async fn try_hand_over(replica: &Replica, offsets: &ClockOffsets) {
+    let (group, off_micros) = (replica.group, offsets.own().unwrap_or(0));
+    let fit = |successor: &Successor| {
+        let caught_up = successor.behind.is_some_and(|behind| behind <= limits::CAUGHT_UP_ENTRIES);
+        caught_up && offsets.may_lead(successor.node)
+    };
+    match hand_over(replica, fit).await {
+        HandOver::Done => {
+            tracing::warn!(%group, off_micros, "this node's clock is off; handed leadership over");
+        }
+        HandOver::NoSuccessor => {
+            tracing::warn!(
+                %group, off_micros,
+                "this node's clock is off, but no up-to-date voter is fit to take over; check \
+                 time synchronization"
+            );
+        }
+        HandOver::NotTaken => {
+            tracing::warn!(
+                %group, off_micros,
+                "this node's clock is off, and the leadership transfer failed"
+            );
+        }
+    }
+}
+
+/// Reads all peers' clocks concurrently and updates the cluster time.
+async fn measure(context: &Arc<Context>) {
+    let directory = context.directory();
+    let others = others(context.options.node, &directory);
+    // If the map does not list this node, the map has not been replicated here yet.
+    let alone = others.is_empty() && directory.nodes.contains_key(&context.options.node);
+    let mut asked = JoinSet::new();
+    for node in others {
+        let context = Arc::clone(context);
+        asked.spawn(async move {
+            if let Some(reading) = read_peer_clock(&context, node).await {
+                context.clocks.record(node, reading);
+            }
+        });
+    }
+    while asked.join_next().await.is_some() {}
+    context.clocks.follow(alone);
+}
+
+/// Returns the other nodes of the cluster.
+fn others(own: NodeId, directory: &Directory) -> Vec<NodeId> {
+    let others =
+        directory.nodes.iter().filter(|(id, node)| **id != own && node.state != NodeState::Removed);
+    others.map(|(id, _)| *id).collect()
+}
+
+/// Reads a peer's clock, or returns `None` if the peer does not answer promptly.
+async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading> {
+    let mut client = MetadataClient::new(context.peers.channel(node).ok()?);
+    let request =
+        ClockRequest { envelope: Some(context.envelope(GroupId::SYSTEM, RaftId(0), RaftId(0))) };
+    let sent = context.clocks.monotonic();
+    let reply = tokio::time::timeout(limits::CLOCK_DEADLINE, client.clock(request))
+        .await
+        .ok()?
+        .ok()?
+        .into_inner();
+    let round_trip = context.clocks.monotonic().saturating_sub(sent);
+    let here = sent.saturating_add(round_trip / 2);
+    Some(ClockReading {
+        ahead: difference(reply.micros, here)?,
+        time_ahead: if reply.time == 0 { None } else { difference(reply.time, here) },
+        low_on_space: reply.low_on_space,
+        at: Instant::now(),
+    })
+}

@@ -1,0 +1,78 @@
+//! Monitors the free space of the data folder, and hands leadership over when it runs low.
+//!
+//! A leader below the free-space floor rejects every command that grows the state, so one full disk
+//! would block writes to the whole group. The leader therefore hands over to a voter that has
+//! caught up and has recently reported free space and an accurate clock. If there is none, it keeps
+//! leading. Followers below the floor still accept entries, using the reserved space.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use skep_placement::ids::GroupId;
+use tokio::time::Instant;
+
+use super::hand_over::{HandOver, Successor, hand_over};
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::replica::Replica;
+
+/// Monitors free space until the node shuts down.
+pub(crate) async fn run(context: Arc<Context>) {
+    let mut attempts: BTreeMap<GroupId, Instant> = BTreeMap::new();
+    // Reserve the space at once: the disk could fill up at any time.
+    let mut next = Instant::now();
+    while context.sleep_until(next).await {
+        next = Instant::now() + limits::SPACE_INTERVAL;
+        let measuring = Arc::clone(&context);
+        let measured = tokio::task::spawn_blocking(move || {
+            measuring.space.measure();
+            measuring.log.adjust_space()
+        });
+        match measured.await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::debug!(%error, "cannot reserve space for the metadata"),
+            Err(_panicked) => return,
+        }
+        if !context.space.is_low() {
+            continue;
+        }
+        for replica in context.replicas().into_iter().filter(|replica| replica.leads()) {
+            let waits = attempts
+                .get(&replica.group)
+                .is_some_and(|at| at.elapsed() < limits::SPACE_HAND_OVER_PAUSE);
+            if !waits {
+                attempts.insert(replica.group, Instant::now());
+                try_hand_over(&context, &replica).await;
+            }
+        }
+    }
+}
+
+async fn try_hand_over(context: &Context, replica: &Replica) {
+    let (group, offsets) = (replica.group, context.clocks.offsets());
+    let fit = |successor: &Successor| {
+        successor.behind.is_some_and(|behind| behind <= limits::CAUGHT_UP_ENTRIES)
+            && offsets.may_lead(successor.node)
+    };
+    match hand_over(replica, fit).await {
+        HandOver::Done => {
+            tracing::warn!(
+                %group,
+                "this node's data folder is nearly full; handed leadership over"
+            );
+        }
+        HandOver::NoSuccessor => {
+            tracing::warn!(
+                %group,
+                "this node's data folder is nearly full, and no up-to-date voter is fit to take \
+                 over; new data is rejected until space is freed"
+            );
+        }
+        HandOver::NotTaken => {
+            tracing::warn!(
+                %group,
+                "this node's data folder is nearly full, and the leadership transfer failed"
+            );
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Tracks whether the data folder's file system is nearly full, and decides which commands are
+//! still allowed then. Free space is measured periodically, not for each proposal.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use skep_metadata::wire::meta::v1::{
+    Command, ContentCommand, CreateJob, IdentityCommand, JobCommand, Permission, TreeCommand,
+    WorkspaceCommand, batch_step, command, content_command, identity_command, job_command,
+    tree_command, workspace_command,
+};
+
+use crate::options::{FREE_SPACE_FLOOR_BYTES_MAX, FreeSpace};
+
+/// The name of the job that is recorded with a deletion.
+const DELETION_JOB: &str = "delete";
+
+/// The result of the latest free-space measurement.
+pub(crate) struct SpaceGauge {
+    source: Arc<dyn FreeSpace>,
+    floor_percent: u64,
+    low: AtomicBool,
+}
+
+impl SpaceGauge {
+    pub(crate) fn new(source: Arc<dyn FreeSpace>, floor_percent: u64) -> Self {
+        let gauge = Self { source, floor_percent, low: AtomicBool::new(false) };
+        gauge.measure();
+        gauge
+    }
+
+    /// Measures the free space. Blocks for one system call.
+    pub(crate) fn measure(&self) {
+        let low = self
+            .source
+            .free_and_total()
+            .is_some_and(|(free, total)| free < floor_bytes(total, self.floor_percent));
+        self.low.store(low, Ordering::Relaxed);
+    }
+
+    /// Returns true if free space is below the floor.
+    pub(crate) fn is_low(&self) -> bool {
+        self.low.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if the current free space allows a command to be proposed.
+    pub(crate) fn admits(&self, command: &Command) -> bool {
+        !self.is_low() || is_allowed_when_full(command)
+    }
+}
+
+/// Returns the free-space floor for a file system of `total` bytes.
+fn floor_bytes(total: u64, floor_percent: u64) -> u64 {
+    (total.saturating_mul(floor_percent) / 100).min(FREE_SPACE_FLOOR_BYTES_MAX)
+}
+
+/// Returns true for the commands that may use the reserve below the floor: those that free space,
+/// revoke rights or repair the cluster, and the sign-in that they require.
+fn is_allowed_when_full(command: &Command) -> bool {
+    match &command.what {
+        Some(
+            command::What::OpenSession(_)
+            | command::What::CloseSessions(_)
+            | command::What::PruneMeta(_)
+            | command::What::Cluster(_),
+        ) => true,
+        Some(command::What::Tree(TreeCommand { what })) => {
+            what.as_ref().is_some_and(is_allowed_tree_command)
+        }
+        Some(command::What::Content(ContentCommand { what })) => matches!(
+            what,
+            Some(
+                content_command::What::AbortUpload(_)
+                    | content_command::What::ExpireUploads(_)
+                    | content_command::What::AdvanceHorizon(_)
+                    | content_command::What::ShardRepaired(_)
+                    | content_command::What::Reencoded(_)
+                    | content_command::What::ReportDamage(_)
+                    | content_command::What::QueueRepairs(_)
+                    | content_command::What::TakeContentsApart(_)
+                    | content_command::What::DeletesDone(_)
+                    | content_command::What::CountSilent(_)
+            )
+        ),
+        Some(command::What::Identity(IdentityCommand { what })) => {
+            what.as_ref().is_some_and(is_allowed_identity_command)
+        }
+        Some(command::What::Workspace(WorkspaceCommand { what })) => {
+            matches!(
+                what,
+                Some(
+                    workspace_command::What::DeleteWorkspace(_)
+                        | workspace_command::What::DeleteNamespace(_)
+                )
+            )
+        }
+        Some(command::What::Job(JobCommand { what })) => match what {
+            // The reply to a deletion contains its job. Rejecting the job would make a completed
+            // deletion look as if it had failed.
+            Some(job_command::What::Create(CreateJob { job })) => {
+                job.as_ref().is_some_and(|job| job.name == DELETION_JOB)
+            }
+            Some(_) => true,
+            None => false,
+        },
+        None => false,
+    }
+}
+
+fn is_allowed_tree_command(what: &tree_command::What) -> bool {
+    use batch_step::What as Step;
+    use tree_command::What;
+    match what {
+        What::DeleteEntry(_)
+        | What::DeleteVersion(_)
+        | What::RemoveLock(_)
+        | What::ExpireLocks(_)
+        | What::PruneVersions(_)
+        | What::QueuePruning(_)
+        | What::PruneHistory(_)
+        | What::ReapEntries(_)
+        | What::EmptyBins(_) => true,
+        What::Batch(batch) => batch
+            .steps
+            .iter()
+            .all(|step| matches!(step.what, Some(Step::DeleteEntry(_) | Step::HoldsStill(_)))),
+        _grows => false,
+    }
+}
+
+fn is_allowed_identity_command(what: &identity_command::What) -> bool {
+    use identity_command::What;
+    match what {
+        // Users must sign in before they can delete. Tokens expire and are swept.
+        What::PutToken(_)
+        | What::ExtendToken(_)
+        | What::DeleteUser(_)
+        | What::DeleteToken(_)
+        | What::ExpireTokens(_) => true,
+        What::PutGrant(grant) => grant.permission() == Permission::Unspecified,
+        _grows => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use skep_metadata::wire::meta::v1::{
+        BatchStep, DeleteEntry, DeleteNamespace, DeletesDone, HoldsStill, JobRecord, PutFile,
+        PutGrant, PutToken, PutUser, QueueRepairs, ReportDamage, ReportJob, TakeContentsApart,
+        TreeBatch,
+    };
+
+    struct Fixed(u64, u64);
+
+    impl FreeSpace for Fixed {
+        fn free_and_total(&self) -> Option<(u64, u64)> {
+            Some((self.0, self.1))
+        }
+    }
+
+    fn command(what: command::What) -> Command {
+        Command { what: Some(what), ..Command::default() }
+    }
+
+    fn tree(what: tree_command::What) -> Command {
+        command(command::What::Tree(TreeCommand { what: Some(what) }))
+    }
+
+    fn content(what: content_command::What) -> Command {
+        command(command::What::Content(ContentCommand { what: Some(what) }))
+    }
+
+    fn identity(what: identity_command::What) -> Command {
+        command(command::What::Identity(IdentityCommand { what: Some(what) }))
+    }
+
+    fn job(what: job_command::What) -> Command {
+        command(command::What::Job(JobCommand { what: Some(what) }))
+    }
+
+    fn create_job(name: &str) -> Command {
+        let record = JobRecord { name: name.to_owned(), ..JobRecord::default() };
+        job(job_command::What::Create(CreateJob { job: Some(record) }))
+    }
+
+    fn batch(steps: Vec<batch_step::What>) -> Command {
+        let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
+        tree(tree_command::What::Batch(TreeBatch { steps }))
+    }
+
+    fn full() -> SpaceGauge {
+        SpaceGauge::new(Arc::new(Fixed(49, 1000)), 5)
+    }
+
+    #[test]
+    fn the_floor_follows_the_options() {
+        let put = tree(tree_command::What::PutFile(PutFile::default()));
+        assert!(full().is_low() && !full().admits(&put), "a file at 4.9 % free");
+        let roomy = SpaceGauge::new(Arc::new(Fixed(50, 1000)), 5);
+        assert!(!roomy.is_low() && roomy.admits(&put), "a file at 5 % free");
+        let large = SpaceGauge::new(Arc::new(Fixed(8 << 30, 16 << 40)), 5);
+        assert!(!large.is_low(), "8 GiB are enough on any disk");
+    }
+
+    #[test]
+    fn deletes_repairs_and_sign_ins_are_allowed_below_the_floor() {
+        let namespace = workspace_command::What::DeleteNamespace(DeleteNamespace::default());
+        let allowed = [
+            ("a deletion", tree(tree_command::What::DeleteEntry(DeleteEntry::default()))),
+            (
+                "a batch that only deletes",
+                batch(vec![
+                    batch_step::What::HoldsStill(HoldsStill::default()),
+                    batch_step::What::DeleteEntry(DeleteEntry::default()),
+                    batch_step::What::DeleteEntry(DeleteEntry::default()),
+                ]),
+            ),
+            ("the job of a deletion", create_job("delete")),
+            ("the progress of a job", job(job_command::What::Report(ReportJob::default()))),
+            ("signing in", identity(identity_command::What::PutToken(PutToken::default()))),
+            (
+                "taking a grant away",
+                identity(identity_command::What::PutGrant(PutGrant::default())),
+            ),
+            (
+                "reporting damage",
+                content(content_command::What::ReportDamage(ReportDamage::default())),
+            ),
+            (
+                "taking contents apart",
+                content(content_command::What::TakeContentsApart(TakeContentsApart::default())),
+            ),
+            (
+                "the end of a deletion on devices",
+                content(content_command::What::DeletesDone(DeletesDone::default())),
+            ),
+            (
+                "queueing repairs",
+                content(content_command::What::QueueRepairs(QueueRepairs::default())),
+            ),
+            (
+                "deleting a namespace",
+                command(command::What::Workspace(WorkspaceCommand { what: Some(namespace) })),
+            ),
+        ];
+        for (name, command) in allowed {
+            assert!(full().admits(&command), "{name} is refused");
+        }
+    }
+
+    #[test]
+    fn growth_is_rejected_below_the_floor() {
+        let granted = PutGrant { permission: Permission::Read.into(), ..PutGrant::default() };
+        let refused = [
+            (
+                "a batch that also writes",
+                batch(vec![
+                    batch_step::What::DeleteEntry(DeleteEntry::default()),
+                    batch_step::What::PutFile(PutFile::default()),
+                ]),
+            ),
+            ("another job", create_job("copy")),
+            ("a user", identity(identity_command::What::PutUser(PutUser::default()))),
+            ("a grant", identity(identity_command::What::PutGrant(granted))),
+            ("nothing", Command::default()),
+        ];
+        for (name, command) in refused {
+            assert!(!full().admits(&command), "{name} is admitted");
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The placement of groups' replicas on nodes. (Chunks are placed by `skep_placement`.)
+//!
+//! On the system group's leader, the [`reconciler`] executes the [`plan`] and asks each group's
+//! leader to change its [`membership`]. On every node, [`groups`] starts and removes replicas to
+//! match the [`directory`].
+
+pub(crate) mod directory;
+pub(crate) mod groups;
+pub(crate) mod membership;
+mod plan;
+pub(crate) mod reconciler;
+pub(crate) mod system_placement;

@@ -1,0 +1,286 @@
+//! Batches the commands waiting at a leader into log entries, so that one Raft round serves many.
+//!
+//! Commands wait in a bounded queue, and are rejected at once if it is full. While one entry is in
+//! flight the next one fills up, and is sent early only if it is large. Every command gets either
+//! its own outcome or an error that states whether it may have been proposed.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use openraft::errors::ClientWriteError;
+use openraft::impls::ProgressResponder;
+use openraft::raft::ClientWriteResponse;
+use prost::Message;
+use skep_metadata::wire::meta::v1::{Batch, Outcome, Outcomes, Proposal};
+use skep_placement::ids::NodeId;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+
+use super::replica_state::ReplicaState;
+use super::state_machine::StateMachine;
+use crate::consensus::leadership::clocks::Clocks;
+use crate::consensus::leadership::cluster_time;
+use crate::consensus::limits;
+use crate::metrics as names;
+use crate::types::{Proposal as EntryData, Raft, TypeConfig};
+
+/// The reason why a command has no outcome.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum NoOutcome {
+    /// Not proposed: this replica is not the leader. Holds the leader's node, if known.
+    NotLeader(Option<NodeId>),
+    /// Not proposed: this node has no replica of the group.
+    NoReplica,
+    /// Not proposed: the queue or the log is full.
+    Busy,
+    /// Not proposed: the disk is nearly full.
+    NoSpace,
+    /// The command was proposed, but its result is unknown.
+    Unknown(String),
+}
+
+/// A command waiting to be packed into an entry.
+struct QueuedCommand {
+    proposal: Proposal,
+    bytes: usize,
+    answer: oneshot::Sender<Result<Outcome, NoOutcome>>,
+    /// The command's share of the queue's byte budget, released when it is answered.
+    room: OwnedSemaphorePermit,
+}
+
+/// The sending side of a replica's command queue.
+#[derive(Clone, Debug)]
+pub(crate) struct Batcher {
+    queue: mpsc::Sender<QueuedCommand>,
+    room: Arc<Semaphore>,
+}
+
+/// The task that drains the queue and proposes entries.
+pub(crate) struct Packer {
+    queue: mpsc::Receiver<QueuedCommand>,
+    raft: Raft<StateMachine>,
+    stamps: Stamps,
+    label: Arc<str>,
+}
+
+/// The sources from which a leader stamps its entries.
+pub(crate) struct Stamps {
+    pub(crate) clocks: Arc<Clocks>,
+    pub(crate) state: Arc<ReplicaState>,
+}
+
+impl Stamps {
+    /// Returns an empty batch stamped with the current time.
+    fn entry(&self) -> Batch {
+        let time = self.clocks.now();
+        let (last, applied_at) = self.state.last_stamp();
+        let stamp_min = cluster_time::next_stamp(last, applied_at.elapsed(), time.is_some());
+        Batch { clock: time.unwrap_or(0), stamp_min, proposals: Vec::new() }
+    }
+}
+
+/// Creates a command queue and the task that drains it.
+pub(crate) fn batcher(
+    raft: Raft<StateMachine>,
+    stamps: Stamps,
+    label: Arc<str>,
+) -> (Batcher, Packer) {
+    let (sender, queue) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
+    let room = Arc::new(Semaphore::new(limits::WAITING_BYTES_MAX));
+    (Batcher { queue: sender, room }, Packer { queue, raft, stamps, label })
+}
+
+impl Batcher {
+    /// Proposes a command and waits for its outcome.
+    ///
+    /// # Cancel safety
+    /// The command may still be applied after the future is dropped.
+    pub(crate) async fn propose(&self, proposal: Proposal) -> Result<Outcome, NoOutcome> {
+        let bytes = proposal.encoded_len();
+        let permits = u32::try_from(bytes.max(1)).map_err(|_too_large| NoOutcome::Busy)?;
+        let room = Arc::clone(&self.room)
+            .try_acquire_many_owned(permits)
+            .map_err(|_full| NoOutcome::Busy)?;
+        let (answer, outcome) = oneshot::channel();
+        self.queue.try_send(QueuedCommand { proposal, bytes, answer, room }).map_err(|error| {
+            match error {
+                mpsc::error::TrySendError::Full(_) => NoOutcome::Busy,
+                mpsc::error::TrySendError::Closed(_) => NoOutcome::NotLeader(None),
+            }
+        })?;
+        outcome.await.unwrap_or_else(|_dropped| {
+            Err(NoOutcome::Unknown("this node is shutting down".to_owned()))
+        })
+    }
+}
+
+/// The callers waiting for one entry, in the order of its commands.
+type EntryCallers = Vec<(oneshot::Sender<Result<Outcome, NoOutcome>>, OwnedSemaphorePermit)>;
+
+impl Packer {
+    /// Runs until the queue is closed or the node shuts down.
+    pub(crate) async fn run(mut self, mut stop: watch::Receiver<bool>) {
+        let (mut in_flight, mut slow) = (FuturesUnordered::new(), FuturesUnordered::new());
+        let mut pending = VecDeque::new();
+        loop {
+            if should_send(&pending, in_flight.len()) {
+                self.stamps.clocks.wait_until_known().await;
+                // Yield once, so that commands that are about to arrive join this entry.
+                tokio::task::yield_now().await;
+                let (batch, callers) = self.pack(&mut pending);
+                in_flight.push(propose_entry(self.raft.clone(), batch, callers));
+                continue;
+            }
+            tokio::select! {
+                biased;
+                _ = stop.wait_for(|stop| *stop) => return,
+                Some(unanswered) = in_flight.next() => slow.extend(unanswered),
+                Some(()) = slow.next() => {}
+                next = self.queue.recv(), if !justifies_parallel_send(&pending) => match next {
+                    Some(next) => pending.push_back(next),
+                    None => return,
+                },
+            }
+            while !justifies_parallel_send(&pending) {
+                let Ok(next) = self.queue.try_recv() else { break };
+                pending.push_back(next);
+            }
+        }
+    }
+
+    /// Packs as many waiting commands as fit into one entry.
+    fn pack(&mut self, pending: &mut VecDeque<QueuedCommand>) -> (Batch, EntryCallers) {
+        let mut batch = self.stamps.entry();
+        let mut callers = Vec::new();
+        let mut bytes = 0;
+        while batch.proposals.len() < limits::ENTRY_COMMANDS_MAX {
+            let Some(next) = pending.pop_front().or_else(|| self.queue.try_recv().ok()) else {
+                break;
+            };
+            // Protobuf framing adds at most ten bytes per command.
+            let framed = next.bytes + 10;
+            if !batch.proposals.is_empty() && bytes + framed > limits::ENTRY_BYTES_MAX {
+                pending.push_front(next);
+                break;
+            }
+            bytes += framed;
+            batch.proposals.push(next.proposal);
+            callers.push((next.answer, next.room));
+        }
+        let label = self.label.to_string();
+        metrics::histogram!(names::ENTRY_COMMANDS, "group" => label.clone())
+            .record(f64::from(u32::try_from(callers.len()).unwrap_or(u32::MAX)));
+        let waiting = u32::try_from(self.queue.len() + pending.len()).unwrap_or(u32::MAX);
+        metrics::gauge!(names::WAITING_COMMANDS, "group" => label).set(f64::from(waiting));
+        (batch, callers)
+    }
+}
+
+/// Decides whether to propose the pending commands now, given the number of entries in flight.
+fn should_send(pending: &VecDeque<QueuedCommand>, in_flight: usize) -> bool {
+    match in_flight {
+        0 => !pending.is_empty(),
+        limits::ENTRIES_IN_FLIGHT_MAX.. => false,
+        _ => justifies_parallel_send(pending),
+    }
+}
+
+fn justifies_parallel_send(pending: &VecDeque<QueuedCommand>) -> bool {
+    limits::justifies_parallel_send(pending.iter().map(|waiting| waiting.bytes))
+}
+
+/// Proposes one entry and answers its callers. If the entry is slow, returns a future that finishes
+/// the job, so that the entry no longer counts as in flight.
+async fn propose_entry(
+    raft: Raft<StateMachine>,
+    batch: Batch,
+    callers: EntryCallers,
+) -> Option<BoxFuture<'static, ()>> {
+    let data = EntryData { payload: Bytes::from(batch.encode_to_vec()) };
+    let (responder, answer) = ProgressResponder::<TypeConfig, _>::complete_only();
+    if let Err(fatal) = raft.client_write_ff(data, Some(responder)).await {
+        fail_all(callers, &NoOutcome::Unknown(fatal.to_string()));
+        return None;
+    }
+    let mut answer = Box::pin(answer);
+    if let Ok(result) = tokio::time::timeout(limits::ENTRY_SLOW, &mut answer).await {
+        complete(result, callers);
+        return None;
+    }
+    Some(answer.map(|result| complete(result, callers)).boxed())
+}
+
+/// The result of writing an entry. The outer error means that the replica has stopped.
+type EntryWriteResult<E> =
+    Result<Result<ClientWriteResponse<TypeConfig>, ClientWriteError<TypeConfig>>, E>;
+
+fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers) {
+    match result {
+        Ok(Ok(written)) => distribute(written.data.payload, callers),
+        Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
+            fail_all(
+                callers,
+                &NoOutcome::NotLeader(forward.leader_node.map(crate::types::MemberNode::node)),
+            );
+        }
+        Ok(Err(error)) => fail_all(callers, &NoOutcome::Unknown(error.to_string())),
+        Err(_dropped) => fail_all(callers, &NoOutcome::Unknown("this replica stopped".to_owned())),
+    }
+}
+
+fn distribute(payload: Bytes, callers: EntryCallers) {
+    let outcomes = match Outcomes::decode(payload) {
+        Ok(Outcomes { outcomes }) if outcomes.len() == callers.len() => outcomes,
+        Ok(_) | Err(_) => {
+            return fail_all(
+                callers,
+                &NoOutcome::Unknown("the outcomes do not match the entry's commands".to_owned()),
+            );
+        }
+    };
+    for ((caller, _room), outcome) in callers.into_iter().zip(outcomes) {
+        // The caller may have stopped waiting.
+        let _gone = caller.send(Ok(outcome));
+    }
+}
+
+fn fail_all(callers: EntryCallers, reason: &NoOutcome) {
+    for (caller, _room) in callers {
+        let _gone = caller.send(Err(reason.clone()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn waiting(bytes: usize) -> QueuedCommand {
+        let room = Arc::new(Semaphore::new(1)).try_acquire_owned().expect("a permit is free");
+        QueuedCommand { proposal: Proposal::default(), bytes, answer: oneshot::channel().0, room }
+    }
+
+    #[test]
+    fn only_a_large_batch_is_sent_in_parallel() {
+        let mut pending = VecDeque::new();
+        assert!(!should_send(&pending, 0) && !should_send(&pending, 1), "nothing waits");
+        pending.push_back(waiting(1));
+        assert!(should_send(&pending, 0), "nothing is in flight");
+        assert!(!should_send(&pending, 1), "one command waits for the entry in flight");
+        pending.push_back(waiting(limits::FURTHER_BYTES_MIN));
+        assert!(
+            should_send(&pending, 1) && should_send(&pending, limits::ENTRIES_IN_FLIGHT_MAX - 1),
+            "a large payload is sent at once"
+        );
+        assert!(
+            !should_send(&pending, limits::ENTRIES_IN_FLIGHT_MAX),
+            "too many entries are in flight"
+        );
+        pending = (1..limits::FURTHER_COMMANDS_MIN).map(|_| waiting(1)).collect();
+        assert!(!should_send(&pending, 1), "fewer commands wait");
+        pending.push_back(waiting(1));
+        assert!(should_send(&pending, 1), "many commands are sent at once");
+    }
+}

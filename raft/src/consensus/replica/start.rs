@@ -1,0 +1,148 @@
+//! Opens a replica and spawns its tasks.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::errors::Fatal;
+use skep_metadata::state::GroupKind;
+use skep_placement::ids::{GroupId, RaftId};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::Replica;
+use super::batcher::{Stamps, batcher};
+use super::config::config;
+use super::replica_state::ReplicaState;
+use super::state_machine::{LatestSnapshot, StateMachine};
+use crate::consensus::context::{Context, Leadership};
+use crate::consensus::housekeeping::upkeep;
+use crate::consensus::limits;
+use crate::consensus::requests::read::wait_until_fresh;
+use crate::consensus::requests::read_id_fetcher::read_ids;
+use crate::consensus::transport::network::Network;
+use crate::errors::StartError;
+use crate::metrics as names;
+use crate::types::Raft;
+
+/// Opens and starts a replica, creating an empty one if it does not exist.
+pub(crate) async fn start_replica(
+    context: &Arc<Context>,
+    group: GroupId,
+    id: RaftId,
+) -> Result<Arc<Replica>, StartError> {
+    let folder = context.replica_folder(group, id);
+    let wrong = |problem: String| StartError::Replica {
+        group,
+        folder: folder.display().to_string(),
+        problem,
+    };
+    let label: Arc<str> = group.to_string().into();
+    let (path, stores) = (folder.clone(), Arc::clone(&context.options.stores));
+    let opened = tokio::task::spawn_blocking(move || ReplicaState::open(path, stores)).await;
+    let state = Arc::new(
+        opened
+            .map_err(|panicked| wrong(panicked.to_string()))?
+            .map_err(|error| wrong(error.to_string()))?,
+    );
+    let latest = Arc::new(LatestSnapshot::default());
+    let log = context.log.group(group, id)?;
+    let machine = StateMachine {
+        state: Arc::clone(&state),
+        kind: GroupKind::from(group),
+        log: log.clone(),
+        label: Arc::clone(&label),
+        on_fatal: Arc::clone(&context.options.on_fatal),
+        latest: Arc::clone(&latest),
+    };
+    let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
+    let network = Network { context: Arc::clone(context), group, raft: id };
+    let raft = Raft::build(id.0, config, network, log, machine)
+        .await
+        .map_err(|error| wrong(error.to_string()))?;
+    let stamps = Stamps { clocks: Arc::clone(&context.clocks), state: Arc::clone(&state) };
+    let (batcher, packer) = batcher(raft.clone(), stamps, Arc::clone(&label));
+    let (read_ids, fetcher) =
+        read_ids(Arc::clone(context), group, raft.clone(), Arc::clone(&label));
+    let replica = Arc::new(Replica {
+        group,
+        id,
+        kind: GroupKind::from(group),
+        label,
+        raft,
+        state,
+        latest,
+        batcher,
+        read_ids,
+        receiving: AtomicBool::new(false),
+        changing: AtomicBool::new(false),
+        ready: AtomicBool::new(false),
+        led: Mutex::new(None),
+        tasks: Mutex::new(JoinSet::new()),
+    });
+    {
+        let mut tasks = replica.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        tasks.spawn(packer.run(context.stop.subscribe()));
+        tasks.spawn(fetcher.run());
+        tasks.spawn(follow_leadership(Arc::clone(context), Arc::clone(&replica)));
+        tasks.spawn(mark_ready_when_caught_up(Arc::clone(&replica)));
+        tasks.spawn(upkeep::run(Arc::clone(context), Arc::clone(&replica)));
+    }
+    replica.latest.run();
+    replica.raft.run();
+    replica.elect_alone().await;
+    tracing::info!(%group, %id, "started a replica");
+    Ok(replica)
+}
+
+/// Publishes changes of leadership, and stops the process if Raft fails fatally.
+async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
+    let published = context.leadership(replica.group);
+    let mut metrics = replica.raft.metrics();
+    loop {
+        let (now, failure) = {
+            let metrics = metrics.borrow_and_update();
+            let failure = match &metrics.running_state {
+                Ok(()) | Err(Fatal::Stopped) => None,
+                Err(fatal) => Some(fatal.to_string()),
+            };
+            (
+                Leadership {
+                    leads: metrics.state == ServerState::Leader,
+                    term: metrics.current_term,
+                },
+                failure,
+            )
+        };
+        if let Some(failure) = failure {
+            (context.options.on_fatal)(&format!(
+                "the consensus of group {} has failed: {failure}",
+                replica.group
+            ));
+        }
+        if now.leads {
+            replica.record_leading(now.term);
+        }
+        let leads = if now.leads { 1.0 } else { 0.0 };
+        metrics::gauge!(names::LEADS, "group" => replica.label.to_string()).set(leads);
+        published.send_if_modified(|old| {
+            // A new term matters to subscribers only if this node leads in it.
+            let changed = old.leads != now.leads || (now.leads && old.term != now.term);
+            *old = now;
+            changed
+        });
+        if metrics.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Marks the replica as ready once it can serve a linearizable read, so that real readers need not
+/// wait for a new replica to catch up.
+async fn mark_ready_when_caught_up(replica: Arc<Replica>) {
+    while wait_until_fresh(&replica, Instant::now() + limits::DEFAULT_DEADLINE).await.is_err() {
+        tokio::time::sleep(limits::RETRY_PAUSE).await;
+    }
+    replica.ready.store(true, Ordering::Release);
+}

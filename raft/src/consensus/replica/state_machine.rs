@@ -1,0 +1,278 @@
+//! The openraft state machine. It applies entries in order, and commits each one atomically with
+//! its log id and the membership.
+//!
+//! Store operations run on blocking threads, with several entries per task and one commit per
+//! entry. openraft uses one worker per group, so changes to a state never overlap. Any failure
+//! stops the process, because the state on disk is then unknown.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+use futures_util::{FutureExt, Stream, StreamExt};
+use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
+use openraft::{EntryPayload, OptionalSend};
+use prost::Message;
+use skep_metadata::apply::apply_batch;
+use skep_metadata::state::{ApplyPosition, GroupKind};
+use skep_metadata::store::Changes;
+use skep_metadata::store::cached::CachedState;
+use skep_metadata::wire::meta::v1::Batch;
+use tokio::time::Instant;
+
+use super::replica_state::ReplicaState;
+use super::snapshot::{BuiltSnapshot, SnapshotFolder};
+use crate::consensus::limits;
+use crate::log::GroupLog;
+use crate::metrics as names;
+use crate::options::OnFatal;
+use crate::types::{Applied, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
+
+/// The snapshot type that openraft passes around.
+pub(crate) type Snapshot =
+    openraft::type_config::alias::SnapshotOf<TypeConfig, Arc<SnapshotFolder>>;
+
+/// The state machine of one replica. Clones share the same state.
+#[derive(Clone)]
+pub(crate) struct StateMachine {
+    pub(crate) state: Arc<ReplicaState>,
+    pub(crate) kind: GroupKind,
+    pub(crate) log: GroupLog,
+    pub(crate) label: Arc<str>,
+    pub(crate) on_fatal: OnFatal,
+    pub(crate) latest: Arc<LatestSnapshot>,
+}
+
+/// The most recent snapshot, cached so that several receivers and retries can share it.
+#[derive(Default)]
+pub(crate) struct LatestSnapshot {
+    /// Set once the replica is running. Before that, openraft only checks whether a snapshot
+    /// exists.
+    running: AtomicBool,
+    built: Mutex<Option<(BuiltSnapshot, Instant)>>,
+}
+
+impl LatestSnapshot {
+    /// Enables building snapshots on demand.
+    pub(crate) fn run(&self) {
+        self.running.store(true, Ordering::Release);
+    }
+
+    fn set(&self, built: BuiltSnapshot) {
+        *self.lock() = Some((built, Instant::now()));
+    }
+
+    fn get(&self) -> Option<BuiltSnapshot> {
+        self.lock().as_ref().map(|(built, _)| built.clone())
+    }
+
+    /// Drops the snapshot once it is old and unused, so that it does not pin old files on disk.
+    pub(crate) fn expire(&self) {
+        let mut latest = self.lock();
+        let unused = latest.as_ref().is_some_and(|(built, since)| {
+            since.elapsed() >= limits::SNAPSHOT_KEPT && Arc::strong_count(&built.folder) == 1
+        });
+        if unused {
+            let expired = latest.take();
+            drop(latest);
+            drop(expired);
+        }
+    }
+
+    fn lock(&self) -> std::sync::MutexGuard<'_, Option<(BuiltSnapshot, Instant)>> {
+        self.built.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl StateMachine {
+    /// Reports a fatal error, which stops the process, and returns the error.
+    fn fatal(&self, action: &str, error: io::Error) -> io::Error {
+        (self.on_fatal)(&format!("cannot {action} of group {}: {error}", self.label));
+        error
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        action: &str,
+        work: impl FnOnce(&ReplicaState) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let state = Arc::clone(&self.state);
+        let done = tokio::task::spawn_blocking(move || work(&state))
+            .await
+            .map_err(io::Error::other)
+            .flatten();
+        done.map_err(|error| self.fatal(action, error))
+    }
+
+    async fn build(&self) -> io::Result<BuiltSnapshot> {
+        let (commands, bytes) =
+            (self.state.commands.load(Ordering::Relaxed), self.state.bytes.load(Ordering::Relaxed));
+        let built =
+            self.blocking("build a snapshot of the state", ReplicaState::build_snapshot).await?;
+        subtract(&self.state.commands, commands);
+        subtract(&self.state.bytes, bytes);
+        metrics::counter!(names::SNAPSHOTS_BUILT_TOTAL, "group" => self.label.to_string())
+            .increment(1);
+        self.latest.set(built.clone());
+        Ok(built)
+    }
+
+    /// Returns true if the log still has every entry that follows this snapshot.
+    fn is_fresh(&self, built: &BuiltSnapshot) -> io::Result<bool> {
+        let (purged, _) = self.log.bounds()?;
+        Ok(purged.map(LogId::from) <= built.meta.last_log_id)
+    }
+}
+
+impl RaftStateMachine<TypeConfig> for StateMachine {
+    type SnapshotData = Arc<SnapshotFolder>;
+    type SnapshotBuilder = Self;
+
+    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
+        let position = self.state.applied_position();
+        Ok((position.last_log_id, position.last_membership))
+    }
+
+    async fn apply<Strm>(&mut self, entries: Strm) -> Result<(), io::Error>
+    where
+        Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
+    {
+        let mut entries = entries.fuse();
+        while let Some(first) = entries.next().await {
+            let mut taken = vec![first?];
+            let mut bytes = taken.first().map_or(0, |(entry, _)| payload_bytes(entry));
+            while taken.len() < limits::APPLY_ENTRIES_MAX && bytes < limits::APPLY_BYTES_MAX {
+                let Some(Some(next)) = entries.next().now_or_never() else { break };
+                let next = next?;
+                bytes += payload_bytes(&next.0);
+                taken.push(next);
+            }
+            let kind = self.kind;
+            let count = u64::try_from(taken.len()).expect("the count fits in u64");
+            self.blocking("apply an entry to the state", move |state| {
+                taken
+                    .into_iter()
+                    .try_for_each(|(entry, responder)| apply_entry(state, kind, entry, responder))
+            })
+            .await?;
+            metrics::counter!(names::APPLIED_ENTRIES_TOTAL, "group" => self.label.to_string())
+                .increment(count);
+        }
+        Ok(())
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMeta,
+        snapshot: Arc<SnapshotFolder>,
+    ) -> Result<(), io::Error> {
+        let meta = meta.clone();
+        self.blocking("install a snapshot as the state", move |state| {
+            state.install(&meta, &snapshot)
+        })
+        .await?;
+        self.state.commands.store(0, Ordering::Relaxed);
+        self.state.bytes.store(0, Ordering::Relaxed);
+        metrics::counter!(names::SNAPSHOTS_INSTALLED_TOTAL, "group" => self.label.to_string())
+            .increment(1);
+        Ok(())
+    }
+
+    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
+        if !self.latest.running.load(Ordering::Acquire) {
+            return Ok(None);
+        }
+        let built = match self.latest.get() {
+            Some(built) if self.is_fresh(&built)? => built,
+            _ => self.build().await?,
+        };
+        Ok(Some(Snapshot { meta: built.meta, snapshot: built.folder }))
+    }
+}
+
+impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
+    type SnapshotData = Arc<SnapshotFolder>;
+
+    async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
+        let built = self.build().await?;
+        Ok(Snapshot { meta: built.meta, snapshot: built.folder })
+    }
+}
+
+/// Subtracts from a counter, saturating because installing a snapshot may have reset it.
+fn subtract(count: &AtomicU64, by: u64) {
+    let _previous = count
+        .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| Some(count.saturating_sub(by)));
+}
+
+fn payload_bytes(entry: &Entry) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(proposal) => proposal.payload.len(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    }
+}
+
+/// Applies and commits one entry, and only then answers its proposer. Blocks.
+pub(crate) fn apply_entry(
+    state: &ReplicaState,
+    kind: GroupKind,
+    entry: Entry,
+    responder: Option<ApplyResponder<TypeConfig>>,
+) -> io::Result<()> {
+    let mut position = state.applied_position();
+    let index = entry.log_id.index;
+    if position.last_log_id.is_some_and(|last| last.index >= index) {
+        return Err(io::Error::other(format!(
+            "cannot apply entry {index}: entry {:?} is already applied",
+            position.last_log_id
+        )));
+    }
+    position.last_log_id = Some(entry.log_id);
+    let (changes, answer) = match entry.payload {
+        EntryPayload::Blank => (Changes::default(), Bytes::new()),
+        EntryPayload::Membership(membership) => {
+            position.last_membership = StoredMembership::new(Some(entry.log_id), membership);
+            (Changes::default(), Bytes::new())
+        }
+        EntryPayload::Normal(proposal) => {
+            let bytes = u64::try_from(proposal.payload.len()).expect("a length fits");
+            let batch = Batch::decode(proposal.payload)
+                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            state.commands.fetch_add(
+                u64::try_from(batch.proposals.len()).expect("a count fits"),
+                Ordering::Relaxed,
+            );
+            state.bytes.fetch_add(bytes, Ordering::Relaxed);
+            let entry_position = ApplyPosition { index, term: entry.log_id.leader_id.term };
+            // Cache reads, because an entry's commands often use the same folders, sums and
+            // sessions.
+            let remembered = CachedState::over(state.snapshot());
+            let (changes, outcomes) =
+                apply_batch(&remembered, kind, entry_position, &batch).map_err(io::Error::other)?;
+            assert_eq!(
+                outcomes.outcomes.len(),
+                batch.proposals.len(),
+                "entry {index} must have one outcome per command"
+            );
+            // Check every outcome, because a replayed one carries an older stamp.
+            outcomes.outcomes.iter().for_each(|outcome| state.record_stamp(outcome.stamp));
+            // Only the leader has a caller to answer.
+            let answer = if responder.is_some() {
+                Bytes::from(outcomes.encode_to_vec())
+            } else {
+                Bytes::new()
+            };
+            (changes, answer)
+        }
+    };
+    state.commit(changes, position)?;
+    if let Some(responder) = responder {
+        responder.send(Applied { payload: answer });
+    }
+    Ok(())
+}

@@ -1,0 +1,14 @@
+//! The paths of commands and queries from a gateway to a replica.
+//!
+//! A write starts in [`propose`], is numbered by [`sessions`], and reaches a remote leader through
+//! [`forward`]. A read starts in [`read`] and waits for a [`read_id`]. [`gateway_calls`] serves
+//! both for other nodes.
+
+pub(crate) mod forward;
+pub(crate) mod forwarder;
+pub(crate) mod gateway_calls;
+mod propose;
+pub(crate) mod read;
+pub(crate) mod read_id;
+pub(crate) mod read_id_fetcher;
+pub(crate) mod sessions;

@@ -1,0 +1,287 @@
+//! Queues commands for leaders on other nodes and batches them, because a call costs more than the
+//! commands in it. [`super::forwarder`] makes the calls.
+//!
+//! Commands that arrive while a call is in flight wait for the next call, unless they already form
+//! a large batch.
+//!
+//! Invariant: a command is reported as not proposed only if it certainly did not reach the leader.
+//! A caller that times out before its command is sent withdraws the command.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use prost::Message;
+use skep_metadata::wire::meta::v1::Proposal;
+use skep_placement::ids::{GroupId, NodeId};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::Instant;
+
+use crate::consensus::limits;
+use crate::wire::raft::v1::ProposalReply;
+
+/// The reason why a forwarded command has no reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ForwardError {
+    /// The command was certainly not proposed.
+    NotProposed(String),
+    /// The command may have been proposed.
+    MaybeProposed(String),
+    /// The queue is full, so the command was not proposed.
+    Busy,
+}
+
+/// A group and the node that is believed to lead it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Destination {
+    pub(crate) group: GroupId,
+    pub(crate) node: NodeId,
+}
+
+/// A command waiting to be forwarded.
+pub(crate) struct QueuedForward {
+    pub(super) destination: Destination,
+    pub(super) proposal: Proposal,
+    pub(super) bytes: usize,
+    pub(super) deadline: Instant,
+    pub(super) answer: oneshot::Sender<Result<ProposalReply, ForwardError>>,
+    /// Settles the race between sending and withdrawing the command: the first to set it wins.
+    pub(super) claimed: Arc<AtomicBool>,
+    /// The command's share of the queue's byte budget, released when it is answered.
+    pub(super) room: OwnedSemaphorePermit,
+}
+
+/// The queue of commands to forward. Holds the receiver until the forwarder takes it.
+pub(crate) struct Forwards {
+    queue: mpsc::Sender<QueuedForward>,
+    room: Arc<Semaphore>,
+    taken: Mutex<Option<mpsc::Receiver<QueuedForward>>>,
+}
+
+impl Default for Forwards {
+    fn default() -> Self {
+        let (queue, waiting) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
+        Self {
+            queue,
+            room: Arc::new(Semaphore::new(limits::WAITING_BYTES_MAX)),
+            taken: Mutex::new(Some(waiting)),
+        }
+    }
+}
+
+impl Forwards {
+    /// Forwards a command and waits for the reply, for the duration of one attempt.
+    ///
+    /// # Cancel safety
+    /// The command may still be proposed after the future is dropped.
+    pub(crate) async fn send(
+        &self,
+        destination: Destination,
+        proposal: Proposal,
+        deadline: Instant,
+    ) -> Result<ProposalReply, ForwardError> {
+        let bytes = proposal.encoded_len();
+        let permits = u32::try_from(bytes.max(1)).map_err(|_too_large| ForwardError::Busy)?;
+        let room = Arc::clone(&self.room)
+            .try_acquire_many_owned(permits)
+            .map_err(|_full| ForwardError::Busy)?;
+        let (answer, reply) = oneshot::channel();
+        let claimed = Arc::new(AtomicBool::new(false));
+        let waiting = QueuedForward {
+            destination,
+            proposal,
+            bytes,
+            deadline,
+            answer,
+            claimed: Arc::clone(&claimed),
+            room,
+        };
+        self.queue.try_send(waiting).map_err(|error| match error {
+            mpsc::error::TrySendError::Full(_) => ForwardError::Busy,
+            mpsc::error::TrySendError::Closed(_) => {
+                ForwardError::NotProposed("this node is shutting down".to_owned())
+            }
+        })?;
+        // Limit the attempt, so that a dead leader leaves time to retry with its successor.
+        match tokio::time::timeout(limits::PROPOSAL_ATTEMPT, reply).await {
+            Ok(Ok(reply)) => reply,
+            Ok(Err(_dropped)) => {
+                Err(ForwardError::MaybeProposed("this node is shutting down".to_owned()))
+            }
+            Err(_elapsed) if !claimed.swap(true, Ordering::AcqRel) => {
+                Err(ForwardError::NotProposed(format!(
+                    "node {} did not answer earlier commands in time",
+                    destination.node
+                )))
+            }
+            Err(_elapsed) => Err(ForwardError::MaybeProposed(format!(
+                "node {} did not answer in time",
+                destination.node
+            ))),
+        }
+    }
+
+    pub(super) fn take(&self) -> Option<mpsc::Receiver<QueuedForward>> {
+        self.taken.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}
+
+/// The commands waiting for one leader, and the permits for calls to it.
+pub(super) struct Lane {
+    pub(super) waiting: VecDeque<QueuedForward>,
+    pub(super) calls: Arc<Semaphore>,
+}
+
+impl Default for Lane {
+    fn default() -> Self {
+        Self {
+            waiting: VecDeque::new(),
+            calls: Arc::new(Semaphore::new(limits::FORWARDS_IN_FLIGHT_MAX)),
+        }
+    }
+}
+
+impl Lane {
+    /// Decides whether to start a call now.
+    pub(super) fn should_send(&self) -> bool {
+        let is_idle = self.calls.available_permits() == limits::FORWARDS_IN_FLIGHT_MAX;
+        !self.waiting.is_empty()
+            && (is_idle
+                || limits::justifies_parallel_send(
+                    self.waiting.iter().map(|waiting| waiting.bytes),
+                ))
+    }
+
+    /// Takes as many commands as fit into one call, skipping those whose callers have given up.
+    pub(super) fn take(&mut self) -> Vec<QueuedForward> {
+        let mut taken: Vec<QueuedForward> = Vec::new();
+        let mut bytes = 0;
+        while taken.len() < limits::ENTRY_COMMANDS_MAX {
+            let Some(next) = self.waiting.pop_front() else { break };
+            if next.answer.is_closed() {
+                continue;
+            }
+            if !taken.is_empty() && bytes + next.bytes > limits::ENTRY_BYTES_MAX {
+                self.waiting.push_front(next);
+                break;
+            }
+            if next.claimed.swap(true, Ordering::AcqRel) {
+                continue;
+            }
+            bytes += next.bytes;
+            taken.push(next);
+        }
+        taken
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LEADER: Destination = Destination { group: GroupId(1), node: NodeId(2) };
+
+    fn waiting(
+        bytes: usize,
+    ) -> (QueuedForward, oneshot::Receiver<Result<ProposalReply, ForwardError>>) {
+        let (answer, reply) = oneshot::channel();
+        let room = Arc::new(Semaphore::new(1)).try_acquire_owned().expect("a permit is free");
+        let destination = LEADER;
+        let claimed = Arc::new(AtomicBool::new(false));
+        (
+            QueuedForward {
+                destination,
+                proposal: Proposal::default(),
+                bytes,
+                deadline: Instant::now(),
+                answer,
+                claimed,
+                room,
+            },
+            reply,
+        )
+    }
+
+    #[tokio::test]
+    async fn a_call_takes_what_fits_and_skips_abandoned_commands() {
+        let mut lane = Lane::default();
+        let half = limits::ENTRY_BYTES_MAX / 2;
+        let mut replies = Vec::new();
+        for bytes in [half, 1, half + 1, limits::ENTRY_BYTES_MAX + 1] {
+            let (waiting, reply) = waiting(bytes);
+            lane.waiting.push_back(waiting);
+            replies.push(reply);
+        }
+        drop(replies.remove(1));
+        let sizes = |taken: Vec<QueuedForward>| {
+            taken.iter().map(|waiting| waiting.bytes).collect::<Vec<_>>()
+        };
+        assert_eq!(sizes(lane.take()), [half], "the second is abandoned, the third does not fit");
+        assert_eq!(sizes(lane.take()), [half + 1]);
+        assert_eq!(sizes(lane.take()), [limits::ENTRY_BYTES_MAX + 1], "one alone may be larger");
+        assert!(lane.take().is_empty());
+    }
+
+    #[tokio::test]
+    async fn only_a_large_batch_is_sent_in_parallel() {
+        let mut lane = Lane::default();
+        let mut replies = Vec::new();
+        let mut add = |lane: &mut Lane, bytes| {
+            let (waiting, reply) = waiting(bytes);
+            lane.waiting.push_back(waiting);
+            replies.push(reply);
+        };
+        assert!(!lane.should_send(), "nothing waits");
+        add(&mut lane, 1);
+        assert!(lane.should_send(), "no call is under way");
+        let under_way = Arc::clone(&lane.calls).try_acquire_owned().expect("a permit is free");
+        assert!(!lane.should_send(), "one command waits for the call under way");
+        add(&mut lane, limits::FURTHER_BYTES_MIN);
+        assert!(lane.should_send(), "a large payload is sent at once");
+        lane.take();
+        for _ in 0..limits::FURTHER_COMMANDS_MIN {
+            assert!(!lane.should_send(), "fewer commands wait");
+            add(&mut lane, 1);
+        }
+        assert!(lane.should_send(), "many commands are sent at once");
+        lane.take();
+        add(&mut lane, 1);
+        drop(under_way);
+        assert!(lane.should_send(), "the call has ended");
+    }
+
+    #[tokio::test]
+    async fn a_timeout_withdraws_a_command_unless_it_was_sent() {
+        let forwards = Arc::new(Forwards::default());
+        let mut queue = forwards.take().expect("nobody has taken it");
+        let mut lane = Lane::default();
+        let send = |forwards: Arc<Forwards>| async move {
+            forwards.send(LEADER, Proposal::default(), Instant::now()).await
+        };
+        let sent = tokio::spawn(send(Arc::clone(&forwards)));
+        lane.waiting.push_back(queue.recv().await.expect("it waits"));
+        let mut under_way = lane.take();
+        assert_eq!(under_way.len(), 1, "the first command is sent");
+        let unsent = tokio::spawn(send(Arc::clone(&forwards)));
+        lane.waiting.push_back(queue.recv().await.expect("it waits"));
+        assert!(
+            matches!(sent.await.expect("no panic"), Err(ForwardError::MaybeProposed(_))),
+            "its call may have reached the leader"
+        );
+        assert!(
+            matches!(unsent.await.expect("no panic"), Err(ForwardError::NotProposed(_))),
+            "the second command was not sent"
+        );
+        assert!(lane.take().is_empty(), "a withdrawn command is never sent");
+        under_way.clear();
+    }
+
+    #[tokio::test]
+    async fn queued_bytes_are_bounded() {
+        let forwards = Forwards::default();
+        let _all = Arc::clone(&forwards.room)
+            .try_acquire_many_owned(u32::try_from(limits::WAITING_BYTES_MAX).expect("it fits"));
+        let sent = forwards.send(LEADER, Proposal::default(), Instant::now()).await;
+        assert_eq!(sent, Err(ForwardError::Busy));
+    }
+}

@@ -1,0 +1,310 @@
+//! Serves the RPCs of gateways and the reconciler: proposals, read ids, queries, membership changes
+//! and status.
+//!
+//! These calls address a group, not a placement. In a reply, the status reports what happened
+//! before the command was proposed, and the outcome reports what happened after.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use skep_metadata::wire::meta::v1::Proposal;
+use skep_placement::ids::{Generation, GroupId, NodeId, RaftId};
+use tokio::time::Instant;
+use tonic::{Request, Response};
+
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::placement::membership;
+use crate::consensus::placement::reconciler::made_progress;
+use crate::consensus::placement::system_placement::is_newer;
+use crate::consensus::recovery::adoption::AdoptedPlacement;
+use crate::consensus::recovery::order::RecoveryOrder;
+use crate::consensus::recovery::survey;
+use crate::consensus::replica::batcher::NoOutcome;
+use crate::consensus::replica::{leader_of, status};
+use crate::consensus::transport::admission::{Caller, admit, identity_of};
+use crate::errors::QueryError;
+use crate::format::raft_types::decode_log_id;
+use crate::options::PeerIdentity;
+use crate::recovery::SurveyPosition;
+use crate::wire::raft::v1::metadata_server::Metadata as MetadataCalls;
+use crate::wire::raft::v1::{
+    AdoptSystemReply, AdoptSystemRequest, ChangeMemberReply, ChangeMemberRequest, ClockReply,
+    ClockRequest, Envelope, GroupStatusReply, GroupStatusRequest, ProposalReply, ProposeReply,
+    ProposeRequest, QueryReply, QueryRequest, ReadIdReply, ReadIdRequest, RecoverSystemReply,
+    RecoverSystemRequest, Status, SurveyReply, SurveyRequest,
+};
+
+/// The gRPC service that gateways on other nodes call.
+#[derive(Debug)]
+pub struct MetadataService {
+    pub(crate) context: Arc<Context>,
+}
+
+fn number(node: Option<NodeId>) -> u64 {
+    node.unwrap_or_default().0
+}
+
+fn status_reply(status: Status) -> ProposalReply {
+    ProposalReply { status: status.into(), ..ProposalReply::default() }
+}
+
+/// Converts the caller's timeout to a local deadline, with an upper limit.
+fn deadline(timeout_ms: u64) -> Instant {
+    Instant::now() + Duration::from_millis(timeout_ms).min(limits::CHANGE_DEADLINE)
+}
+
+impl MetadataService {
+    fn admit<T>(
+        &self,
+        request: &Request<T>,
+        envelope: Option<&Envelope>,
+    ) -> Result<Caller, tonic::Status> {
+        admit(&self.context, identity_of(request), envelope)
+    }
+}
+
+/// Returns true if the caller knows a different generation of the group. Either side may be stale,
+/// so calls are rejected until they agree.
+fn generation_differs(context: &Context, caller: Caller) -> bool {
+    context.generation(caller.group).is_some_and(|known| known != caller.generation)
+}
+
+fn leader_node(context: &Context, group: GroupId) -> Option<NodeId> {
+    context.replica(group).and_then(|replica| leader_of(&replica.raft)).map(|(_, node)| node)
+}
+
+async fn propose_one(
+    context: &Context,
+    group: GroupId,
+    proposal: Proposal,
+    until: Instant,
+) -> ProposalReply {
+    match tokio::time::timeout_at(until, context.propose_at_leader(group, proposal)).await {
+        Ok(Ok(outcome)) => ProposalReply { outcome: Some(outcome), ..status_reply(Status::Ok) },
+        Ok(Err(NoOutcome::NotLeader(leader))) => {
+            ProposalReply { leader_node: number(leader), ..status_reply(Status::NotLeader) }
+        }
+        Ok(Err(NoOutcome::NoReplica)) => status_reply(Status::NoReplica),
+        Ok(Err(NoOutcome::Busy)) => status_reply(Status::TooBusy),
+        Ok(Err(NoOutcome::NoSpace)) => status_reply(Status::NoSpace),
+        Ok(Err(NoOutcome::Unknown(detail))) => {
+            ProposalReply { detail, ..status_reply(Status::Unknown) }
+        }
+        Err(_elapsed) => status_reply(Status::Unknown),
+    }
+}
+
+/// Proposes forwarded commands, if this node leads the group.
+pub(crate) async fn propose(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    request: ProposeRequest,
+) -> Result<ProposeReply, tonic::Status> {
+    let caller = admit(context, identity, request.envelope.as_ref())?;
+    if generation_differs(context, caller) {
+        return Ok(ProposeReply {
+            replies: vec![status_reply(Status::WrongGeneration); request.proposals.len()],
+        });
+    }
+    let until = deadline(request.timeout_ms);
+    let proposed = request
+        .proposals
+        .into_iter()
+        .map(|proposal| propose_one(context, caller.group, proposal, until));
+    Ok(ProposeReply { replies: join_all(proposed).await })
+}
+
+/// Returns a read id, if this node leads the group. Readers on all nodes share the leader's quorum
+/// confirmations.
+pub(crate) async fn read_id(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    request: &ReadIdRequest,
+) -> Result<ReadIdReply, tonic::Status> {
+    let caller = admit(context, identity, request.envelope.as_ref())?;
+    let reply = |status: Status, index, leader| ReadIdReply {
+        status: status.into(),
+        leader_node: number(leader),
+        index,
+    };
+    if generation_differs(context, caller) {
+        return Ok(reply(Status::WrongGeneration, 0, None));
+    }
+    let Some(replica) = context.replica(caller.group) else {
+        return Ok(reply(Status::NoReplica, 0, None));
+    };
+    if !replica.leads() {
+        return Ok(reply(Status::NotLeader, 0, leader_node(context, caller.group)));
+    }
+    Ok(match replica.read_ids.get(deadline(request.timeout_ms)).await {
+        Ok(index) => reply(Status::Ok, index, None),
+        Err(_why) if !replica.leads() => {
+            reply(Status::NotLeader, 0, leader_node(context, caller.group))
+        }
+        Err(_why) => reply(Status::Unavailable, 0, None),
+    })
+}
+
+#[tonic::async_trait]
+impl MetadataCalls for MetadataService {
+    async fn propose(
+        &self,
+        request: Request<ProposeRequest>,
+    ) -> Result<Response<ProposeReply>, tonic::Status> {
+        let identity = identity_of(&request);
+        propose(&self.context, identity, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn read_id(
+        &self,
+        request: Request<ReadIdRequest>,
+    ) -> Result<Response<ReadIdReply>, tonic::Status> {
+        read_id(&self.context, identity_of(&request), request.get_ref()).await.map(Response::new)
+    }
+
+    async fn query(
+        &self,
+        request: Request<QueryRequest>,
+    ) -> Result<Response<QueryReply>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let reply = |status: Status| QueryReply { status: status.into(), ..QueryReply::default() };
+        if generation_differs(&self.context, caller) {
+            return Ok(Response::new(reply(Status::WrongGeneration)));
+        }
+        let Some(replica) = self.context.replica(caller.group) else {
+            return Ok(Response::new(reply(Status::NoReplica)));
+        };
+        let request = request.into_inner();
+        let query = request
+            .query
+            .ok_or_else(|| tonic::Status::invalid_argument("the request has no query"))?;
+        let reply =
+            match self.context.query_local(replica, query, deadline(request.timeout_ms)).await {
+                Ok(answer) => QueryReply { answer: Some(answer), ..reply(Status::Ok) },
+                Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
+                Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),
+            };
+        Ok(Response::new(reply))
+    }
+
+    async fn change_member(
+        &self,
+        request: Request<ChangeMemberRequest>,
+    ) -> Result<Response<ChangeMemberReply>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let reply = |status: Status| ChangeMemberReply {
+            status: status.into(),
+            ..ChangeMemberReply::default()
+        };
+        if generation_differs(&self.context, caller) {
+            return Ok(Response::new(reply(Status::WrongGeneration)));
+        }
+        let Some(replica) = self.context.replica(caller.group) else {
+            return Ok(Response::new(reply(Status::NoReplica)));
+        };
+        if !replica.leads() {
+            let leader_node = number(leader_node(&self.context, caller.group));
+            return Ok(Response::new(ChangeMemberReply {
+                leader_node,
+                ..reply(Status::NotLeader)
+            }));
+        }
+        let wanted = membership::TargetMembership::of(request.get_ref());
+        let stepped =
+            tokio::time::timeout(limits::CHANGE_DEADLINE, membership::step(&replica, &wanted))
+                .await;
+        let reply = match stepped {
+            Ok(Ok(step)) => ChangeMemberReply {
+                settled: step == membership::MembershipStep::Settled,
+                moved: made_progress(&step),
+                detail: step.to_string(),
+                ..reply(Status::Ok)
+            },
+            Ok(Err(detail)) => ChangeMemberReply { detail, ..reply(Status::Unavailable) },
+            Err(_elapsed) => reply(Status::Unknown),
+        };
+        Ok(Response::new(reply))
+    }
+
+    async fn group_status(
+        &self,
+        request: Request<GroupStatusRequest>,
+    ) -> Result<Response<GroupStatusReply>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let all = request.get_ref().all;
+        let replicas = self
+            .context
+            .replicas()
+            .into_iter()
+            .filter(|replica| all || replica.group == caller.group);
+        Ok(Response::new(GroupStatusReply {
+            replicas: replicas.map(|replica| status::of(&self.context, &replica)).collect(),
+        }))
+    }
+
+    async fn clock(
+        &self,
+        request: Request<ClockRequest>,
+    ) -> Result<Response<ClockReply>, tonic::Status> {
+        self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let (micros, low_on_space) =
+            (self.context.options.clock.now_micros(), self.context.space.is_low());
+        let time = self.context.clocks.now().unwrap_or(0);
+        Ok(Response::new(ClockReply { micros, low_on_space, time }))
+    }
+
+    async fn survey(
+        &self,
+        request: Request<SurveyRequest>,
+    ) -> Result<Response<SurveyReply>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let replicas = survey::survey(&self.context, caller.group).await;
+        Ok(Response::new(SurveyReply {
+            replicas: replicas.map_err(|error| tonic::Status::internal(error.to_string()))?,
+        }))
+    }
+
+    async fn recover_system(
+        &self,
+        request: Request<RecoverSystemRequest>,
+    ) -> Result<Response<RecoverSystemReply>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let request = request.into_inner();
+        let last = decode_log_id(&request.last_log_id)
+            .map_err(|error| tonic::Status::invalid_argument(error.to_string()))?;
+        tracing::warn!(
+            caller = %caller.node, from = request.raft_id,
+            "received a request to recover the system group from this node"
+        );
+        let reply = match self
+            .context
+            .recover_system_locally(RaftId(request.raft_id), last.map(SurveyPosition::from))
+            .await
+        {
+            Ok(raft) => RecoverSystemReply { raft_id: raft.0, detail: String::new() },
+            Err(detail) => RecoverSystemReply { raft_id: 0, detail },
+        };
+        Ok(Response::new(reply))
+    }
+
+    async fn adopt_system(
+        &self,
+        request: Request<AdoptSystemRequest>,
+    ) -> Result<Response<AdoptSystemReply>, tonic::Status> {
+        self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let adopted = AdoptedPlacement {
+            generation: Generation(request.get_ref().generation),
+            raft: RaftId(request.get_ref().raft_id),
+        };
+        if !is_newer(&self.context, adopted) {
+            return Err(tonic::Status::failed_precondition(
+                "this node knows a placement of the system group that is as new or newer",
+            ));
+        }
+        // If the queue is full, it already holds an equivalent order.
+        let _waiting = self.context.orders.try_send(RecoveryOrder::Adopt(adopted));
+        Ok(Response::new(AdoptSystemReply {}))
+    }
+}

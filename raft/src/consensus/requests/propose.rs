@@ -1,0 +1,343 @@
+//! Delivers a command to its group's leader and returns the outcome.
+//!
+//! The same (session, number) is retried until there is an outcome or the deadline passes, and the
+//! group applies it at most once. The retry loop tracks whether any attempt *may* have been
+//! proposed. If so, a failure is reported as "unknown", and otherwise as "unavailable".
+
+use std::sync::Arc;
+
+use prost::Message;
+use skep_metadata::wire::meta::v1::{
+    Command, OpenSession, Outcome, Proposal, SessionOpened, command, outcome,
+};
+use skep_placement::ids::{GroupId, NodeId};
+use tokio::time::Instant;
+
+use super::forward::{Destination, ForwardError};
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::replica::batcher::NoOutcome;
+use crate::consensus::replica::leader_of;
+use crate::consensus::transport::codec::optional_node;
+use crate::errors::{ProposeError, QueryError};
+use crate::metrics as names;
+use crate::wire::raft::v1::Status;
+
+/// The result of one attempt.
+enum ProposalAttempt {
+    Outcome(Box<Outcome>),
+    /// This attempt certainly did not propose the command.
+    NotProposed(String),
+    /// This other node is believed to lead.
+    Redirect(NodeId),
+    /// The command may have been proposed.
+    MaybeProposed(String),
+    /// This attempt did not propose the command, and an immediate retry would not help.
+    Refused(ProposeError),
+}
+
+impl Context {
+    /// Proposes a command in this process's session.
+    pub(crate) async fn propose(
+        self: &Arc<Self>,
+        group: GroupId,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<Outcome, ProposeError> {
+        let started = Instant::now();
+        let result = self.propose_in_session(group, command, deadline).await;
+        let label = group.to_string();
+        let kind = match &result {
+            Ok(Outcome { what: Some(outcome::What::Rejection(_)), .. }) => "rejected",
+            Ok(_) => "done",
+            Err(ProposeError::Unavailable { .. }) => "unavailable",
+            Err(ProposeError::Unknown { .. }) => "unknown",
+            Err(ProposeError::TooBusy) => "busy",
+            Err(_) => "other",
+        };
+        metrics::counter!(names::COMMANDS_TOTAL, "group" => label.clone(), "result" => kind)
+            .increment(1);
+        metrics::histogram!(names::COMMAND_SECONDS, "group" => label)
+            .record(started.elapsed().as_secs_f64());
+        result
+    }
+
+    async fn propose_in_session(
+        self: &Arc<Self>,
+        group: GroupId,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<Outcome, ProposeError> {
+        let bytes = command.encoded_len();
+        if bytes > limits::COMMAND_BYTES_MAX {
+            let number = |bytes: usize| u64::try_from(bytes).unwrap_or(u64::MAX);
+            return Err(ProposeError::TooLarge {
+                bytes: number(bytes),
+                limit: number(limits::COMMAND_BYTES_MAX),
+            });
+        }
+        match self.ensure_group(group, deadline).await {
+            Ok(()) => {}
+            Err(QueryError::NoSuchGroup(group)) => return Err(ProposeError::NoSuchGroup(group)),
+            Err(QueryError::Unavailable { why, retry_after }) => {
+                return Err(ProposeError::Unavailable { why, retry_after });
+            }
+        }
+        let ticket = self.sessions.allocate(group, || self.open_session(group, deadline)).await?;
+        let proposal = Proposal {
+            session: ticket.id,
+            number: ticket.number,
+            lowest_unanswered: ticket.lowest_unanswered,
+            command: Some(command),
+        };
+        let outcome = self.propose_with_retries(group, &proposal, deadline).await?;
+        match outcome.what {
+            Some(outcome::What::SessionExpired(_)) => {
+                self.sessions.forget(group, ticket.id);
+                Err(ProposeError::Unknown {
+                    why: "the group has closed the session of this node".to_owned(),
+                })
+            }
+            Some(outcome::What::GivenUp(_)) => Err(ProposeError::Unknown {
+                why: "the command had already been abandoned".to_owned(),
+            }),
+            Some(outcome::What::Busy(_)) => Err(ProposeError::TooBusy),
+            Some(_) => Ok(outcome),
+            None => Err(ProposeError::Unknown { why: "the outcome is empty".to_owned() }),
+        }
+    }
+
+    async fn open_session(
+        self: &Arc<Self>,
+        group: GroupId,
+        deadline: Instant,
+    ) -> Result<u64, ProposeError> {
+        let open = OpenSession { node: self.options.node.0, boot: self.options.boot.0 };
+        let command =
+            Command { what: Some(command::What::OpenSession(open)), ..Command::default() };
+        let opened =
+            self.propose_without_session(group, command, deadline).await.map_err(|error| {
+                match error {
+                    // If the session was opened, it expires unused. The command itself was not
+                    // proposed.
+                    ProposeError::Unknown { why } => ProposeError::unavailable(why),
+                    error => error,
+                }
+            })?;
+        match opened.what {
+            Some(outcome::What::SessionOpened(SessionOpened { session })) => Ok(session),
+            Some(outcome::What::Rejection(rejection)) => Err(ProposeError::Rejected(rejection)),
+            _ => Err(ProposeError::unavailable("the group did not open a session")),
+        }
+    }
+
+    /// Proposes an idempotent command without a session.
+    pub(crate) async fn propose_without_session(
+        self: &Arc<Self>,
+        group: GroupId,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<Outcome, ProposeError> {
+        let proposal =
+            Proposal { session: 0, number: 0, lowest_unanswered: 0, command: Some(command) };
+        self.propose_with_retries(group, &proposal, deadline).await
+    }
+
+    /// Retries until there is an outcome or the deadline passes.
+    async fn propose_with_retries(
+        self: &Arc<Self>,
+        group: GroupId,
+        proposal: &Proposal,
+        deadline: Instant,
+    ) -> Result<Outcome, ProposeError> {
+        let mut route = LeaderSearch::default();
+        let mut maybe_proposed = None;
+        let mut hops = 0;
+        loop {
+            let tried = tokio::time::timeout_at(
+                deadline,
+                self.try_once(group, proposal, &mut route, deadline),
+            )
+            .await;
+            let mut pause = Instant::now() + limits::RETRY_PAUSE;
+            let why = match tried {
+                Ok(ProposalAttempt::Outcome(outcome)) => return Ok(*outcome),
+                Ok(ProposalAttempt::Redirect(node)) => {
+                    hops += 1;
+                    if hops % limits::HOPS_MAX != 0 {
+                        pause = Instant::now();
+                    }
+                    format!("redirected to node {node}, which is not the leader yet")
+                }
+                Ok(ProposalAttempt::NotProposed(why)) => why,
+                Ok(ProposalAttempt::Refused(error)) => match maybe_proposed {
+                    None => return Err(error),
+                    Some(_) => error.to_string(),
+                },
+                Ok(ProposalAttempt::MaybeProposed(why)) => {
+                    maybe_proposed = Some(why.clone());
+                    why
+                }
+                // The interrupted attempt may have proposed the command.
+                Err(_elapsed) => {
+                    return Err(ProposeError::Unknown {
+                        why: maybe_proposed.unwrap_or_else(|| "no answer in time".to_owned()),
+                    });
+                }
+            };
+            if pause >= deadline {
+                return Err(match maybe_proposed {
+                    Some(why) => ProposeError::Unknown { why },
+                    None => ProposeError::unavailable(why),
+                });
+            }
+            if self.is_stopping() {
+                return Err(match maybe_proposed {
+                    Some(why) => ProposeError::Unknown { why },
+                    None => ProposeError::unavailable("this node is shutting down"),
+                });
+            }
+            tokio::time::sleep_until(pause).await;
+        }
+    }
+
+    async fn try_once(
+        self: &Arc<Self>,
+        group: GroupId,
+        proposal: &Proposal,
+        route: &mut LeaderSearch,
+        deadline: Instant,
+    ) -> ProposalAttempt {
+        let Some(target) = route.next(self, group) else {
+            route.tried += 1;
+            return ProposalAttempt::NotProposed("the group has no leader".to_owned());
+        };
+        let tried = if target == self.options.node {
+            self.propose_local(group, proposal.clone()).await
+        } else {
+            self.propose_remote(target, group, proposal, deadline).await
+        };
+        match &tried {
+            ProposalAttempt::Outcome(_) => self.set_leader_hint(group, Some(target)),
+            ProposalAttempt::Redirect(node) => route.hint = Some(*node),
+            ProposalAttempt::NotProposed(_) | ProposalAttempt::MaybeProposed(_) => {
+                route.tried += 1;
+                self.set_leader_hint(group, None);
+            }
+            ProposalAttempt::Refused(_) => {}
+        }
+        tried
+    }
+
+    async fn propose_local(&self, group: GroupId, proposal: Proposal) -> ProposalAttempt {
+        match self.propose_at_leader(group, proposal).await {
+            Ok(outcome) => ProposalAttempt::Outcome(Box::new(outcome)),
+            Err(NoOutcome::NotLeader(Some(node))) if node != self.options.node => {
+                ProposalAttempt::Redirect(node)
+            }
+            Err(NoOutcome::NotLeader(_) | NoOutcome::NoReplica) => ProposalAttempt::NotProposed(
+                "the group has no leader that a quorum follows".to_owned(),
+            ),
+            Err(NoOutcome::Busy) => ProposalAttempt::Refused(ProposeError::TooBusy),
+            Err(NoOutcome::NoSpace) => ProposalAttempt::Refused(ProposeError::NoSpace),
+            Err(NoOutcome::Unknown(why)) => ProposalAttempt::MaybeProposed(why),
+        }
+    }
+
+    /// Proposes a command if the local replica leads its group.
+    pub(crate) async fn propose_at_leader(
+        &self,
+        group: GroupId,
+        proposal: Proposal,
+    ) -> Result<Outcome, NoOutcome> {
+        let replica = self.replica(group).ok_or(NoOutcome::NoReplica)?;
+        match leader_of(&replica.raft) {
+            Some((leader, _)) if leader == replica.id => {}
+            other => return Err(NoOutcome::NotLeader(other.map(|(_, node)| node))),
+        }
+        if self.log.pressure().borrow().full {
+            return Err(NoOutcome::Busy);
+        }
+        if !proposal.command.as_ref().is_some_and(|command| self.space.admits(command)) {
+            return Err(NoOutcome::NoSpace);
+        }
+        replica.batcher.propose(proposal).await
+    }
+
+    async fn propose_remote(
+        &self,
+        node: NodeId,
+        group: GroupId,
+        proposal: &Proposal,
+        deadline: Instant,
+    ) -> ProposalAttempt {
+        let destination = Destination { group, node };
+        let reply = match self.forwards.send(destination, proposal.clone(), deadline).await {
+            Ok(reply) => reply,
+            Err(ForwardError::NotProposed(why)) => return ProposalAttempt::NotProposed(why),
+            Err(ForwardError::MaybeProposed(why)) => return ProposalAttempt::MaybeProposed(why),
+            Err(ForwardError::Busy) => return ProposalAttempt::Refused(ProposeError::TooBusy),
+        };
+        let status = reply.status();
+        let said = format!(
+            "node {node}: {}",
+            if reply.detail.is_empty() { status.as_str_name() } else { &reply.detail }
+        );
+        match (status, reply.outcome) {
+            (Status::Ok, Some(outcome)) => ProposalAttempt::Outcome(Box::new(outcome)),
+            (Status::NotLeader, _) => match optional_node(reply.leader_node) {
+                Some(leader) if leader != node => ProposalAttempt::Redirect(leader),
+                _ => ProposalAttempt::NotProposed(said),
+            },
+            (Status::TooBusy, _) => ProposalAttempt::Refused(ProposeError::TooBusy),
+            (Status::NoSpace, _) => ProposalAttempt::Refused(ProposeError::NoSpace),
+            (
+                Status::NoReplica
+                | Status::Unavailable
+                | Status::WrongGeneration
+                | Status::TooLarge,
+                _,
+            ) => ProposalAttempt::NotProposed(said),
+            (Status::Ok | Status::Unknown | Status::Unspecified, _) => {
+                ProposalAttempt::MaybeProposed(said)
+            }
+        }
+    }
+}
+
+/// The state of the search for a group's leader.
+#[derive(Default)]
+pub(crate) struct LeaderSearch {
+    /// The node named by the last redirect.
+    hint: Option<NodeId>,
+    /// The number of attempts that found no leader.
+    tried: usize,
+}
+
+impl LeaderSearch {
+    /// Returns the next node to try: the redirect target, else the known leader, else each node
+    /// with a replica in turn.
+    fn next(&mut self, context: &Context, group: GroupId) -> Option<NodeId> {
+        if let Some(hint) = self.hint.take() {
+            return Some(hint);
+        }
+        // A lagging replica may name a stale leader, so ignore it on every second attempt.
+        if self.tried.is_multiple_of(2) {
+            let known = context
+                .replica(group)
+                .and_then(|replica| leader_of(&replica.raft))
+                .map(|(_, node)| node);
+            if let Some(node) = known.or_else(|| context.leader_hint(group)) {
+                return Some(node);
+            }
+        }
+        self.next_holder(context, group)
+    }
+
+    /// Cycles through the nodes with a replica, starting in this node's zone.
+    pub(crate) fn next_holder(&mut self, context: &Context, group: GroupId) -> Option<NodeId> {
+        let holders = context.directory().holders(group, context.options.node);
+        let turn = (self.tried / 2).checked_rem(holders.len())?;
+        holders.get(turn).copied()
+    }
+}

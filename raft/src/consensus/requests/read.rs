@@ -1,0 +1,222 @@
+//! Linearizable reads: get a read id from the leader, wait until a replica has applied it, and
+//! query a snapshot of that replica's state.
+//!
+//! If this node has no replica, the query is sent to a node that has one. A timeout is an error,
+//! and never falls back to stale data.
+
+use std::sync::{Arc, PoisonError};
+
+use skep_metadata::query;
+use skep_metadata::state::GroupKind;
+use skep_metadata::store::cached::CachedState;
+use skep_metadata::store::{ReadState, StateError};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::query::What;
+use skep_metadata::wire::meta::v1::{Answer, Query, answer};
+use skep_placement::ids::{GroupId, NodeId, RaftId};
+use tokio::time::Instant;
+
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::placement::directory::Directory;
+use crate::consensus::replica::Replica;
+use crate::errors::QueryError;
+use crate::wire::raft::v1::metadata_client::MetadataClient;
+use crate::wire::raft::v1::{QueryRequest, Status};
+
+impl Context {
+    /// Returns a linearizable view of the system group.
+    pub(crate) async fn system(&self, deadline: Instant) -> Result<SystemView, QueryError> {
+        let replica = self.replica(GroupId::SYSTEM).ok_or_else(|| {
+            QueryError::unavailable("this node has no replica of the system group")
+        })?;
+        wait_until_fresh(&replica, deadline).await?;
+        Ok(self.system_now(&replica))
+    }
+
+    /// Returns a view of the system replica's current state. Requests share one view and its row
+    /// cache until the state changes.
+    fn system_now(&self, replica: &Arc<Replica>) -> SystemView {
+        let mut shared = self.system_shared.lock().unwrap_or_else(PoisonError::into_inner);
+        // Read the index before the state. A view that is newer than its key is harmless: it is
+        // only replaced early.
+        let key = (replica.id, *replica.state.applied().borrow());
+        match &*shared {
+            Some((of, view)) if *of == key => view.clone(),
+            _ => {
+                let view = SystemView::new(Box::new(CachedState::over(replica.state.snapshot())));
+                // Do not cache a view of a stopping replica, which would keep its store open.
+                if self
+                    .replica(GroupId::SYSTEM)
+                    .is_some_and(|running| Arc::ptr_eq(&running, replica))
+                {
+                    *shared = Some((key, view.clone()));
+                }
+                view
+            }
+        }
+    }
+
+    /// Ensures that the local directory lists a group, or fails if the group does not exist.
+    pub(crate) async fn ensure_group(
+        &self,
+        group: GroupId,
+        deadline: Instant,
+    ) -> Result<(), QueryError> {
+        if group == GroupId::SYSTEM || self.directory().groups.contains_key(&group) {
+            return Ok(());
+        }
+        let view = self.system(deadline).await?;
+        let directory =
+            Directory::read(&view).map_err(|error| QueryError::unavailable(error.to_string()))?;
+        if !directory.groups.contains_key(&group) {
+            return Err(QueryError::NoSuchGroup(group));
+        }
+        self.set_directory(directory);
+        Ok(())
+    }
+
+    /// Runs a query on a local or remote replica.
+    pub(crate) async fn query(
+        self: &Arc<Self>,
+        group: GroupId,
+        query: Query,
+        deadline: Instant,
+    ) -> Result<Answer, QueryError> {
+        self.ensure_group(group, deadline).await?;
+        let mut why = "no node has a replica of the group".to_owned();
+        let mut turn = 0;
+        while Instant::now() < deadline {
+            let mut holders = self.directory().holders(group, self.options.node);
+            holders.retain(|node| *node != self.options.node);
+            // A new local replica may take long to catch up. Use other replicas until it has.
+            if let Some(replica) =
+                self.replica(group).filter(|replica| replica.is_ready() || holders.is_empty())
+            {
+                return self.query_local(replica, query, deadline).await;
+            }
+            if let Some(node) = turn_of(&holders, turn) {
+                match self.query_remote(node, group, query.clone(), deadline).await {
+                    Ok(answer) => return Ok(answer),
+                    Err(failed) => why = failed,
+                }
+            }
+            turn += 1;
+            tokio::time::sleep_until((Instant::now() + limits::RETRY_PAUSE).min(deadline)).await;
+        }
+        Err(QueryError::unavailable(why))
+    }
+
+    /// Runs a query on the local replica.
+    pub(crate) async fn query_local(
+        &self,
+        replica: Arc<Replica>,
+        query: Query,
+        deadline: Instant,
+    ) -> Result<Answer, QueryError> {
+        let generation = self.generation(replica.group);
+        wait_until_fresh(&replica, deadline).await?;
+        let little = reads_little(&query);
+        let state: Arc<dyn ReadState> =
+            if little { replica.state.shared() } else { Arc::from(replica.state.snapshot()) };
+        let kind = replica.kind;
+        let at_once = if little {
+            from_memory(state.as_ref(), kind, &query)
+        } else {
+            Err(StateError::NotInMemory)
+        };
+        let answered = match at_once {
+            Err(StateError::NotInMemory) => {
+                let reading = tokio::task::spawn_blocking(move || {
+                    query::answer(state.as_ref(), kind, &query)
+                })
+                .await;
+                reading.map_err(|panicked| QueryError::unavailable(panicked.to_string()))?
+            }
+            answered => answered,
+        };
+        let mut found = answered.map_err(|error| {
+            (self.options.on_fatal)(&format!(
+                "cannot read the state of group {}: {error}",
+                replica.group
+            ));
+            QueryError::unavailable(error.to_string())
+        })?;
+        if let Some(answer::What::Changes(page)) = &mut found.what {
+            // Never label changes from one generation with another generation.
+            let known =
+                generation.filter(|generation| self.generation(replica.group) == Some(*generation));
+            page.generation = known
+                .ok_or_else(|| QueryError::unavailable("the group was recovered during the read"))?
+                .0;
+        }
+        Ok(found)
+    }
+
+    async fn query_remote(
+        &self,
+        node: NodeId,
+        group: GroupId,
+        query: Query,
+        deadline: Instant,
+    ) -> Result<Answer, String> {
+        let channel = self.peers.channel(node).map_err(|error| error.to_string())?;
+        let left = deadline.saturating_duration_since(Instant::now());
+        let request = QueryRequest {
+            envelope: Some(self.envelope(group, RaftId(0), RaftId(0))),
+            query: Some(query),
+            timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX),
+            hops: 1,
+        };
+        let mut client =
+            MetadataClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX);
+        let reply = match tokio::time::timeout_at(deadline, client.query(request)).await {
+            Ok(Ok(reply)) => reply.into_inner(),
+            Ok(Err(status)) => return Err(format!("node {node}: {}", status.message())),
+            Err(_elapsed) => return Err(format!("node {node} did not answer in time")),
+        };
+        match (reply.status(), reply.answer) {
+            (Status::Ok, Some(answer)) => Ok(answer),
+            (status, _) => Err(format!("node {node}: {}", status.as_str_name())),
+        }
+    }
+}
+
+/// Returns true if a query reads so few rows that, if they are cached, switching threads would cost
+/// more than answering it.
+fn reads_little(query: &Query) -> bool {
+    matches!(
+        query.what,
+        Some(What::Stat(_) | What::Content(_) | What::Locate(_) | What::Totals(_) | What::Chunk(_))
+    )
+}
+
+/// Answers a query without disk I/O, or fails with [`StateError::NotInMemory`].
+fn from_memory(
+    state: &dyn ReadState,
+    kind: GroupKind,
+    query: &Query,
+) -> Result<Answer, StateError> {
+    match state.in_memory() {
+        Some(in_memory) => query::answer(in_memory.as_ref(), kind, query),
+        None => query::answer(state, kind, query),
+    }
+}
+
+fn turn_of(holders: &[NodeId], turn: usize) -> Option<NodeId> {
+    holders.get(turn.checked_rem(holders.len())?).copied()
+}
+
+/// Waits until a replica has applied every write that was acknowledged before this call.
+pub(crate) async fn wait_until_fresh(
+    replica: &Replica,
+    deadline: Instant,
+) -> Result<(), QueryError> {
+    let index = replica.read_ids.get(deadline).await.map_err(QueryError::unavailable)?;
+    let mut applied = replica.state.applied();
+    match tokio::time::timeout_at(deadline, applied.wait_for(|applied| *applied >= index)).await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(_closed)) => Err(QueryError::unavailable("the replica is stopping")),
+        Err(_elapsed) => Err(QueryError::unavailable("the local replica did not catch up in time")),
+    }
+}

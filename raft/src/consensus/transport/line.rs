@@ -1,0 +1,314 @@
+//! Lines: one long-lived stream to each peer that multiplexes small appends, proposals and read id
+//! calls. A separate RPC would cost several times as much as these payloads.
+//!
+//! This is the calling side; [`super::router`] serves incoming lines.
+//!
+//! Invariants: a call is answered once, by its reply or by the failure of its line, unless its
+//! caller has given up. A call on a line that broke may have been handled. It was certainly not
+//! handled only if the line was never established.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use skep_placement::ids::NodeId;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
+use tonic::{Code, Status};
+
+use crate::consensus::limits;
+use crate::wire::raft::v1::raft_client::RaftClient;
+use crate::wire::raft::v1::{
+    AppendReply, AppendRequest, Call, CallReply, ProposeReply, ProposeRequest, ReadIdReply,
+    ReadIdRequest, call, call_reply,
+};
+
+/// The open lines to other nodes, and the queue of lines to open.
+pub(crate) struct Lines {
+    open: Mutex<BTreeMap<NodeId, Arc<Line>>>,
+    opening: mpsc::Sender<PendingLine>,
+    taken: Mutex<Option<mpsc::Receiver<PendingLine>>>,
+}
+
+/// A request to open a line.
+struct PendingLine {
+    node: NodeId,
+    channel: Channel,
+    line: Arc<Line>,
+    calls: mpsc::Receiver<Call>,
+}
+
+/// The caller's end of a line.
+struct Line {
+    calls: mpsc::Sender<Call>,
+    number: AtomicU64,
+    /// The waiting callers by call number, or `None` once the line is closed.
+    waiting: Mutex<Option<BTreeMap<u64, ReplySender>>>,
+}
+
+type ReplySender = oneshot::Sender<Result<call_reply::What, Status>>;
+
+impl Default for Lines {
+    fn default() -> Self {
+        let (opening, taken) = mpsc::channel(limits::LINES_OPENING_MAX);
+        Self { open: Mutex::default(), opening, taken: Mutex::new(Some(taken)) }
+    }
+}
+
+impl Lines {
+    /// Sends a small append and waits for its reply.
+    pub(crate) async fn append(
+        &self,
+        node: NodeId,
+        channel: Channel,
+        request: AppendRequest,
+    ) -> Result<AppendReply, Status> {
+        match self.call(node, channel, call::What::Append(request)).await? {
+            call_reply::What::Append(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
+    /// Sends commands to a leader and waits for their results.
+    pub(crate) async fn propose(
+        &self,
+        node: NodeId,
+        channel: Channel,
+        request: ProposeRequest,
+    ) -> Result<ProposeReply, Status> {
+        match self.call(node, channel, call::What::Propose(request)).await? {
+            call_reply::What::Propose(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
+    /// Asks a leader for a read id.
+    pub(crate) async fn read_id(
+        &self,
+        node: NodeId,
+        channel: Channel,
+        request: ReadIdRequest,
+    ) -> Result<ReadIdReply, Status> {
+        match self.call(node, channel, call::What::ReadId(request)).await? {
+            call_reply::What::ReadId(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
+    /// Sends a call and waits for its reply.
+    ///
+    /// # Cancel safety
+    /// The call may still be handled after the future is dropped.
+    async fn call(
+        &self,
+        node: NodeId,
+        channel: Channel,
+        what: call::What,
+    ) -> Result<call_reply::What, Status> {
+        let (line, number, reply) = self.register(node, channel)?;
+        let _registered = CallGuard { line: &line, number };
+        // Sending fails if the line closes, but closing also answers this call.
+        let _ended = line.calls.send(Call { number, what: Some(what) }).await;
+        match reply.await.unwrap_or_else(|_dropped| {
+            Err(Status::unavailable("the stream to the other node is closed"))
+        })? {
+            call_reply::What::Refused(refusal) => Err(Status::new(
+                Code::from_i32(i32::try_from(refusal.code).unwrap_or_default()),
+                refusal.message,
+            )),
+            what => Ok(what),
+        }
+    }
+
+    /// Registers a call on the line to a node, and opens the line if necessary.
+    #[expect(clippy::type_complexity, reason = "the only caller destructures the tuple")]
+    fn register(
+        &self,
+        node: NodeId,
+        channel: Channel,
+    ) -> Result<(Arc<Line>, u64, oneshot::Receiver<Result<call_reply::What, Status>>), Status> {
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(line) = open.get(&node)
+            && let Some((number, reply)) = line.register()
+        {
+            return Ok((Arc::clone(line), number, reply));
+        }
+        let (sender, calls) = mpsc::channel(limits::LINE_CALLS_MAX);
+        let line = Arc::new(Line {
+            calls: sender,
+            number: AtomicU64::new(0),
+            waiting: Mutex::new(Some(BTreeMap::new())),
+        });
+        let (number, reply) = line.register().ok_or_else(unexpected_reply)?;
+        let opening = PendingLine { node, channel, line: Arc::clone(&line), calls };
+        self.opening.try_send(opening).map_err(|_full_or_closed| {
+            Status::unavailable("this node is shutting down or opening too many streams")
+        })?;
+        open.insert(node, Arc::clone(&line));
+        Ok((line, number, reply))
+    }
+
+    fn take(&self) -> Option<mpsc::Receiver<PendingLine>> {
+        self.taken.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}
+
+impl Line {
+    fn waiting(&self) -> MutexGuard<'_, Option<BTreeMap<u64, ReplySender>>> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn register(&self) -> Option<(u64, oneshot::Receiver<Result<call_reply::What, Status>>)> {
+        let number = self.number.fetch_add(1, Ordering::Relaxed);
+        let (answer, reply) = oneshot::channel();
+        self.waiting().as_mut()?.insert(number, answer);
+        Some((number, reply))
+    }
+
+    fn answer(&self, reply: CallReply) {
+        let caller = self.waiting().as_mut().and_then(|waiting| waiting.remove(&reply.number));
+        if let (Some(caller), Some(what)) = (caller, reply.what) {
+            // The caller may have stopped waiting.
+            let _gone = caller.send(Ok(what));
+        }
+    }
+
+    fn end(&self, why: &Status) {
+        for (_number, caller) in self.waiting().take().into_iter().flatten() {
+            let _gone = caller.send(Err(why.clone()));
+        }
+    }
+}
+
+/// A guard that unregisters a call when its caller stops waiting.
+struct CallGuard<'a> {
+    line: &'a Line,
+    number: u64,
+}
+
+impl Drop for CallGuard<'_> {
+    fn drop(&mut self) {
+        if let Some(waiting) = self.line.waiting().as_mut() {
+            waiting.remove(&self.number);
+        }
+    }
+}
+
+/// A guard that closes a line and fails its pending calls when the line's task is dropped.
+struct LineGuard(Arc<Line>);
+
+impl Drop for LineGuard {
+    fn drop(&mut self) {
+        self.0.end(&Status::unavailable("this node is shutting down"));
+    }
+}
+
+/// Opens and drives lines until the node shuts down.
+pub(crate) async fn run(lines: Arc<Lines>, mut stop: watch::Receiver<bool>) {
+    let Some(mut opening) = lines.take() else { return };
+    let mut open = JoinSet::new();
+
+    loop {
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|stop| *stop) => return,
+            Some(_ended) = open.join_next() => {}
+            next = opening.recv() => match next {
+                Some(next) => drop(open.spawn(drive(Arc::clone(&lines), next))),
+                None => return,
+            },
+        }
+    }
+}
+
+/// Drives one line until it breaks.
+async fn drive(lines: Arc<Lines>, PendingLine { node, channel, line, calls }: PendingLine) {
+    let guard = LineGuard(line);
+    let ended = listen(channel, calls, &guard.0).await;
+    tracing::debug!(%node, %ended, "the stream to a node was closed");
+    let mut open = lines.open.lock().unwrap_or_else(PoisonError::into_inner);
+    if open.get(&node).is_some_and(|line| Arc::ptr_eq(line, &guard.0)) {
+        open.remove(&node);
+    }
+    drop(open);
+    guard.0.end(&ended);
+}
+
+async fn listen(channel: Channel, calls: mpsc::Receiver<Call>, line: &Line) -> Status {
+    let client = RaftClient::new(channel);
+    let mut client = client
+        .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(limits::MESSAGE_BYTES_MAX);
+    let mut replies = match client.talk(ReceiverStream::new(calls)).await {
+        Ok(response) => response.into_inner(),
+        Err(status) => return status,
+    };
+    loop {
+        match replies.message().await {
+            Ok(Some(reply)) => line.answer(reply),
+            Ok(None) => return Status::unavailable("the other node closed the stream"),
+            Err(status) => return status,
+        }
+    }
+}
+
+fn unexpected_reply() -> Status {
+    Status::internal("the other node sent a reply of the wrong type")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn line() -> (Arc<Line>, mpsc::Receiver<Call>) {
+        let (sender, calls) = mpsc::channel(8);
+        (
+            Arc::new(Line {
+                calls: sender,
+                number: AtomicU64::new(0),
+                waiting: Mutex::new(Some(BTreeMap::new())),
+            }),
+            calls,
+        )
+    }
+
+    #[tokio::test]
+    async fn replies_reach_their_callers_in_any_order() {
+        let (line, _calls) = line();
+        let (first, first_reply) = line.register().expect("it is open");
+        let (second, second_reply) = line.register().expect("it is open");
+        let reply = |number, index| CallReply {
+            number,
+            what: Some(call_reply::What::ReadId(ReadIdReply { index, ..ReadIdReply::default() })),
+        };
+        line.answer(reply(second, 2));
+        line.answer(reply(7, 7));
+        line.answer(reply(first, 1));
+        let index = |what| match what {
+            Ok(Ok(call_reply::What::ReadId(reply))) => reply.index,
+            other => panic!("another answer: {other:?}"),
+        };
+        assert_eq!((index(first_reply.await), index(second_reply.await)), (1, 2));
+    }
+
+    #[tokio::test]
+    async fn closing_a_line_fails_pending_calls_and_rejects_new_ones() {
+        let (line, _calls) = line();
+        let (_number, reply) = line.register().expect("it is open");
+        let (given_up, _reply) = line.register().expect("it is open");
+        drop(CallGuard { line: &line, number: given_up });
+        assert_eq!(
+            line.waiting().as_ref().map(BTreeMap::len),
+            Some(1),
+            "an abandoned call is unregistered"
+        );
+        drop(LineGuard(Arc::clone(&line)));
+        assert_eq!(
+            reply.await.expect("it is answered").map_err(|status| status.code()),
+            Err(Code::Unavailable)
+        );
+        assert!(line.register().is_none(), "a closed line rejects calls");
+    }
+}

@@ -1,0 +1,222 @@
+//! Serves the RPCs of other nodes' replicas, and incoming lines.
+//!
+//! Before openraft sees a call, the caller must pass [`admit`] and the call must name the local
+//! replica. Calls for another group, generation or placement are rejected.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use futures_util::{Stream, StreamExt};
+use openraft::errors::Fatal;
+use skep_placement::ids::{NodeId, RaftId};
+use tonic::{Request, Response, Status, Streaming};
+
+use super::admission::{admit, identity_of, refused};
+use super::codec;
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::replica::state_machine::Snapshot;
+use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver};
+use crate::consensus::requests::gateway_calls;
+use crate::format::raft_types::{FormatError, decode_snapshot_meta, decode_vote, encode_vote};
+use crate::options::PeerIdentity;
+use crate::types::TypeConfig;
+use crate::wire::raft::v1::raft_server::Raft as RaftCalls;
+use crate::wire::raft::v1::{
+    AppendReply, AppendRequest, Call, CallReply, Envelope, Refusal, SnapshotPart, SnapshotReply,
+    TransferReply, TransferRequest, VoteReply, VoteRequest, call, call_reply,
+};
+
+/// Verifies that a member's call addresses the local placement, and returns its replica.
+fn member_call(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    envelope: Option<&Envelope>,
+) -> Result<Arc<Replica>, Status> {
+    let caller = admit(context, identity, envelope)?;
+    let replica = context.replica(caller.group);
+    let replica = replica.ok_or_else(|| {
+        refused("group", Status::failed_precondition("this node has no replica of the group"))
+    })?;
+    if context.generation(caller.group) != Some(caller.generation) {
+        return Err(refused(
+            "generation",
+            Status::failed_precondition("the call is for another generation of the group"),
+        ));
+    }
+    if caller.to != replica.id || caller.from == RaftId(0) {
+        return Err(refused(
+            "target",
+            Status::failed_precondition("the call is for another placement of the group"),
+        ));
+    }
+    if node_of(context, &replica, caller.from).is_some_and(|home| home != caller.node) {
+        return Err(refused(
+            "sender",
+            Status::permission_denied("the calling member belongs to another node"),
+        ));
+    }
+    Ok(replica)
+}
+
+/// Returns a member's node, if known. A lagging replica may not yet know its own leader.
+fn node_of(context: &Context, replica: &Replica, member: RaftId) -> Option<NodeId> {
+    let placed = context
+        .directory()
+        .groups
+        .get(&replica.group)
+        .and_then(|group| group.member(member))
+        .map(|member| member.node);
+    placed.or_else(|| {
+        let position = replica.state.applied_position();
+        position.last_membership.get_node(&member.0).map(|node| node.node())
+    })
+}
+
+fn malformed(error: FormatError) -> Status {
+    Status::invalid_argument(error.to_string())
+}
+
+fn stopped(error: impl std::fmt::Display) -> Status {
+    Status::unavailable(format!("the replica has stopped: {error}"))
+}
+
+/// Passes an append to the replica that it addresses.
+async fn append(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    request: &AppendRequest,
+) -> Result<AppendReply, Status> {
+    let replica = member_call(context, identity, request.envelope.as_ref())?;
+    let rpc = codec::read_append_request(request).map_err(malformed)?;
+    let response = replica.raft.append_entries(rpc).await.map_err(stopped)?;
+    Ok(codec::append_reply(&response))
+}
+
+/// The gRPC service that replicas on other nodes call.
+#[derive(Debug)]
+pub struct RaftService {
+    pub(crate) context: Arc<Context>,
+}
+
+#[tonic::async_trait]
+impl RaftCalls for RaftService {
+    type TalkStream = Replies;
+
+    async fn append(
+        &self,
+        request: Request<AppendRequest>,
+    ) -> Result<Response<AppendReply>, Status> {
+        append(&self.context, identity_of(&request), request.get_ref()).await.map(Response::new)
+    }
+
+    async fn talk(
+        &self,
+        request: Request<Streaming<Call>>,
+    ) -> Result<Response<Self::TalkStream>, Status> {
+        let identity = identity_of(&request);
+        Ok(Response::new(serve_line(Arc::clone(&self.context), identity, request.into_inner())))
+    }
+
+    async fn vote(&self, request: Request<VoteRequest>) -> Result<Response<VoteReply>, Status> {
+        let replica =
+            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())?;
+        let rpc = codec::read_vote_request(request.get_ref()).map_err(malformed)?;
+        let response = replica.raft.vote(rpc).await.map_err(stopped)?;
+        Ok(Response::new(codec::vote_reply(&response)))
+    }
+
+    async fn pre_vote(&self, request: Request<VoteRequest>) -> Result<Response<VoteReply>, Status> {
+        let replica =
+            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())?;
+        let rpc = codec::read_vote_request(request.get_ref()).map_err(malformed)?;
+        let response = replica.raft.pre_vote(rpc).await.map_err(stopped)?;
+        Ok(Response::new(codec::vote_reply(&response)))
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<TransferRequest>,
+    ) -> Result<Response<TransferReply>, Status> {
+        let replica =
+            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())?;
+        let rpc = codec::read_transfer_request(request.get_ref()).map_err(malformed)?;
+        let response = replica.raft.handle_transfer_leader(rpc).await.map_err(stopped)?;
+        Ok(Response::new(codec::transfer_reply(&response)))
+    }
+
+    async fn install_snapshot(
+        &self,
+        request: Request<Streaming<SnapshotPart>>,
+    ) -> Result<Response<SnapshotReply>, Status> {
+        let identity = identity_of(&request);
+        let mut parts = request.into_inner();
+        let first = tokio::time::timeout(limits::SNAPSHOT_DEADLINE, parts.next()).await;
+        let first = first.map_err(|_elapsed| {
+            Status::deadline_exceeded("timed out waiting for the first part of the snapshot")
+        })?;
+        let first =
+            first.ok_or_else(|| Status::invalid_argument("the snapshot has no parts"))??;
+        let replica = member_call(&self.context, identity, first.envelope.as_ref())?;
+        let vote = decode_vote(&first.vote).map_err(malformed)?;
+        let meta = decode_snapshot_meta(&first.meta).map_err(malformed)?;
+        let Some(_claim) = FlagGuard::take(&replica.receiving) else {
+            return Err(Status::resource_exhausted("a snapshot is being received already"));
+        };
+        let stores = Arc::clone(&self.context.options.stores);
+        let snapshot =
+            snapshot_receiver::receive(&replica.state, stores, first.files, meta.clone(), parts)
+                .await?;
+        let installed = replica.raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
+        let response = installed.map_err(|fatal: Fatal<TypeConfig>| stopped(fatal))?;
+        Ok(Response::new(SnapshotReply { vote: encode_vote(&response.vote) }))
+    }
+}
+
+/// The stream of replies on an incoming line.
+type Replies = Pin<Box<dyn Stream<Item = Result<CallReply, Status>> + Send>>;
+
+/// Serves the calls of an incoming line concurrently. At shutdown, it stops reading new calls and
+/// finishes those already received.
+fn serve_line(
+    context: Arc<Context>,
+    identity: Option<PeerIdentity>,
+    calls: Streaming<Call>,
+) -> Replies {
+    let mut ends = context.lines_end.subscribe();
+    let ended = async move {
+        // A dropped sender also means shutdown.
+        let _closed = ends.wait_for(|ends| *ends).await;
+    };
+    let calls = tokio_stream::StreamExt::map_while(calls, Result::ok).take_until(ended);
+    let replies = calls
+        .map(move |call| serve_call(Arc::clone(&context), identity, call))
+        .buffer_unordered(limits::LINE_ANSWERS_MAX);
+    Box::pin(replies.map(Ok))
+}
+
+async fn serve_call(
+    context: Arc<Context>,
+    identity: Option<PeerIdentity>,
+    call: Call,
+) -> CallReply {
+    let what = match call.what {
+        Some(call::What::Append(request)) => {
+            append(&context, identity, &request).await.map(call_reply::What::Append)
+        }
+        Some(call::What::Propose(request)) => {
+            gateway_calls::propose(&context, identity, request).await.map(call_reply::What::Propose)
+        }
+        Some(call::What::ReadId(request)) => {
+            gateway_calls::read_id(&context, identity, &request).await.map(call_reply::What::ReadId)
+        }
+        None => Err(Status::invalid_argument("the call is empty or comes from a newer release")),
+    };
+    let what = what.unwrap_or_else(|status| {
+        call_reply::What::Refused(Refusal {
+            code: i32::from(status.code()).unsigned_abs(),
+            message: status.message().to_owned(),
+        })
+    });
+    CallReply { number: call.number, what: Some(what) }
+}

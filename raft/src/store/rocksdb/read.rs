@@ -1,0 +1,259 @@
+//! Point lookups and range scans on a RocksDB snapshot.
+
+use std::ops::Bound;
+
+use bytes::Bytes;
+use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, ReadTier};
+use skep_metadata::store::{Direction, Family, LastRow, ReadState, Row, Rows, StateError};
+
+use super::owned_snapshot::OwnedSnapshot;
+use super::{PREFIX_BYTES, failed, handle};
+
+impl ReadState for OwnedSnapshot {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
+        get(self, ReadTier::All, family, key)
+    }
+
+    fn scan<'a>(
+        &'a self,
+        family: Family,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+    ) -> Rows<'a> {
+        scan(self, ReadTier::All, ScanRange { family, start, end }, direction)
+    }
+
+    /// Reuses one iterator, because seeking is cheaper than creating a new one.
+    fn last_rows<'a>(&'a self, family: Family) -> LastRow<'a> {
+        let mut iterator = None;
+        Box::new(move |start, end| {
+            let rows = match &mut iterator {
+                Some(rows) => rows,
+                none => match cursor(
+                    self,
+                    ReadTier::All,
+                    ScanRange { family, start: Bound::Unbounded, end: Bound::Unbounded },
+                    Seek::Ordered,
+                )? {
+                    Some(rows) => none.insert(rows),
+                    None => return Ok(None),
+                },
+            };
+            rows.seek_for_prev(end);
+            if rows.key() == Some(end) {
+                rows.prev();
+            }
+            rows.status().map_err(failed)?;
+            Ok(rows
+                .item()
+                .filter(|(key, _)| *key >= start)
+                .map(|(key, value)| (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value))))
+        })
+    }
+
+    fn count(
+        &self,
+        family: Family,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+    ) -> Result<u64, StateError> {
+        let Some(mut rows) =
+            cursor(self, ReadTier::All, ScanRange { family, start, end }, Seek::Ordered)?
+        else {
+            return Ok(0);
+        };
+        rows.seek_to_first();
+        let mut count = 0;
+        while rows.valid() {
+            count += 1;
+            rows.next();
+        }
+        rows.status().map_err(failed)?;
+        Ok(count)
+    }
+
+    fn in_memory<'a>(&'a self) -> Option<Box<dyn ReadState + 'a>> {
+        Some(Box::new(InMemory(self)))
+    }
+}
+
+/// A view of a snapshot that reads only from write buffers and the block cache.
+struct InMemory<'a>(&'a OwnedSnapshot);
+
+impl ReadState for InMemory<'_> {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
+        get(self.0, ReadTier::BlockCache, family, key)
+    }
+
+    fn scan<'a>(
+        &'a self,
+        family: Family,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+    ) -> Rows<'a> {
+        scan(self.0, ReadTier::BlockCache, ScanRange { family, start, end }, direction)
+    }
+}
+
+/// A range of keys in one column family.
+#[derive(Clone, Copy)]
+struct ScanRange<'b> {
+    family: Family,
+    start: Bound<&'b [u8]>,
+    end: Bound<&'b [u8]>,
+}
+
+fn get(
+    state: &OwnedSnapshot,
+    tier: ReadTier,
+    family: Family,
+    key: &[u8],
+) -> Result<Option<Bytes>, StateError> {
+    let mut options = ReadOptions::default();
+    options.set_read_tier(tier);
+    let handle = handle(state.database(), family)?;
+    Ok(state.snapshot().get_cf_opt(handle, key, options).map_err(failed)?.map(Bytes::from))
+}
+
+fn scan<'a>(
+    state: &'a OwnedSnapshot,
+    tier: ReadTier,
+    range: ScanRange<'_>,
+    direction: Direction,
+) -> Rows<'a> {
+    let ScanRange { family, start, end } = range;
+    let seek = match direction {
+        Direction::Forward if family == Family::Tree && have_one_prefix(start, end) => {
+            Seek::ByPrefix
+        }
+        Direction::Forward | Direction::Backward => Seek::Ordered,
+    };
+    let mut rows = match cursor(state, tier, range, seek) {
+        Ok(Some(rows)) => rows,
+        Ok(None) => return Box::new(std::iter::empty()),
+        Err(error) => return Box::new(std::iter::once(Err(error))),
+    };
+    match direction {
+        Direction::Forward => rows.seek_to_first(),
+        Direction::Backward => rows.seek_to_last(),
+    }
+    Box::new(RocksRows { rows, direction, at_row: true, ended: false })
+}
+
+/// The seek mode of an iterator.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Seek {
+    /// Seeks in total key order.
+    Ordered,
+    /// Seeks forward within the lower bound's prefix, skipping files whose filter excludes it.
+    ByPrefix,
+}
+
+/// Returns true if all keys between the bounds share one prefix.
+fn have_one_prefix(start: Bound<&[u8]>, end: Bound<&[u8]>) -> bool {
+    let lower = lower_bound(start);
+    let (Some(prefix), Some(upper)) = (lower.get(..PREFIX_BYTES), upper_bound(end)) else {
+        return false;
+    };
+    upper.starts_with(prefix) || skep_metadata::keys::after_prefix(prefix) == upper
+}
+
+/// Creates an unpositioned iterator over a range. Returns `None` if the bounds admit no key.
+fn cursor<'a>(
+    state: &'a OwnedSnapshot,
+    tier: ReadTier,
+    range: ScanRange<'_>,
+    seek: Seek,
+) -> Result<Option<DBRawIteratorWithThreadMode<'a, DB>>, StateError> {
+    let ScanRange { family, start, end } = range;
+    let handle = handle(state.database(), family)?;
+    let (lower, upper) = (lower_bound(start), upper_bound(end));
+    if upper.as_ref().is_some_and(|upper| *upper <= lower) {
+        return Ok(None);
+    }
+    let mut options = ReadOptions::default();
+    options.set_read_tier(tier);
+    options.set_total_order_seek(seek == Seek::Ordered);
+    options.set_prefix_same_as_start(seek == Seek::ByPrefix);
+    options.set_iterate_lower_bound(lower);
+    if let Some(upper) = upper {
+        options.set_iterate_upper_bound(upper);
+    }
+    Ok(Some(state.snapshot().raw_iterator_cf_opt(handle, options)))
+}
+
+/// The rows of a scan. It advances lazily, because a backward step may read a block.
+struct RocksRows<'a> {
+    rows: DBRawIteratorWithThreadMode<'a, DB>,
+    direction: Direction,
+    /// True if the iterator is at a row that has not been returned yet.
+    at_row: bool,
+    ended: bool,
+}
+
+impl RocksRows<'_> {
+    fn step(&mut self) {
+        match self.direction {
+            Direction::Forward => self.rows.next(),
+            Direction::Backward => self.rows.prev(),
+        }
+    }
+}
+
+impl Iterator for RocksRows<'_> {
+    type Item = Result<Row, StateError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.nth(0)
+    }
+
+    /// Skips rows without copying them.
+    fn nth(&mut self, passed: usize) -> Option<Self::Item> {
+        if self.ended {
+            return None;
+        }
+        for _ in 0..passed + usize::from(!self.at_row) {
+            if !self.rows.valid() {
+                break;
+            }
+            self.step();
+        }
+        self.at_row = false;
+        let row: Option<Row> = self
+            .rows
+            .item()
+            .map(|(key, value)| (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
+        if row.is_none() {
+            self.ended = true;
+            return self.rows.status().err().map(|error| Err(failed(error)));
+        }
+        row.map(Ok)
+    }
+}
+
+/// Converts a start bound to an inclusive lower bound.
+fn lower_bound(start: Bound<&[u8]>) -> Vec<u8> {
+    match start {
+        Bound::Included(key) => key.to_vec(),
+        Bound::Excluded(key) => next_key(key),
+        Bound::Unbounded => Vec::new(),
+    }
+}
+
+/// Converts an end bound to an exclusive upper bound, or `None` if it is unbounded.
+fn upper_bound(end: Bound<&[u8]>) -> Option<Vec<u8>> {
+    match end {
+        Bound::Included(key) => Some(next_key(key)),
+        Bound::Excluded(key) => Some(key.to_vec()),
+        Bound::Unbounded => None,
+    }
+}
+
+/// Returns the smallest key greater than `key`.
+fn next_key(key: &[u8]) -> Vec<u8> {
+    let mut next = key.to_vec();
+    next.push(0);
+    next
+}
