@@ -204,7 +204,7 @@ macro_rules! calls {
                 &self,
                 request: Request<wire::RecoverGroupRequest>,
             ) -> Result<Response<wire::RecoverGroupReply>, Status> {
-                recovery::recover_group(&self.metadata, request).await.map(Response::new)
+                recovery::recover_group(self, request).await.map(Response::new)
             }
         }
     };

@@ -21,6 +21,7 @@ mod durability_check;
 mod encoded;
 mod file_hashes;
 mod groups;
+mod horizons;
 mod instance_ids;
 pub mod limits;
 mod memory;
@@ -30,6 +31,7 @@ mod owned_instances;
 mod range_read;
 mod repairer;
 mod shard_search;
+mod tail_check;
 #[cfg(test)]
 mod tests;
 mod unnamed_content;
@@ -54,6 +56,7 @@ pub use chunk_store::StoreError;
 pub use groups::Groups;
 pub use instance_ids::NotRegistered;
 pub use repairer::{RepairError, Repaired};
+pub use tail_check::{TailCheck, TailReport};
 
 /// A report of damaged or missing shards, for the repair queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +76,7 @@ pub struct Damage {
 struct ChunkIoContext {
     node: NodeId,
     ids: InstanceIds,
+    horizons: horizons::Horizons,
     maps: ClusterMaps,
     health: DeviceHealth,
     transport: Arc<dyn ShardTransport>,
@@ -180,6 +184,7 @@ impl Chunks {
         let shared = ChunkIoContext {
             node: options.node,
             ids: InstanceIds::new(options.node, options.boot),
+            horizons: horizons::Horizons::default(),
             maps: options.maps,
             health: options.health,
             transport: options.transport,

@@ -140,8 +140,8 @@ impl NodeBase {
             return Err(StartError::Refused(message));
         }
         let tls = Arc::new(NodeTls::new(&credentials)?);
-        let known = known_nodes::load(folder.path())?.into_iter().chain(config.rpc.peers.clone());
-        let book = Arc::new(AddressBook::new(known));
+        let known = known_nodes::load(folder.path())?;
+        let book = Arc::new(AddressBook::new(known).with_configured(config.rpc.peers.clone()));
         let peers = NodePeers::new(tls.clone(), book.clone());
         let metrics = Metrics::begin();
         telemetry::describe_all();

@@ -9,7 +9,7 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select_ok};
 use hyper_util::rt::TokioIo;
 use skep_placement::ids::NodeId;
 use skep_raft::errors::PeerError;
@@ -34,12 +34,22 @@ const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 #[derive(Debug, Default)]
 pub struct AddressBook {
     addresses: RwLock<BTreeMap<NodeId, String>>,
+    /// The addresses from `rpc.peers`, which the cluster map never replaces.
+    configured: BTreeMap<NodeId, String>,
 }
 
 impl AddressBook {
     /// Creates an address book with the given initial addresses.
     pub fn new(known: impl IntoIterator<Item = (NodeId, String)>) -> Self {
-        Self { addresses: RwLock::new(known.into_iter().collect()) }
+        Self { addresses: RwLock::new(known.into_iter().collect()), configured: BTreeMap::new() }
+    }
+
+    /// Sets addresses that are dialled in addition to those from the cluster map.
+    #[must_use]
+    pub fn with_configured(self, configured: impl IntoIterator<Item = (NodeId, String)>) -> Self {
+        let configured: BTreeMap<_, _> = configured.into_iter().collect();
+        self.learn(configured.clone());
+        Self { configured, ..self }
     }
 
     /// Updates the given addresses. Other nodes keep their previous ones.
@@ -148,7 +158,12 @@ impl NodePeers {
 impl PeerPool {
     async fn dial(&self, node: NodeId, alpn: Alpn) -> Result<TlsStream<TcpStream>, DialError> {
         let address = self.book.get(node).ok_or(DialError::UnknownAddress(node))?;
-        dial_address(&self.tls, &address, Expected::Node(node), alpn).await
+        // Either address may be stale, so both are dialled. The certificate identifies the node.
+        let configured = self.book.configured.get(&node).filter(|other| **other != address);
+        let dial = |address| Box::pin(dial_address(&self.tls, address, Expected::Node(node), alpn));
+        let mut attempts = vec![dial(address.as_str())];
+        attempts.extend(configured.map(String::as_str).map(dial));
+        select_ok(attempts).await.map(|(stream, _slower)| stream)
     }
 }
 

@@ -58,6 +58,8 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
+/// How often the peer of an open shard connection is checked against the cluster map.
+const ADMISSION_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -272,6 +274,16 @@ impl ConnectionGate {
         Some(AcceptedConnection { stream, peer, alpn })
     }
 
+    /// Waits until a node is no longer admitted, and returns the reason.
+    async fn wait_for_rejection(&self, node: NodeId) -> String {
+        loop {
+            tokio::time::sleep(ADMISSION_INTERVAL).await;
+            if let Err(why) = (self.admission)(node) {
+                return why;
+            }
+        }
+    }
+
     async fn route(
         &self,
         admitted: AcceptedConnection,
@@ -296,7 +308,12 @@ impl ConnectionGate {
             }
             (Some(node), Alpn::Shard) => match (self.admission)(node) {
                 Ok(()) => {
-                    self.shards.serve(node, stream, stop).await;
+                    tokio::select! {
+                        () = self.shards.serve(node, stream, stop) => {}
+                        why = self.wait_for_rejection(node) => {
+                            tracing::info!(%node, "a shard connection was closed: {why}");
+                        }
+                    }
                     drop(slot);
                 }
                 Err(why) => tracing::info!(%node, "a shard connection was refused: {why}"),

@@ -120,15 +120,16 @@ impl Storage {
         });
         let repair = RepairWorker::new(metadata.clone(), maps.clone(), chunks.clone());
         tasks.spawn("repair", repair.clone().run(tasks.stopping()));
-        let collect = CollectWorker::new(metadata.clone(), maps.clone(), Arc::clone(&transport));
-        tasks.spawn("collection", collect.run(tasks.stopping()));
+        let collect =
+            CollectWorker::new(Arc::new(metadata.clone()), maps.clone(), Arc::clone(&transport));
+        tasks.spawn("collection", collect.run(metadata.clone(), tasks.stopping()));
         let sweep = SweepWorker::new(
-            metadata.clone(),
+            Arc::new(metadata.clone()),
             maps.clone(),
             Arc::clone(&transport),
             collection.orphan_after,
         );
-        tasks.spawn("sweep", sweep.run(tasks.stopping()));
+        tasks.spawn("sweep", sweep.run(metadata.clone(), tasks.stopping()));
         let exposure = ExposureWorker::new(metadata.clone(), maps.clone(), health.clone());
         tasks.spawn("silent shards", exposure.run(tasks.stopping()));
         tasks.spawn(

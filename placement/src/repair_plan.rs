@@ -273,8 +273,13 @@ impl<'a> Repair<'a> {
                 .chain(self.request.preference)
                 .copied()
                 .filter(|device| self.takes_shards(*device));
+            // A shard that stays missing keeps its device, and a record lists no device twice.
+            let is_reserved = |device: &DeviceId| {
+                self.devices.contains(device) && self.devices.get(place) != Some(device)
+            };
             let free = |device: &DeviceId| {
                 !holders.contains(device)
+                    && !is_reserved(device)
                     && self.domain_of(*device).is_some_and(|domain| !used.contains(&domain))
             };
             match choices.find(free) {

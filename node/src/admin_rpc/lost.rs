@@ -16,6 +16,9 @@ use crate::chunk_rpc::wire::DeviceCondition;
 
 /// The time that a node has to respond to a ping.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of pings in a row that must fail before a node counts as unresponsive.
+const PROBES_MAX: usize = 3;
+const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
 impl AdminParts {
     pub(super) async fn declare_node_lost(
@@ -45,6 +48,8 @@ impl AdminParts {
             .filter(|device| device.node == node.id && device.state() != meta::DeviceState::Lost);
         let lost = lost.map(|device| device.id).collect();
         if request.confirmed {
+            // The pings may have used up the deadline.
+            let call = AdminCall { context: call.context.continued(), ..call };
             let declare = meta::DeclareNodeLost { node: node.id };
             self.propose_cluster(&call, meta::cluster_command::What::DeclareNodeLost(declare))
                 .await?;
@@ -67,6 +72,7 @@ impl AdminParts {
                 request.device
             ))
         })?;
+        let node = call.view.node(NodeId(device.node)).map_err(|error| status(error.into()))?;
         let answering = self.devices_of(NodeId(device.node)).await.unwrap_or_default();
         if answering.contains(&device.id) {
             return Err(Status::failed_precondition(format!(
@@ -75,11 +81,12 @@ impl AdminParts {
             )));
         }
         if request.confirmed {
+            // The pings may have used up the deadline.
+            let call = AdminCall { context: call.context.continued(), ..call };
             let set =
                 meta::SetDeviceState { device: device.id, state: meta::DeviceState::Lost.into() };
             self.propose_cluster(&call, meta::cluster_command::What::SetDeviceState(set)).await?;
         }
-        let node = call.view.node(NodeId(device.node)).map_err(|error| status(error.into()))?;
         Ok(DeclareLostReply {
             node: device.node,
             name: node.map(|node| node.name).unwrap_or_default(),
@@ -89,7 +96,7 @@ impl AdminParts {
 
     /// Returns the working devices of a node, or `None` if the node does not respond.
     async fn devices_of(&self, node: NodeId) -> Option<Vec<u64>> {
-        let report = timeout(PROBE_TIMEOUT, self.transport.ping(node)).await.ok()?.ok()?;
+        let report = probe(PROBE_PAUSE, || self.transport.ping(node)).await?;
         let works =
             |condition| matches!(condition, DeviceCondition::Working | DeviceCondition::Full);
         Some(
@@ -100,5 +107,35 @@ impl AdminParts {
                 .map(|device| device.device)
                 .collect(),
         )
+    }
+}
+
+/// Returns the first successful reply to `ping`, or `None` after [`PROBES_MAX`] failures.
+async fn probe<T, E, F: Future<Output = Result<T, E>>>(
+    pause: Duration,
+    mut ping: impl FnMut() -> F,
+) -> Option<T> {
+    for attempt in 0..PROBES_MAX {
+        if attempt > 0 {
+            tokio::time::sleep(pause).await;
+        }
+        if let Ok(Ok(reply)) = timeout(PROBE_TIMEOUT, ping()).await {
+            return Some(reply);
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_node_is_unresponsive_only_if_every_ping_fails() {
+        for last in [Ok(7), Err(())] {
+            let mut replies = std::iter::repeat_n(Err(()), PROBES_MAX - 1).chain([last]);
+            let ping = || std::future::ready(replies.next().unwrap());
+            assert_eq!(probe(Duration::ZERO, ping).await, last.ok());
+        }
     }
 }

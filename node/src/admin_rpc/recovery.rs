@@ -4,14 +4,27 @@
 //! These calls never read an up-to-date system view, because that needs a quorum. They rely only on
 //! the caller's certificate.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
+use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_placement::ids::GroupId;
 use skep_raft::handle::Metadata;
 use skep_raft::recovery::{Choice, RecoverError, SurveyPosition};
+use tokio::time::{Instant, sleep};
 use tonic::{Request, Status};
 
+use super::AdminService;
 use super::wire::{RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
+use crate::chunk_io::{TailCheck, TailReport};
 use crate::rpc_server::PeerIdentity;
+
+/// How long the check of recovered versions waits for this node to open its devices.
+const START_WAIT_MAX: Duration = Duration::from_secs(10);
+/// The polling interval of that wait.
+const START_POLL: Duration = Duration::from_millis(100);
+/// The size of each list in the reply, which must fit into one message. The log has every line.
+const LISTED_BYTES_MAX: usize = 256 << 10;
 
 /// Lists the surviving replicas of a group.
 pub(super) async fn survey_group(
@@ -35,11 +48,11 @@ pub(super) async fn survey_group(
 
 /// Restarts a group from one replica.
 pub(super) async fn recover_group(
-    metadata: &Metadata,
+    service: &AdminService,
     request: Request<RecoverGroupRequest>,
 ) -> Result<RecoverGroupReply, Status> {
     admit(&request, "recover_group")?;
-    let wanted = request.get_ref();
+    let (metadata, wanted) = (&service.metadata, request.get_ref());
     let group = group_of(metadata, &wanted.group)?;
     let last = SurveyPosition {
         term: wanted.last_term,
@@ -53,7 +66,50 @@ pub(super) async fn recover_group(
         }
         RecoverError::Failed(_) => Status::aborted(error.to_string()),
     })?;
-    Ok(RecoverGroupReply { node: recovered.node.0, raft_id: recovered.raft_id.0 })
+    let report = check_tail(service, group, wanted).await;
+    Ok(RecoverGroupReply {
+        node: recovered.node.0,
+        raft_id: recovered.raft_id.0,
+        reverted: log_and_cap("reverted", report.reverted),
+        unresolved: log_and_cap("unresolved", report.unresolved),
+    })
+}
+
+/// Checks the file versions made by entries that the chosen replica did not know to be committed.
+async fn check_tail(
+    service: &AdminService,
+    group: GroupId,
+    wanted: &RecoverGroupRequest,
+) -> TailReport {
+    if group == GroupId::SYSTEM {
+        return TailReport::default();
+    }
+    let deadline = Instant::now() + START_WAIT_MAX;
+    while service.parts().is_err() && Instant::now() < deadline {
+        sleep(START_POLL).await;
+    }
+    let Ok(parts) = service.parts() else {
+        let why = "no file was checked, because this node is still starting".to_owned();
+        return TailReport { reverted: Vec::new(), unresolved: vec![why] };
+    };
+    // The log may have grown since the survey, so include every index below the new generation's.
+    let tail = wanted.committed_index.saturating_add(1)
+        ..wanted.last_index.saturating_add(LOST_ENTRIES_MAX);
+    TailCheck::new(group, &parts.metadata, &parts.maps, parts.transport.as_ref()).run(tail).await
+}
+
+/// Logs every line of a report, and returns those that fit into the reply.
+fn log_and_cap(finding: &'static str, mut lines: Vec<String>) -> Vec<String> {
+    let (count, mut bytes) = (lines.len(), 0);
+    lines.retain(|line| {
+        tracing::warn!(finding, %line, "checked the last versions of a recovered group");
+        bytes += line.len();
+        bytes <= LISTED_BYTES_MAX
+    });
+    if lines.len() < count {
+        lines.push(format!("{} more; see the node's log", count - lines.len()));
+    }
+    lines
 }
 
 /// Checks that the caller is a node (as the port already did) and logs the call.

@@ -152,7 +152,7 @@ async fn store_once(
         write_request(&map, ds, sets, pool, &preference, &failures, plaintext.bytes.len());
     let (plan, decisions) = WritePlan::begin(&request, instance);
     fail::fail_point!("chunk-before-send");
-    let began = super::clock_stamp();
+    let began = shared.horizons.start_stamp(datasource);
     let writing = InstanceHeader { datasource, chunk, instance, code: plan.code(), began, pg };
     let mut storing = ChunkWrite {
         registered,

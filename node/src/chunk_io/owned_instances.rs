@@ -103,6 +103,7 @@ impl OwnedInstances {
             // deleted if the runtime drops this task.
             let named = std::mem::take(&mut self.instances);
             let answer = self.shared.metadata.propose(group, command, deadline).await;
+            self.shared.horizons.note(group, &answer);
             if is_never_referenced(&answer) {
                 drop(Self { shared: Arc::clone(&self.shared), instances: named });
             }

@@ -302,6 +302,9 @@ impl<'a> RangeRead<'a> {
             self.in_flight.swap_remove(place);
         }
         match result {
+            Ok(blocks) if blocks.payload.len() < bytes.len() => {
+                self.last_error = format!("device {device} returned too few bytes");
+            }
             Ok(blocks) if blocks.header.code == self.source.code => {
                 let begin = usize::try_from(blocks.first_block)
                     .expect("usize has at least 32 bits")

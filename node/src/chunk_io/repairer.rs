@@ -407,7 +407,7 @@ impl<'a> Repair<'a> {
         let source = ChunkSource::of_record(self.shared, self.datasource, self.chunk, self.record)?;
         let length = source.length;
         let plaintext = read_source(self.shared, &source, 0..length).await?;
-        let began = super::clock_stamp();
+        let began = self.shared.horizons.start_stamp(self.datasource);
         let instance = self.shared.ids.draw(self.shared.ids.registered().await?);
         let writing = InstanceHeader {
             datasource: self.datasource,

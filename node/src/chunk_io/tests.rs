@@ -1,7 +1,10 @@
 //! Tests for reading and writing contents, with fake devices and metadata groups.
 
+mod collecting;
+mod local_group;
 mod owning;
 mod reading;
+mod recovering;
 mod repairing;
 mod rig;
 mod scripted_groups;

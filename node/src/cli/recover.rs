@@ -22,6 +22,9 @@ recent log), and what may be lost. With --yes, the group restarts from that repl
 a higher generation, and then adds replicas automatically. Replicas of older generations are
 permanently rejected: changes that only they have are lost, and they start empty if they return.
 
+The replica's last, uncommitted writes are then checked. A file whose newest data is gone is
+reverted to an earlier version. Files that were reverted or could not be checked are listed.
+
 Steps:
   1. Make sure that the nodes shown as unreachable are down, and keep them down until recovery is
      complete. Otherwise they may keep acknowledging writes, and those writes will be lost.
@@ -96,6 +99,7 @@ async fn decide(
         last_term: number(&last["term"]),
         last_leader: number(&last["leader"]),
         last_index: number(&last["index"]),
+        committed_index: committed_index(survey),
     };
     let done = admin
         .call_with_timeout(CALL_TIMEOUT, async |calls| calls.recover_group(request).await)
@@ -107,9 +111,31 @@ async fn decide(
              status` shows the progress",
             arguments.group, done.node
         ));
+        for line in &done.reverted {
+            output::line(format!("reverted, because its newest data is gone: {line}"));
+        }
+        for line in &done.unresolved {
+            output::line(format!("check by hand: {line}"));
+        }
         output::line(next_steps(survey));
     }
-    Ok(json!({ "node": done.node, "raft_id": done.raft_id }))
+    Ok(json!({
+        "node": done.node,
+        "raft_id": done.raft_id,
+        "reverted": done.reverted,
+        "unresolved": done.unresolved,
+    }))
+}
+
+/// Returns the last index that the chosen replica knows to be committed, or 0.
+fn committed_index(survey: &Value) -> u64 {
+    let nodes = survey["nodes"].as_array().into_iter().flatten();
+    nodes
+        .filter_map(|node| node["replicas"].as_array())
+        .flatten()
+        .find(|replica| replica["raft_id"] == survey["choice"]["raft_id"])
+        .and_then(|replica| replica["committed"]["index"].as_u64())
+        .unwrap_or_default()
 }
 
 /// Returns instructions for the operator to follow after a recovery.
@@ -254,6 +280,7 @@ mod tests {
             replicas: Vec::new(),
         };
         let choice = serde_json::to_value(Choice { node: 1, raft_id: 7, last }).unwrap();
+        assert_eq!(committed_index(&json!({ "nodes": [&silent, &node], "choice": choice })), 40);
         let lines = [node, silent].map(|node| rows(&serde_json::to_value(node).unwrap(), &choice));
         assert_eq!(
             lines[0],

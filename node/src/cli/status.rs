@@ -289,7 +289,9 @@ fn show_repair(status: &Value) {
     let whole = StatusRow(status);
     output::heading("disk space");
     let parts = ["live", "condemned", "reclaimable", "overhead", "total"];
-    let sizes = parts.map(|part| StatusRow(&status["disk"]).bytes(&format!("{part}_bytes")));
+    let fields =
+        ["live_bytes", "condemned_bytes", "reclaimable_bytes", "overhead_bytes", "total_bytes"];
+    let sizes = fields.map(|part| StatusRow(&status["disk"]).bytes(part));
     output::table(&parts, vec![sizes.into()], "");
     output::heading("repair and collection");
     let mut counts = vec![whole.text("repair_queue"), below_profile(&whole)];

@@ -183,10 +183,12 @@ impl Segment {
         let file = files.open(path)?;
         let mut copy = [0; LENGTH];
         for at in COPIES_AT {
-            if file.read_exact_at(&mut copy, at).is_ok()
-                && let Some(header) = SegmentHeader::decode(&copy)
-            {
-                return Ok(Segment { header, file });
+            let read = file.read_exact_at(&mut copy, at).map_err(missing_is(RecordFault::Segment));
+            match read.map(|()| SegmentHeader::decode(&copy)) {
+                Ok(Some(header)) => return Ok(Segment { header, file }),
+                // Recovery skips a damaged segment, so a transient error must not count as damage.
+                Err(fault) if !fault.is_damage() => return Err(fault),
+                Ok(None) | Err(_) => {}
             }
         }
         Err(RecordFault::Segment)

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use skep_api::budget::BudgetPermit;
 use skep_placement::ids::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -21,8 +21,8 @@ use super::JOINER_TIME_MAX;
 pub struct RpcConnection {
     stream: TlsStream<TcpStream>,
     peer: Option<NodeId>,
-    /// Completes when the connection must be aborted.
-    cut: BoxFuture<'static, ()>,
+    /// Completes when the connection must be aborted. It stays ready when it is polled again.
+    cut: MaybeDone<BoxFuture<'static, ()>>,
     _slot: BudgetPermit<IpAddr>,
 }
 
@@ -39,7 +39,12 @@ impl RpcConnection {
         slot: BudgetPermit<IpAddr>,
         cut: &CancellationToken,
     ) -> Self {
-        Self { stream, peer: Some(node), cut: Box::pin(cut.clone().cancelled_owned()), _slot: slot }
+        Self {
+            stream,
+            peer: Some(node),
+            cut: maybe_done(Box::pin(cut.clone().cancelled_owned())),
+            _slot: slot,
+        }
     }
 
     pub(super) fn of_joiner(
@@ -52,7 +57,7 @@ impl RpcConnection {
             // Both the timeout and the cancellation abort the connection.
             let _cut = tokio::time::timeout(JOINER_TIME_MAX, cut.cancelled()).await;
         };
-        Self { stream, peer: None, cut: Box::pin(ends), _slot: slot }
+        Self { stream, peer: None, cut: maybe_done(Box::pin(ends)), _slot: slot }
     }
 }
 
@@ -74,7 +79,7 @@ impl AsyncRead for RpcConnection {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.cut.as_mut().poll(context).is_ready() {
+        if Pin::new(&mut self.cut).poll(context).is_ready() {
             return Poll::Ready(Err(io::Error::new(
                 io::ErrorKind::ConnectionAborted,
                 "the node is shutting down, or the join timed out",

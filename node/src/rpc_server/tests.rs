@@ -203,6 +203,11 @@ async fn shard_connections_need_a_certificate_and_end_with_the_server() {
     server.removed.lock().unwrap().insert(NodeId(2));
     let mut removed = peers.dial_shards(NodeId(1)).await.unwrap();
     assert!(removed.read_u8().await.is_err(), "a removed node was served");
+    let closed = timeout(Duration::from_secs(20), stream.read_u8()).await;
+    assert!(closed.expect("a removed node loses its open connections").is_err());
+
+    server.removed.lock().unwrap().clear();
+    let mut stream = peers.dial_shards(NodeId(1)).await.unwrap();
     server.stop.cancel();
     assert!(stream.read_u8().await.is_err(), "a connection outlived the server");
     server.task.await.unwrap().unwrap();
@@ -254,6 +259,42 @@ async fn idle_unauthenticated_connections_do_not_block_nodes() {
     for mut stranger in silent {
         let ended = timeout(Duration::from_secs(20), stranger.read_u8()).await;
         assert!(ended.expect("an idle connection is closed").is_err());
+    }
+    server.stop.cancel();
+    server.cut.cancel();
+    server.task.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn an_aborted_joiner_connection_fails_every_read() {
+    let tls = Arc::new(NodeTls::new(&node(&authority(), 1)).unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let peers = peers_of(&tls, 1, &address.to_string());
+    let acceptor = TlsAcceptor::from(tls.server_config().unwrap());
+    let accepting = async { acceptor.accept(listener.accept().await.unwrap().0).await.unwrap() };
+    let (_client, stream) = tokio::join!(peers.dial_shards(NodeId(1)), accepting);
+    let slot = Budget::new(JOINERS_MAX, JOINERS_MODEST).try_take(&address.ip(), 1).unwrap();
+    let cut = CancellationToken::new();
+    let mut connection = RpcConnection::of_joiner(stream, slot, &cut);
+    cut.cancel();
+    for _ in 0..2 {
+        assert_eq!(
+            connection.read_u8().await.unwrap_err().kind(),
+            io::ErrorKind::ConnectionAborted
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_node_is_reached_if_either_the_map_or_the_configuration_is_right() {
+    let tls = Arc::new(NodeTls::new(&node(&authority(), 1)).unwrap());
+    let server = start(tls.clone()).await;
+    let (right, stale) = (server.address.as_str(), "127.0.0.1:1");
+    for (configured, mapped) in [(right, stale), (stale, right)] {
+        let book = AddressBook::default().with_configured([(NodeId(1), configured.to_owned())]);
+        book.learn([(NodeId(1), mapped.to_owned())]);
+        NodePeers::new(tls.clone(), Arc::new(book)).dial_shards(NodeId(1)).await.unwrap();
     }
     server.stop.cancel();
     server.cut.cancel();

@@ -18,7 +18,7 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::chunk_io::{clock_stamp, instance_id, instance_record};
+use crate::chunk_io::{Groups, clock_stamp, instance_id, instance_record};
 use crate::chunk_rpc::ShardTransport;
 use crate::cluster_map::ClusterMaps;
 use crate::device_store::ShardKey;
@@ -38,26 +38,33 @@ const WAITED_FOR_MAX: Duration = Duration::from_secs(600);
 /// The worker that deletes condemned instances.
 #[derive(Clone, Debug)]
 pub struct CollectWorker {
-    metadata: Metadata,
+    metadata: Arc<dyn Groups>,
     maps: ClusterMaps,
     transport: Arc<dyn ShardTransport>,
 }
 
 impl CollectWorker {
     /// Creates the worker without starting it.
-    pub fn new(metadata: Metadata, maps: ClusterMaps, transport: Arc<dyn ShardTransport>) -> Self {
+    pub fn new(
+        metadata: Arc<dyn Groups>,
+        maps: ClusterMaps,
+        transport: Arc<dyn ShardTransport>,
+    ) -> Self {
         Self { metadata, maps, transport }
     }
 
-    /// Runs until `stop` is cancelled.
-    pub async fn run(self, stop: CancellationToken) {
+    /// Runs until `stop` is cancelled, for the groups that `raft` leads.
+    pub async fn run(self, raft: Metadata, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
             for datasource in datasources {
-                let worked =
-                    stop.run_until_cancelled(self.process(GroupId::from(datasource))).await;
-                match worked {
+                let group = GroupId::from(datasource);
+                let work = async {
+                    let Some(replicated) = raft.replicated_index(group).await else { return Ok(0) };
+                    self.process(group, replicated).await
+                };
+                match stop.run_until_cancelled(work).await {
                     Some(Ok(0)) => {}
                     Some(Ok(deleted)) => {
                         tracing::debug!(%datasource, deleted, "deleted condemned instances");
@@ -75,9 +82,9 @@ impl CollectWorker {
         }
     }
 
-    /// Deletes the instances whose listing has reached every voter, and returns their number.
-    async fn process(&self, group: GroupId) -> Result<usize, String> {
-        let Some(replicated) = self.metadata.replicated_index(group).await else { return Ok(0) };
+    /// Deletes the instances listed up to the index `replicated`, which every voter has, and
+    /// returns their number.
+    pub(crate) async fn process(&self, group: GroupId, replicated: u64) -> Result<usize, String> {
         let (mut after, mut deleted) = (None, 0);
         loop {
             let page = self.page(group, after).await?;

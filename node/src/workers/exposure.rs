@@ -5,19 +5,22 @@
 //! status`. The count is replicated, so all nodes report the same value, even after a leader
 //! change.
 //!
+//! The worker also queues chunks that an older placement set protects less than the profile
+//! requires, such as those that a single node spread over its own disks before others joined.
+//!
 //! Chunk records are not indexed by device; their placement group determines the devices. So
-//! whenever the set of unavailable devices changes, the worker walks all records, at most 100,000
-//! per second. New writes avoid those devices, and a second walk catches writes that were in flight
-//! during the first.
+//! whenever the set of unavailable devices or the placement changes, the worker walks all records,
+//! at most 100,000 per second. New writes follow the change, and a second walk catches writes that
+//! were in flight during the first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::choose::Failure;
 use skep_placement::cluster_view::DeviceState;
-use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId};
+use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId, PoolId};
 use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
@@ -35,6 +38,8 @@ const SILENT_AFTER: Duration = Duration::from_secs(10);
 const SECOND_WALK_AFTER: Duration = Duration::from_secs(60);
 /// The number of chunk records per page.
 const PAGE: u32 = 1_000;
+/// The number of concurrent commands. They share a session with the commands of clients.
+const CONCURRENCY: usize = 64;
 /// The pause between pages.
 const PAUSE: Duration = Duration::from_millis(10);
 /// Deadline of a query or a command.
@@ -53,6 +58,8 @@ struct UnavailableDevices {
 #[derive(Debug)]
 struct LastWalk {
     gone: UnavailableDevices,
+    /// The result of [`placement_changes`] at that time.
+    changes: usize,
     /// The time of the next walk if no device changes.
     next: Option<Instant>,
 }
@@ -137,16 +144,20 @@ impl ExposureWorker {
         datasource: DatasourceId,
         gone: &UnavailableDevices,
     ) {
-        let last = self.walks.get(&datasource).filter(|walk| walk.gone == *gone);
+        let changes = placement_changes(map, datasource);
+        let last = self
+            .walks
+            .get(&datasource)
+            .filter(|walk| walk.gone == *gone && walk.changes == changes);
         if last.is_some_and(|walk| walk.next.is_none_or(|next| next > Instant::now())) {
             return;
         }
         let is_first = last.is_none();
         match self.walk(map, datasource, gone).await {
             Ok(()) => {
-                let again = (is_first && *gone != UnavailableDevices::default())
-                    .then(|| Instant::now() + SECOND_WALK_AFTER);
-                self.walks.insert(datasource, LastWalk { gone: gone.clone(), next: again });
+                let again = is_first.then(|| Instant::now() + SECOND_WALK_AFTER);
+                self.walks
+                    .insert(datasource, LastWalk { gone: gone.clone(), changes, next: again });
             }
             Err(error) => {
                 tracing::info!(
@@ -165,19 +176,25 @@ impl ExposureWorker {
         gone: &UnavailableDevices,
     ) -> Result<(), WalkError> {
         let (mut silent_chunks, mut after) = (0, None);
-        while *gone != UnavailableDevices::default() {
+        while *gone != UnavailableDevices::default() || placement_changes(map, datasource) > 0 {
             let page = self.page(datasource, after).await?;
             let mut reports = Vec::new();
             for placed in &page.chunks {
                 match exposure(map, placed, gone) {
                     Exposure::None => {}
                     Exposure::Silent => silent_chunks += 1,
+                    Exposure::Weak(listed) => {
+                        reports.push(self.propose(
+                            datasource,
+                            meta::content_command::What::ShardRepaired(listed),
+                        ));
+                    }
                     Exposure::Lost(report) => reports.push(
                         self.propose(datasource, meta::content_command::What::ReportDamage(report)),
                     ),
                 }
             }
-            try_join_all(reports).await?;
+            stream::iter(reports).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
             after = page.chunks.last().and_then(|placed| placed.chunk);
             if !page.more {
                 break;
@@ -247,7 +264,13 @@ impl ExposureWorker {
     }
 }
 
-/// The effect of unavailable devices on a chunk.
+/// Returns how many placement sets of a datasource's pool have been replaced so far.
+fn placement_changes(map: &ClusterMap, datasource: DatasourceId) -> usize {
+    let pool = map.datasources.get(&datasource).and_then(|found| map.pools.get(&found.pool));
+    pool.map_or(0, |pool| pool.groups.iter().map(|sets| sets.past.len()).sum())
+}
+
+/// The effect of unavailable devices and placement changes on a chunk.
 #[derive(Debug, PartialEq)]
 enum Exposure {
     /// The chunk is unaffected or already queued for repair.
@@ -256,6 +279,9 @@ enum Exposure {
     Silent,
     /// The chunk has shards on lost devices, which this report lists.
     Lost(meta::ReportDamage),
+    /// The chunk is less protected than the profile requires. This command lists its devices in
+    /// its record, which queues it for a move to the current placement set.
+    Weak(meta::ShardRepaired),
 }
 
 fn exposure(map: &ClusterMap, placed: &meta::PlacedChunk, gone: &UnavailableDevices) -> Exposure {
@@ -272,6 +298,17 @@ fn exposure(map: &ClusterMap, placed: &meta::PlacedChunk, gone: &UnavailableDevi
     };
     let is_queued = record.missing != 0 || record.below_profile || !record.devices.is_empty();
     match (on(&gone.lost), on(&gone.silent)) {
+        (0, _) if !is_queued && is_weak(map, ChunkId(chunk.into()), record) => {
+            Exposure::Weak(meta::ShardRepaired {
+                chunk: Some(chunk),
+                instance: record.instance,
+                missing_was: 0,
+                missing: 0,
+                devices: devices.iter().take(total).map(|device| device.0).collect(),
+                epoch: record.epoch,
+                damage_reports_was: record.damage_reports,
+            })
+        }
         (0, silent) if silent != 0 && !is_queued => Exposure::Silent,
         (0, _) => Exposure::None,
         (lost, _) => Exposure::Lost(meta::ReportDamage {
@@ -282,10 +319,25 @@ fn exposure(map: &ClusterMap, placed: &meta::PlacedChunk, gone: &UnavailableDevi
     }
 }
 
+/// Returns whether a chunk in a past placement set has too little parity, or several shards in one
+/// failure domain. A record that is newer than the map is never weak: its devices are unknown.
+fn is_weak(map: &ClusterMap, chunk: ChunkId, record: &meta::ChunkRecord) -> bool {
+    let Some((_, sets, pool)) = map.place(PoolId(record.pool), &chunk) else { return false };
+    let past = sets.past.iter().find(|(epoch, _)| epoch.0 == record.epoch);
+    let (Some((_, devices)), Some(code)) = (past, record.code.as_ref().and_then(code)) else {
+        return false;
+    };
+    let total = usize::from(code.total());
+    let domain = |device: &DeviceId| map.view.domain_of(*device, pool.profile.domain);
+    let domains: BTreeSet<_> = devices.iter().take(total).map(domain).collect();
+    domains.len() < total || code.parity() < pool.profile.code.parity()
+}
+
 #[cfg(test)]
 mod tests {
     use skep_placement::chunk::PgCount;
-    use skep_placement::ids::PoolId;
+    use skep_placement::cluster_view::{ClusterView, Device};
+    use skep_placement::ids::{Epoch, NodeId};
     use skep_placement::placement_map::PlacementGroup;
     use skep_placement::profile::Profile;
 
@@ -327,7 +379,7 @@ mod tests {
         let map = map();
         let missing = |exposure| match exposure {
             Exposure::Lost(report) => Some(report.missing),
-            Exposure::None | Exposure::Silent => None,
+            Exposure::None | Exposure::Silent | Exposure::Weak(_) => None,
         };
         assert_eq!(
             exposure(&map, &placed(|_| {}), &gone(&[4], &[5])),
@@ -357,5 +409,36 @@ mod tests {
             Some(0b010),
             "its own list of devices counts"
         );
+    }
+
+    #[test]
+    fn chunks_that_an_older_set_protects_too_little_are_queued() {
+        let mut map = map();
+        let device = |(id, node)| Device {
+            id: DeviceId(id),
+            node: NodeId(node),
+            zone: "z".into(),
+            weight: 1,
+            state: DeviceState::Up,
+        };
+        map.view = ClusterView::new([(1, 1), (2, 2), (3, 3), (4, 1), (5, 1)].map(device));
+        let set = |epoch, ids: [u64; 3]| (Epoch(epoch), ids.map(DeviceId).to_vec());
+        for sets in &mut map.pools.get_mut(&PoolId(1)).unwrap().groups {
+            sets.group.epoch = Epoch(3);
+            sets.past = vec![set(2, [4, 2, 3]), set(1, [1, 4, 5])];
+        }
+        let listed = |epoch, code: &str| {
+            let code = Some(code_record(code.parse().unwrap()));
+            let chunk = placed(|record| (record.epoch, record.code) = (epoch, code));
+            match exposure(&map, &chunk, &gone(&[], &[])) {
+                Exposure::Weak(command) => Some(command.devices),
+                Exposure::None | Exposure::Silent | Exposure::Lost(_) => None,
+            }
+        };
+        assert_eq!(listed(1, "2+1"), Some(vec![1, 4, 5]), "all shards are on one node");
+        assert_eq!(listed(1, "1+1"), Some(vec![1, 4]), "both copies are on one node");
+        assert_eq!(listed(2, "1+0"), Some(vec![4]), "there is only one copy");
+        assert_eq!(listed(2, "2+1"), None, "the older set is good enough");
+        assert_eq!(listed(4, "1+0"), None, "the map does not know the devices yet");
     }
 }

@@ -15,7 +15,7 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::chunk_io::{clock_stamp, instance_record};
+use crate::chunk_io::{Groups, clock_stamp, instance_record};
 use crate::chunk_rpc::{ShardTransport, TransportError};
 use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_store::ShardHeader;
@@ -28,7 +28,7 @@ const DEADLINE: Duration = Duration::from_secs(4);
 /// The worker that deletes orphaned shards.
 #[derive(Clone, Debug)]
 pub struct SweepWorker {
-    metadata: Metadata,
+    metadata: Arc<dyn Groups>,
     maps: ClusterMaps,
     transport: Arc<dyn ShardTransport>,
     /// The age at which an unreferenced instance is an orphan. Also the interval between sweeps.
@@ -38,7 +38,7 @@ pub struct SweepWorker {
 impl SweepWorker {
     /// Creates the worker without starting it.
     pub fn new(
-        metadata: Metadata,
+        metadata: Arc<dyn Groups>,
         maps: ClusterMaps,
         transport: Arc<dyn ShardTransport>,
         orphan_after: Duration,
@@ -46,14 +46,14 @@ impl SweepWorker {
         Self { metadata, maps, transport, orphan_after }
     }
 
-    /// Sweeps periodically until `stop` is cancelled.
-    pub async fn run(self, stop: CancellationToken) {
+    /// Sweeps periodically until `stop` is cancelled, for the groups that `raft` leads.
+    pub async fn run(self, raft: Metadata, stop: CancellationToken) {
         while stop.run_until_cancelled(tokio::time::sleep(self.orphan_after)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
             for datasource in datasources {
                 let work = async {
-                    if self.metadata.is_leader(GroupId::from(datasource)).await {
+                    if raft.is_leader(GroupId::from(datasource)).await {
                         self.sweep(datasource).await
                     } else {
                         Ok(0)
@@ -78,7 +78,7 @@ impl SweepWorker {
     }
 
     /// Deletes the orphans of one datasource. Returns the number of deleted shards.
-    async fn sweep(&self, datasource: DatasourceId) -> Result<u64, String> {
+    pub(crate) async fn sweep(&self, datasource: DatasourceId) -> Result<u64, String> {
         let horizon = self.advance_horizon(GroupId::from(datasource)).await?;
         let map = self.maps.current();
         let Some(pool) = map.datasources.get(&datasource).map(|datasource| datasource.pool) else {

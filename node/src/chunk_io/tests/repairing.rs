@@ -1,8 +1,9 @@
 //! Tests for repairs with missing or wrong shards.
 
 use skep_metadata::wire::meta::v1 as meta;
+use skep_raft::errors::ProposeError;
 
-use super::rig::{DATASOURCE, Rig, Settings, large};
+use super::rig::{DATASOURCE, Rig, Settings, large, map};
 use crate::chunk_io::Repaired;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -41,4 +42,34 @@ async fn repair_does_not_use_a_wrong_shard() {
     assert_eq!(rig.devices.payload(rig.set[1], 1), Some(was), "it is right");
     assert_eq!(rig.damage().await.missing, 0b0001, "and the wrong one is known");
     assert_eq!(rig.devices.payload(rig.set[0], 0), None, "and gone");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_shard_is_not_rebuilt_on_the_device_of_another_missing_shard() {
+    let rig = Rig::new(&Settings { profile: "2+2", ..Settings::default() });
+    let stored = rig.store(&large()).await.remove(0);
+    rig.fail(rig.set[0]);
+    rig.devices.lose(rig.set[1]);
+    rig.groups.record(&stored, meta::ChunkRecord { missing: 0b0011, ..(&stored).into() });
+    rig.chunks.repair(DATASOURCE, &rig.groups.placed(&stored)).await.unwrap();
+    let record = rig.groups.placed(&stored).record.unwrap();
+    assert_eq!((record.missing, record.devices), (0b0001, vec![]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn writes_start_at_a_horizon_that_is_ahead_of_the_clock() {
+    const HORIZON: u64 = u64::MAX / 2;
+    let rig = Rig::new(&Settings::default());
+    let stored = rig.store(&large()).await.remove(0);
+    rig.groups.answer(|_any| {
+        Err(ProposeError::Rejected(meta::Rejection {
+            code: meta::RejectionCode::InstanceTooOld.into(),
+            value: HORIZON,
+            ..meta::Rejection::default()
+        }))
+    });
+    // A wider profile makes the repair propose a new instance.
+    rig.maps.publish(map(&Settings { profile: "2+2", ..Settings::default() }, 2, 1, None));
+    rig.chunks.repair(DATASOURCE, &rig.groups.placed(&stored)).await.unwrap_err();
+    assert_eq!(rig.store(&large()).await[0].begun, HORIZON);
 }

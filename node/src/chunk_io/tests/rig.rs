@@ -207,7 +207,10 @@ impl ShardTransport for Devices {
         key: ShardKey,
     ) -> BoxFuture<'_, Result<ShardHeader, TransportError>> {
         let found = self.state().shards.get(&(device, key)).map(|record| record.header);
-        Box::pin(async move { found.ok_or(TransportError::NotFound(device)) })
+        Box::pin(async move {
+            self.fault(device).await?;
+            found.ok_or(TransportError::NotFound(device))
+        })
     }
 
     fn delete(&self, device: DeviceId, key: ShardKey) -> BoxFuture<'_, Result<(), TransportError>> {
@@ -229,12 +232,16 @@ impl ShardTransport for Devices {
 
     fn list(
         &self,
-        _: DeviceId,
+        device: DeviceId,
         _: PgId,
-        _: Option<ShardKey>,
-        _: u32,
+        after: Option<ShardKey>,
+        limit: u32,
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>> {
-        Box::pin(async { Ok(Vec::new()) })
+        let state = self.state();
+        let found =
+            state.shards.iter().filter(|((on, key), _)| *on == device && Some(*key) > after);
+        let page = found.map(|(_, record)| record.header).take(limit.try_into().unwrap()).collect();
+        Box::pin(async { Ok(page) })
     }
 
     fn ping(&self, node: NodeId) -> BoxFuture<'_, Result<NodeReport, TransportError>> {

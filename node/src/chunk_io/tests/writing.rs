@@ -279,3 +279,11 @@ async fn small_bodies_stay_inline_with_the_md5_that_was_asked_for() {
     let written = rig.write(at_once(&large())).await.unwrap();
     assert_eq!(written.md5, None, "not asked for, not computed");
 }
+
+#[tokio::test]
+async fn a_commit_names_the_shards_that_are_missing() {
+    let rig = Rig::new(&Settings { profile: "2+2", ..Settings::default() });
+    rig.devices.set(rig.set[3], DeviceFault::Silent);
+    let stored = rig.store(&large()).await.remove(0);
+    assert_eq!((code(&stored), stored.missing), ((2, 2), 0b1000));
+}

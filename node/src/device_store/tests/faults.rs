@@ -154,3 +154,14 @@ impl SegmentFile for FaultyFile {
         self.inner.forget_cached()
     }
 }
+
+#[test]
+fn a_transient_read_error_does_not_mark_a_segment_as_damaged() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let files = FaultyFiles::default();
+    for (error, is_damage) in [(EIO, true), (rustix::io::Errno::NOMEM.raw_os_error(), false)] {
+        files.plan().read_error = Some(error);
+        let fault = crate::device_store::segment::Segment::open(&files, file.path()).unwrap_err();
+        assert_eq!(fault.is_damage(), is_damage, "error {error}");
+    }
+}

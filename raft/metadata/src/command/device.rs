@@ -10,6 +10,7 @@ use crate::keys::{DeviceKey, DeviceNonceKey};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{cluster, limits, read};
+use crate::store::Direction;
 use crate::wire::meta::v1::{
     AddDevice, DeviceRecord, DeviceState, Done, RejectionCode, SetDeviceState,
 };
@@ -48,10 +49,13 @@ pub(super) fn create(
     }
     text(&device.label, "label of the device", limits::TEXT_BYTES_MAX)?;
     let number = cluster::next(transaction, |cluster| &mut cluster.next_device)?;
-    if number > u64::try_from(DEVICES_MAX).unwrap_or(u64::MAX) {
+    // Count the records, because a recovery skips ids.
+    let devices = read::rows::<DeviceKey>(transaction.state(), &[], Direction::Forward)
+        .try_fold(0, |count, row| row.map(|_device| count + 1))?;
+    if devices >= DEVICES_MAX {
         return Err(refuse(
             RejectionCode::LimitReached,
-            format!("the cluster has used all {DEVICES_MAX} device ids"),
+            format!("the cluster already has {DEVICES_MAX} devices, including lost ones"),
         ));
     }
     if let Some(nonce) = nonce {

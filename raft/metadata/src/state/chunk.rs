@@ -168,7 +168,14 @@ pub(crate) fn check_begun(
             "the instance was started at {begun}, before the collection horizon {horizon}; \
              write the chunk again"
         );
-        return Err(refuse_at(RejectionCode::InstanceTooOld, detail, place));
+        return Err(Stop::Refused(v1::Rejection {
+            code: RejectionCode::InstanceTooOld.into(),
+            detail,
+            place: u64::try_from(place).unwrap_or(u64::MAX),
+            // The writer needs the horizon if its own clock is behind it.
+            value: horizon,
+            ..v1::Rejection::default()
+        }));
     }
     Ok(())
 }

@@ -64,9 +64,8 @@ pub fn changes(
     let mut changes = Changes::new();
     for which in [Counter::Content, Counter::Session, Counter::Fence] {
         let key = CounterKey { which };
-        if let Some(last) = read::get(state, &key)? {
-            put(&mut changes, &key, &last.saturating_add(LOST_ENTRIES_MAX));
-        }
+        let last = read::get(state, &key)?.unwrap_or(0);
+        put(&mut changes, &key, &last.saturating_add(LOST_ENTRIES_MAX));
     }
     put(&mut changes, &AppliedIndexKey {}, &recovery.index);
     if matches!(kind, GroupKind::Datasource(_)) {
@@ -112,8 +111,11 @@ fn put<K: StateKey>(changes: &mut Changes, key: &K, record: &K::Record) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::apply::apply_batch;
+    use crate::keys::NodeKey;
+    use crate::state::ApplyPosition;
     use crate::store::{MemoryStore, StateStore};
-    use crate::wire::meta::v1::ClusterRecord;
+    use crate::wire::meta::v1::{self as meta, ClusterRecord};
     use skep_placement::ids::DatasourceId;
 
     const RECOVERY: RecoveryPoint = RecoveryPoint {
@@ -149,7 +151,7 @@ mod tests {
             Some(LOST_ENTRIES_MAX + 7),
             "fences of lost locks are not reused"
         );
-        assert_eq!(count(Counter::Session), None, "an unused counter stays unset");
+        assert_eq!(count(Counter::Session), Some(LOST_ENTRIES_MAX), "an unset counter skips too");
         assert_eq!(count(Counter::Administrators), Some(1), "plain counts are unchanged");
         let index = read::get(store.snapshot().as_ref(), &AppliedIndexKey {})
             .expect("the state is readable");
@@ -161,6 +163,35 @@ mod tests {
             Some(RECOVERY.clock),
             "instances that a lost horizon let the sweep delete are refused"
         );
+    }
+
+    #[test]
+    fn a_device_can_be_added_after_many_recoveries() {
+        let (store, kind) = (MemoryStore::new(), GroupKind::System);
+        let mut given = Changes::new();
+        put(&mut given, &ClusterKey {}, &ClusterRecord::default());
+        put(&mut given, &GroupKey { group: GroupId::SYSTEM }, &GroupRecord::default());
+        let node =
+            meta::NodeRecord { id: 1, state: meta::NodeState::Active.into(), ..Default::default() };
+        put(&mut given, &NodeKey { node: NodeId(1) }, &node);
+        store.commit(given).unwrap();
+        for _ in 0..5 {
+            let changed = changes(store.snapshot().as_ref(), kind, RECOVERY).unwrap();
+            store.commit(changed).unwrap();
+        }
+        let device = Some(meta::DeviceRecord { node: 1, weight: 1, ..Default::default() });
+        let add = meta::AddDevice { device, nonce: vec![1; 16].into() };
+        let what = Some(meta::cluster_command::What::AddDevice(add));
+        let what = Some(meta::command::What::Cluster(meta::ClusterCommand { what }));
+        let command = Some(meta::Command { what, ..Default::default() });
+        let proposals = vec![meta::Proposal { command, ..Default::default() }];
+        let batch = meta::Batch { clock: RECOVERY.clock, proposals, ..Default::default() };
+        let position = ApplyPosition { index: RECOVERY.index + 1, term: 1 };
+        let (_, applied) = apply_batch(store.snapshot().as_ref(), kind, position, &batch).unwrap();
+        let Some(meta::outcome::What::Done(done)) = &applied.outcomes[0].what else {
+            panic!("{applied:?}")
+        };
+        assert_eq!(done.number, 5 * LOST_RECORDS_MAX, "the id is above the maximum device count");
     }
 
     #[test]

@@ -174,6 +174,8 @@ fn every_command_with_a_new_instance_begun_before_the_horizon_is_refused() {
     let upload = open(&mut group);
     horizon(&mut group, 1_000);
     let old = RejectionCode::InstanceTooOld;
+    let rejection = group.put_chunks("/b", &[stored(2, 5_000, 2, 999)]).unwrap_err();
+    assert_eq!(rejection.value, 1_000, "the writer learns the horizon");
     assert_eq!(code(group.put_chunks("/b", &[stored(2, 5_000, 2, 999)])), old);
     assert_eq!(
         code(append(&mut group, upload, 0, vec![stored(2, 5_000, 2, 999)])),

@@ -1,0 +1,37 @@
+//! Chooses the start stamp of new instances, so that wrong clocks do not block writes.
+//!
+//! A group rejects instances started before its collection horizon, which never moves back. The
+//! horizon is ahead of this node's clock if that clock is slow, or if a fast clock has set it.
+//!
+//! Any stamp is safe, because the sweep and the commit compare the same stamp with the horizon.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use skep_metadata::wire::meta::v1::RejectionCode;
+use skep_placement::ids::{DatasourceId, GroupId, Stamp};
+use skep_raft::errors::ProposeError;
+use skep_raft::handle::Proposed;
+
+/// The collection horizons that this process has learned from rejections.
+#[derive(Debug, Default)]
+pub(super) struct Horizons(Mutex<BTreeMap<GroupId, Stamp>>);
+
+impl Horizons {
+    /// Returns the start stamp for an instance that is written now.
+    pub(super) fn start_stamp(&self, datasource: DatasourceId) -> Stamp {
+        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let horizon = known.get(&GroupId::from(datasource)).copied().unwrap_or(Stamp(0));
+        super::clock_stamp().max(horizon)
+    }
+
+    /// Remembers the group's horizon if a command was rejected because of it.
+    pub(super) fn note(&self, group: GroupId, answer: &Result<Proposed, ProposeError>) {
+        if let Err(ProposeError::Rejected(rejection)) = answer
+            && rejection.code() == RejectionCode::InstanceTooOld
+        {
+            let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            known.insert(group, Stamp(rejection.value));
+        }
+    }
+}

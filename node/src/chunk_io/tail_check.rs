@@ -1,0 +1,273 @@
+//! Checks the file versions that a recovery took from the uncommitted tail of a log.
+//!
+//! Such a version may never have been acknowledged, and its shards may have been deleted. It would
+//! then hide the acknowledged version before it.
+//!
+//! Invariants:
+//! - A file is reverted only if devices answer that they lack more shards of a chunk than its code
+//!   tolerates. An unreachable device proves nothing.
+//! - A revert adds a version by compare-and-set. It deletes nothing and never hides a newer write.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use bytes::Bytes;
+use meta::answer::What as Answer;
+use meta::query::What as Query;
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::{ChunkId, DeviceId, Epoch, GroupId, PoolId};
+use skep_placement::profile::Code;
+use skep_placement::read_order::read_order;
+use skep_raft::errors::{ProposeError, QueryError};
+use tokio::time::{Instant, timeout};
+
+use super::limits::{BACKGROUND_DEADLINE, TAIL_CHECK_TIME_MAX, TAIL_PAGE, TAIL_STAT_TIME_MAX};
+use super::{Groups, instance_id};
+use crate::chunk_rpc::{ShardTransport, TransportError};
+use crate::clock::System;
+use crate::cluster_map::{ClusterMaps, code};
+use crate::device_store::ShardKey;
+
+/// One check of a recovered datasource group.
+#[derive(Debug)]
+pub struct TailCheck<'a> {
+    group: GroupId,
+    groups: &'a dyn Groups,
+    maps: &'a ClusterMaps,
+    transport: &'a dyn ShardTransport,
+    /// The devices that did not answer. They are not asked again.
+    unreachable: BTreeSet<DeviceId>,
+    report: TailReport,
+}
+
+/// The findings of a [`TailCheck`], as lines for the operator.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct TailReport {
+    /// The files that were reverted.
+    pub reverted: Vec<String>,
+    /// The files that could not be checked or reverted, and the reason if the check ended early.
+    pub unresolved: Vec<String>,
+}
+
+/// The devices' verdict on a shard, a chunk or a content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Presence {
+    Stored,
+    Unknown,
+    Gone,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum TailError {
+    #[error("not checked, because too few of its devices answer")]
+    Undecided,
+    #[error("its data is gone, and no earlier version was found to revert to")]
+    NoEarlierVersion,
+    #[error("its data is gone, and the revert failed: {0}")]
+    Revert(#[from] ProposeError),
+    #[error("a query failed: {0}")]
+    Query(#[from] QueryError),
+    #[error("the records to check no longer exist")]
+    Absent,
+    #[error("it took longer than {TAIL_CHECK_TIME_MAX:?}")]
+    TimedOut,
+}
+
+impl<'a> TailCheck<'a> {
+    /// Prepares the check of a group.
+    pub fn new(
+        group: GroupId,
+        groups: &'a dyn Groups,
+        maps: &'a ClusterMaps,
+        transport: &'a dyn ShardTransport,
+    ) -> Self {
+        let report = TailReport::default();
+        Self { group, groups, maps, transport, unreachable: BTreeSet::new(), report }
+    }
+
+    /// Checks the current versions that the log entries in `tail` made. Failures are reported, not
+    /// returned, because the recovery itself has succeeded.
+    pub async fn run(mut self, tail: Range<u64>) -> TailReport {
+        let walked = timeout(TAIL_CHECK_TIME_MAX, self.walk(tail)).await;
+        if let Err(error) = walked.unwrap_or(Err(TailError::TimedOut)) {
+            self.report.unresolved.push(format!("the check is incomplete: {error}"));
+        }
+        self.report
+    }
+
+    async fn walk(&mut self, tail: Range<u64>) -> Result<(), TailError> {
+        let (mut after_index, mut after_sub) = (tail.start.saturating_sub(1), u32::MAX);
+        loop {
+            let query =
+                meta::ChangesQuery { after_index, after_sub, limit: TAIL_PAGE, within: None };
+            let page = match self.query(Query::Changes(query)).await? {
+                Answer::Changes(page) if !page.too_old => page,
+                _pruned => return Err(TailError::Absent),
+            };
+            let changes = page.changes.into_iter().filter(|change| change.index < tail.end);
+            let changes: Vec<_> = changes.filter_map(|change| change.change).collect();
+            for change in changes {
+                self.check_change(change).await?;
+            }
+            if !page.more || page.last_index >= tail.end {
+                return Ok(());
+            }
+            (after_index, after_sub) = (page.last_index, page.last_sub);
+        }
+    }
+
+    async fn check_change(&mut self, change: meta::ChangeRecord) -> Result<(), TailError> {
+        if change.version.is_empty()
+            || !matches!(change.kind(), meta::ChangeKind::Created | meta::ChangeKind::NewVersion)
+        {
+            return Ok(());
+        }
+        let query = Query::Locate(meta::LocateQuery { entry: change.entry });
+        let Answer::Locate(found) = self.query(query).await? else { return Ok(()) };
+        let Some(file) = found.entry.filter(|file| file.version == change.version) else {
+            return Ok(());
+        };
+        let path = format!("/{}", found.names.join("/"));
+        if let Err(error) = self.check_file(&path, &file).await {
+            self.report.unresolved.push(format!("{path:?}: {error}"));
+        }
+        Ok(())
+    }
+
+    /// Reverts a file to its newest version that is not gone, unless that is the current one.
+    async fn check_file(&mut self, path: &str, file: &meta::Entry) -> Result<(), TailError> {
+        let query = Query::Versions(meta::VersionsQuery {
+            path: Some(meta::EntryPath { base: file.entry.clone(), names: Vec::new() }),
+            before: file.version_number + 1,
+            limit: TAIL_PAGE,
+        });
+        let Answer::Versions(page) = self.query(query).await? else { return Ok(()) };
+        for version in page.versions {
+            let presence = self.content(version.content).await?;
+            if presence == Presence::Gone {
+                continue;
+            }
+            if version.version != file.version {
+                self.revert(file, version.version).await?;
+                self.report.reverted.push(format!("{path:?} to version {}", version.number));
+            }
+            return if presence == Presence::Stored { Ok(()) } else { Err(TailError::Undecided) };
+        }
+        Err(TailError::NoEarlierVersion)
+    }
+
+    async fn revert(&self, file: &meta::Entry, to: Bytes) -> Result<(), ProposeError> {
+        let what = meta::tree_command::What::UseVersion(meta::UseVersion {
+            path: Some(meta::EntryPath {
+                base: file.parent.clone(),
+                names: vec![file.name.clone()],
+            }),
+            version: System.new_id().to_vec().into(),
+            of_version: to,
+            description: "Reverted by skep recover".to_owned(),
+            condition: Some(meta::Precondition {
+                etags_any: vec![file.etag.clone()],
+                ..meta::Precondition::default()
+            }),
+            ..meta::UseVersion::default()
+        });
+        let what = Some(meta::command::What::Tree(meta::TreeCommand { what: Some(what) }));
+        let command = meta::Command { what, ..meta::Command::default() };
+        let deadline = Instant::now() + BACKGROUND_DEADLINE;
+        let mut answer = self.groups.propose(self.group, command.clone(), deadline).await;
+        if matches!(answer, Err(ProposeError::Unknown { .. })) {
+            // The recovery may have lost this node's session. The condition makes a retry safe.
+            answer = self.groups.propose(self.group, command, deadline).await;
+        }
+        answer.map(|_proposed| ())
+    }
+
+    async fn content(&mut self, content: u64) -> Result<Presence, TailError> {
+        let (mut offset, mut presence) = (0, Presence::Stored);
+        loop {
+            let query = meta::ContentQuery { content, offset, ..meta::ContentQuery::default() };
+            let Answer::Content(page) = self.query(Query::Content(query)).await? else {
+                return Err(TailError::Absent);
+            };
+            for placed in page.chunks {
+                let (chunk, record) = placed.chunk.zip(placed.record).ok_or(TailError::Absent)?;
+                offset += u64::from(record.length);
+                match self.chunk(chunk, record).await? {
+                    Presence::Stored => {}
+                    Presence::Unknown => presence = Presence::Unknown,
+                    Presence::Gone => return Ok(Presence::Gone),
+                }
+            }
+            if !page.more {
+                return Ok(presence);
+            }
+        }
+    }
+
+    async fn chunk(
+        &mut self,
+        chunk: meta::InstanceId,
+        record: meta::ChunkRecord,
+    ) -> Result<Presence, TailError> {
+        let places = self.places(ChunkId(instance_id(&chunk)), &record);
+        let Some(((code, places), instance)) = places.zip(record.instance) else {
+            return Ok(Presence::Unknown);
+        };
+        let (mut stored, mut gone) = (0, 0);
+        for (shard, devices) in (0..).zip(places) {
+            match self.shard(ShardKey { instance: instance_id(&instance), shard }, devices).await {
+                Presence::Stored => stored += 1,
+                Presence::Unknown => {}
+                Presence::Gone => gone += 1,
+            }
+        }
+        if gone <= code.parity() {
+            return Ok(if stored >= code.data() { Presence::Stored } else { Presence::Unknown });
+        }
+        // A repair may have moved or replaced the shards since the record was read.
+        let now = self.query(Query::Chunk(meta::ChunkQuery { chunk: Some(chunk) })).await?;
+        let location = |record: meta::ChunkRecord| (record.instance, record.epoch, record.devices);
+        let Answer::Chunk(now) = now else { return Err(TailError::Absent) };
+        Ok(if location(now) == location(record) { Presence::Gone } else { Presence::Unknown })
+    }
+
+    /// Returns the code and the devices that may hold each shard, or `None` if the cluster map
+    /// lacks the record's placement set.
+    fn places(
+        &self,
+        chunk: ChunkId,
+        record: &meta::ChunkRecord,
+    ) -> Option<(Code, Vec<Vec<DeviceId>>)> {
+        let (map, code) = (self.maps.current(), code(record.code.as_ref()?)?);
+        if !record.devices.is_empty() {
+            return Some((code, record.devices.iter().map(|id| vec![DeviceId(*id)]).collect()));
+        }
+        let (_, sets, _) = map.place(PoolId(record.pool), &chunk)?;
+        let epoch = Epoch(record.epoch);
+        let is_known = sets.group.epoch == epoch || sets.past.iter().any(|(at, _)| *at == epoch);
+        let mut group = sets.group.clone();
+        group.past = vec![sets.home_at(epoch).to_vec()];
+        is_known.then(|| (code, read_order(code, None, &group, &[])))
+    }
+
+    async fn shard(&mut self, key: ShardKey, devices: Vec<DeviceId>) -> Presence {
+        let mut presence = if devices.is_empty() { Presence::Unknown } else { Presence::Gone };
+        for device in devices {
+            if !self.unreachable.contains(&device) {
+                match timeout(TAIL_STAT_TIME_MAX, self.transport.stat(device, key)).await {
+                    Ok(Ok(_header)) => return Presence::Stored,
+                    Ok(Err(TransportError::NotFound(_))) => continue,
+                    Ok(Err(_)) | Err(_) => self.unreachable.insert(device),
+                };
+            }
+            presence = Presence::Unknown;
+        }
+        presence
+    }
+
+    async fn query(&self, what: Query) -> Result<Answer, TailError> {
+        let (query, deadline) =
+            (meta::Query { what: Some(what) }, Instant::now() + BACKGROUND_DEADLINE);
+        self.groups.query(self.group, query, deadline).await?.what.ok_or(TailError::Absent)
+    }
+}
