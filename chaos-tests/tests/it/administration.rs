@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions, PASSWORD};
 use skep_chaos_tests::content::random_bytes;
+use skep_chaos_tests::skipped::is_long_run;
 use skep_chaos_tests::wait::wait_for;
 
 /// How long a leader may be missing.
@@ -40,7 +41,10 @@ impl Secrets {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_is_administered_by_the_command_line() {
-    let environment = [("SKEP_LOG_LEVEL", "debug"), ("SKEP_LOG_FORMAT", "json")]
+    // Openraft's debug output is so large that it makes unoptimised nodes miss their deadlines on a
+    // busy machine. Only the long run searches it for secrets.
+    let level = if is_long_run() { "debug" } else { "debug,openraft=info" };
+    let environment = [("SKEP_LOG_LEVEL", level), ("SKEP_LOG_FORMAT", "json")]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
     let mut cluster = Cluster::start(ClusterOptions {
         environment: environment.to_vec(),
