@@ -73,6 +73,8 @@ pub const PAGE_HINTS: usize = 4_096;
 pub const SETTLED_MICROS: u64 = 20_000_000;
 /// The maximum number of folder entries sorted in memory.
 pub const SORTED_ENTRIES: usize = 10_000;
+/// The maximum size of the entries, paths and notes that one request collects in memory.
+pub const COLLECTED_BYTES: usize = 64 * 1024 * 1024;
 /// The maximum number of chunks in the first page of a manifest.
 pub const CHUNKS_PER_PAGE: u32 = 256;
 /// The maximum number of concurrent password checks. Each takes 19 MiB.
@@ -116,6 +118,10 @@ pub const HOMES_REMEMBERED: usize = 10_000;
 pub const COPY_NAMES: u32 = 100;
 /// The maximum number of concurrent jobs per node.
 pub const JOBS_AT_ONCE: usize = 2;
+/// The maximum number of unfinished copy, move and restore jobs per user.
+pub const JOBS_PER_USER: usize = 100;
+/// The length at which a job's message is cut off.
+pub const JOB_MESSAGE_BYTES: usize = 4 << 10;
 /// The maximum number of jobs in a listing.
 pub const JOBS_LISTED: usize = 500;
 /// The duration of a job's lease.

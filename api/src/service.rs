@@ -23,6 +23,7 @@ use crate::request_context::RequestContext;
 
 pub mod batch;
 pub(crate) mod by_id;
+pub(crate) mod collected_size;
 pub mod content;
 pub mod datasources;
 pub mod feed;

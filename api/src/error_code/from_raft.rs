@@ -7,6 +7,14 @@ use skep_raft::errors::{ProposeError, QueryError};
 use super::{AuditRule, ErrorCode, Failure};
 use crate::ports::{BodyError, WriteError};
 
+const ALREADY_COMMITTED: &str = "this content was already committed; \
+    check whether the file exists before you send it again";
+const WORKSPACES_OVERLAP: &str = "two workspaces would show the same files, \
+    so access to one would also expose the other; \
+    choose another folder, or allow the overlap";
+const HOLDS_WORKSPACE: &str = "a workspace would lose its folder; \
+    delete the workspace first, or leave this folder where it is";
+
 impl From<QueryError> for Failure {
     fn from(error: QueryError) -> Self {
         match error {
@@ -113,11 +121,7 @@ fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
             "the upload took too long or was collected meanwhile; nothing was changed, send the \
              file again",
         ),
-        R::InstanceKnown => (
-            ErrorCode::Unknown,
-            "this content was already committed; check whether the file exists before you send \
-             it again",
-        ),
+        R::InstanceKnown => (ErrorCode::Unknown, ALREADY_COMMITTED),
         R::SizeMismatch => {
             (ErrorCode::Internal, "the stored size does not match the content; nothing was changed")
         }
@@ -126,11 +130,7 @@ fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
             ErrorCode::TooBusy,
             "permissions kept changing during the request; nothing was changed, try again",
         ),
-        R::Overlap => (
-            ErrorCode::AlreadyExists,
-            "two workspaces would show the same files, so access to one would also expose the \
-             other; choose another folder, or allow the overlap",
-        ),
+        R::Overlap => (ErrorCode::AlreadyExists, WORKSPACES_OVERLAP),
         R::TokenUsed => (ErrorCode::Conflict, "the token was used already"),
         R::TokenExpired => (ErrorCode::Conflict, "the token has expired"),
         R::LeaseLost => (ErrorCode::Conflict, "another node works on this job now"),
@@ -145,11 +145,7 @@ fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
             "the lock has expired or now belongs to someone else; nothing was changed",
         ),
         R::KeyReused => (ErrorCode::KeyReused, "nothing was changed"),
-        R::HoldsWorkspace => (
-            ErrorCode::Conflict,
-            "a workspace would lose its folder; delete the workspace first, or leave this \
-             folder where it is",
-        ),
+        R::HoldsWorkspace => (ErrorCode::Conflict, HOLDS_WORKSPACE),
         R::VersionNotFound => (ErrorCode::VersionNotFound, "the file has no such version"),
         R::Pruned => (ErrorCode::Gone, "this version is not kept any more"),
         R::Invalid => (ErrorCode::BadRequest, "the change is malformed"),

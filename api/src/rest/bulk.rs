@@ -18,12 +18,14 @@ use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 use super::messages::{BulkRequest, BulkResponse, Pagination, RestError, TreeNode};
 use super::node::{NodeFolder, root_node, version_node, workspace_node};
 use super::tree::{is_writable, stat_node};
+use super::versions::VersionWindow;
 use super::wire::{RestRequest, RestResult, answer};
 use crate::app::{App, Caller};
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::BodyError;
+use crate::service::collected_size::CollectedSize;
 use crate::service::listing::{FolderReader, ListRequest};
 use crate::service::metadata::VisibleNotes;
 use crate::service::required;
@@ -172,6 +174,7 @@ struct BulkResults {
     total: u64,
     listed: bool,
     missing: Vec<Failure>,
+    size: CollectedSize,
 }
 
 /// A folder whose members are still to be streamed.
@@ -191,6 +194,7 @@ impl BulkResults {
             total: 0,
             listed: false,
             missing: Vec::new(),
+            size: CollectedSize::default(),
         }
     }
 
@@ -206,7 +210,7 @@ impl BulkResults {
             return Ok(());
         }
         match stat_node(caller, path, &page.at, StatRequest { with_meta: page.with_meta }).await {
-            Ok(node) => self.nodes.push(node),
+            Ok(node) => self.collect([node])?,
             // With several paths, missing ones are skipped. `check` fails if all are missing.
             Err(failure) if failure.code == ErrorCode::NotFound && others => {
                 self.missing.push(failure);
@@ -220,8 +224,7 @@ impl BulkResults {
         let all = caller.service().workspaces_of(caller.own()?, caller.view())?;
         self.count(all.len());
         let all = if page.kind == Some(EntryKind::File) { Vec::new() } else { all };
-        self.nodes.extend(page.cut(all).iter().map(workspace_node));
-        Ok(())
+        self.collect(page.cut(all).iter().map(workspace_node))
     }
 
     async fn members(
@@ -248,9 +251,12 @@ impl BulkResults {
         let nodes = NodeFolder::of(folder.place(), writable);
         self.count(usize::try_from(folder.total).unwrap_or(usize::MAX));
         match sorted {
-            None => self.readers.push_back(MemberReader { folder, nodes }),
+            None => {
+                folder.measure_buffered(&mut self.size)?;
+                self.readers.push_back(MemberReader { folder, nodes });
+            }
             Some(order) => {
-                let mut all = folder.rest(limits::SORTED_ENTRIES).await?;
+                let mut all = folder.rest(limits::SORTED_ENTRIES, &mut self.size).await?;
                 all.sort_by(|a, b| order.compare(a, b));
                 for mut entry in page.cut(all) {
                     self.visible.only(&mut entry)?;
@@ -267,7 +273,8 @@ impl BulkResults {
         path: &UserPath,
         page: &PageOptions,
     ) -> Result<(), Failure> {
-        let mut all = Vec::new();
+        let mut window =
+            VersionWindow { offset: page.offset, limit: page.limit, seen: 0, kept: Vec::new() };
         let mut before = 0;
         loop {
             let proof = caller.at_instant::<ReadTree>(path, &page.at)?;
@@ -277,18 +284,25 @@ impl BulkResults {
                 caller.service().versions(proof, before, &caller.context().continued()).await?;
             let entry = required(versions.entry, "entry")?;
             before = versions.versions.last().map_or(0, |version| version.number);
-            all.extend(
+            window.extend(
                 versions
                     .versions
                     .iter()
                     .map(|version| version_node(&entry, version, &place, writable)),
-            );
-            if !versions.more || before == 0 || all.len() >= limits::SORTED_ENTRIES {
+            )?;
+            if !versions.more || before == 0 {
                 break;
             }
         }
-        self.count(all.len());
-        self.nodes.extend(page.cut(all));
+        self.count(window.seen);
+        self.collect(window.kept)
+    }
+
+    fn collect(&mut self, nodes: impl IntoIterator<Item = TreeNode>) -> Result<(), Failure> {
+        for node in nodes {
+            self.size.add(NODE_BYTES_USUAL + node.path.len() + node.meta_store.length_bytes())?;
+            self.nodes.push(node);
+        }
         Ok(())
     }
 

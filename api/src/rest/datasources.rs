@@ -139,10 +139,12 @@ pub(crate) async fn change(
         );
         return Err(Failure::new(ErrorCode::NotFound, why).into());
     }
-    caller
-        .service()
-        .change_datasource(proof, view, &name, parse_change(&sent)?, caller.context())
-        .await?;
+    let mut change = parse_change(&sent)?;
+    // Responses show the default as 0, and a client may send that back. Any other 0 is refused.
+    if change.history_seconds == Some(0) && datasource_named(view, &name)?.history_seconds == 0 {
+        change.history_seconds = None;
+    }
+    caller.service().change_datasource(proof, view, &name, change, caller.context()).await?;
     let context = caller.context().continued();
     let view =
         caller.service().metadata().system(context.deadline()).await.map_err(Failure::from)?;
@@ -173,8 +175,7 @@ fn parse_change(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
         policy: sent.versioning_policy_name.clone(),
         quota_bytes: number(QUOTA_BYTES)?,
         quota_entries: number(QUOTA_ENTRIES)?,
-        // Responses show the default as 0, so a client that sends 0 back changes nothing.
-        history_seconds: number(HISTORY_SECONDS)?.filter(|seconds| *seconds != 0),
+        history_seconds: number(HISTORY_SECONDS)?,
         recycle_seconds: number(RECYCLE_SECONDS)?,
         recycle_bytes: number(RECYCLE_BYTES)?,
         degraded_writes_device: None,

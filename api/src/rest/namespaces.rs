@@ -136,6 +136,11 @@ pub(crate) async fn remove_tags(
     let namespace = caller.namespace::<ReadNamespace>(&name)?;
     let tags = match tags.as_str() {
         "*" => Vec::new(),
+        // An empty list would remove all tags.
+        none if none.split(',').all(str::is_empty) => {
+            let why = "Tags: name at least one tag, or * for all";
+            return Err(Failure::new(ErrorCode::BadRequest, why).into());
+        }
         some => some.split(',').filter(|tag| !tag.is_empty()).map(str::to_owned).collect(),
     };
     caller.service().remove_tags(proof, namespace.subject(), tags, caller.context()).await?;

@@ -23,6 +23,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::batch::Step;
 use crate::service::by_id::{place_of_text, readable_roots};
+use crate::service::collected_size::CollectedSize;
 use crate::service::metadata::{FoundNote, dedup_by_entry};
 use crate::service::place::Place;
 use crate::service::tree::StatRequest;
@@ -279,12 +280,14 @@ async fn notes_of_nodes(
     asked: Vec<(String, String)>,
 ) -> Result<Vec<FoundNote>, Failure> {
     let mut found = Vec::new();
+    let mut size = CollectedSize::default();
     for (uuid, namespace) in asked {
         let (place, entry) =
             visible_entry(caller, place_of_text(&caller.continued(), &uuid).await?).await?;
         for note in
             entry.meta.iter().filter(|note| namespace.is_empty() || note.namespace == namespace)
         {
+            size.add_entry(&entry, place.path().names())?;
             let (entry, place) = (entry.clone(), place.clone());
             found.push(FoundNote {
                 place,

@@ -88,6 +88,7 @@ pub(crate) async fn put(
     let caller = request.caller().await?;
     let exists = caller.view().user_by_login(&login).map_err(Failure::from)?.is_some();
     if login == caller.login() && !message.password.is_empty() {
+        require_unchanged(&by_login(caller.view(), &login)?, &message.attributes)?;
         change_own_password(&caller, &message).await?;
     } else if exists {
         change(&caller, &login, &message).await?;
@@ -120,16 +121,38 @@ async fn change_own_password(caller: &Caller, message: &PutUserRequest) -> Resul
         .await
 }
 
-async fn change(caller: &Caller, login: &str, message: &PutUserRequest) -> Result<(), Failure> {
-    let attributes = &message.attributes;
-    let change = UserChange {
+/// Refuses attributes that would change `user`. Clients may send the current values back.
+fn require_unchanged(
+    user: &UserRecord,
+    attributes: &BTreeMap<String, String>,
+) -> Result<(), Failure> {
+    let change = parse_change(attributes)?;
+    if change.admin.is_some_and(|admin| admin != user.admin)
+        || change.disabled.is_some_and(|disabled| disabled != user.disabled)
+        || change.display_name.is_some_and(|name| name != user.display_name)
+        || change.email.is_some_and(|email| email != user.email)
+        || change.quota_bytes.is_some_and(|bytes| bytes != user.quota_bytes)
+        || change.quota_entries.is_some_and(|entries| entries != user.quota_entries)
+    {
+        let why = "Attributes: cannot be changed in the same request as your own password";
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
+    Ok(())
+}
+
+fn parse_change(attributes: &BTreeMap<String, String>) -> Result<UserChange, Failure> {
+    Ok(UserChange {
         admin: attributes.get("profile").map(|profile| profile == "admin"),
         disabled: attributes.get("locks").map(|locks| locks.contains("logout")),
         display_name: attributes.get("displayName").cloned(),
         email: attributes.get("email").cloned(),
         quota_bytes: quota(attributes, QUOTA_BYTES)?,
         quota_entries: quota(attributes, QUOTA_ENTRIES)?,
-    };
+    })
+}
+
+async fn change(caller: &Caller, login: &str, message: &PutUserRequest) -> Result<(), Failure> {
+    let change = parse_change(&message.attributes)?;
     caller.service().change_user(caller.administer()?, login, change, caller.context()).await?;
     if message.password.is_empty() {
         return Ok(());
@@ -264,7 +287,7 @@ fn matches(pattern: &str, login: &str) -> bool {
 mod tests {
     use skep_metadata::wire::meta::v1::UserRecord;
 
-    use super::{matches, user_message};
+    use super::{matches, require_unchanged, user_message};
 
     #[test]
     fn a_password_is_never_shown() {
@@ -281,5 +304,14 @@ mod tests {
     fn trailing_star_matches_any_suffix() {
         assert!(matches("*", "alice") && matches("al*", "alice") && matches("alice", "alice"));
         assert!(!matches("bob*", "alice") && !matches("ali", "alice"));
+    }
+
+    #[test]
+    fn only_current_attributes_may_accompany_a_change_of_ones_own_password() {
+        let user = UserRecord::default();
+        let mut attributes = user_message(&user).attributes;
+        require_unchanged(&user, &attributes).expect("nothing changes");
+        attributes.insert("email".to_owned(), "new@example.org".to_owned());
+        require_unchanged(&user, &attributes).expect_err("the email changes");
     }
 }

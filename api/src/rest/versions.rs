@@ -15,6 +15,7 @@ use super::node::{entry_node, hex};
 use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteContent};
+use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::by_id::place_of_text;
 use crate::service::required;
@@ -110,30 +111,27 @@ pub(crate) async fn list(
     let message: VersionsRequest = request.json()?;
     let caller = request.caller().await?;
     let place = place_of_text(&caller, &uuid).await?;
-    let wanted = if message.limit == 0 {
-        usize::MAX
-    } else {
-        usize::try_from(message.limit).unwrap_or(usize::MAX)
+    let mut window = VersionWindow {
+        offset: message.offset.into(),
+        limit: message.limit.into(),
+        seen: 0,
+        kept: Vec::new(),
     };
-    let skip = usize::try_from(message.offset).unwrap_or(usize::MAX);
-    let (mut all, mut before) = (Vec::new(), 0);
+    let mut before = 0;
     loop {
         let proof = caller.authorize::<ReadTree, _>(place.clone())?;
         let page = caller.service().versions(proof, before, &caller.context().continued()).await?;
         let head = required(page.entry, "entry")?.version;
         before = page.versions.last().map_or(0, |version| version.number);
-        all.extend(page.versions.iter().map(|version| VersionMessage {
+        window.extend(page.versions.iter().map(|version| VersionMessage {
             is_head: version.version == head,
             ..message_of(version)
-        }));
-        if !page.more
-            || before == 0
-            || all.len() >= skip.saturating_add(wanted).min(limits::SORTED_ENTRIES)
-        {
+        }))?;
+        if !page.more || before == 0 || window.is_full() {
             break;
         }
     }
-    Ok(answer(VersionsResponse { versions: all.into_iter().skip(skip).take(wanted).collect() }))
+    Ok(answer(VersionsResponse { versions: window.kept }))
 }
 
 /// Restores a version by creating a new current version with the same content.
@@ -250,5 +248,49 @@ fn message_of(version: &VersionRecord) -> VersionMessage {
         mtime: seconds(version.mtime).to_string(),
         description: version.description.clone(),
         is_head: false,
+    }
+}
+
+/// Collects the requested page of a file's versions, and only counts the others.
+pub(super) struct VersionWindow<T> {
+    pub offset: u64,
+    /// The size of the page, or 0 for all versions.
+    pub limit: u64,
+    pub seen: usize,
+    pub kept: Vec<T>,
+}
+
+impl<T> VersionWindow<T> {
+    /// Takes the next versions. Fails if the page grows too large for one response.
+    pub(super) fn extend(&mut self, versions: impl Iterator<Item = T>) -> Result<(), Failure> {
+        for version in versions {
+            if u64::try_from(self.seen).unwrap_or(u64::MAX) >= self.offset && !self.is_full() {
+                self.kept.push(version);
+            }
+            self.seen += 1;
+        }
+        if self.kept.len() > limits::SORTED_ENTRIES {
+            let why = format!("Limit: ask for at most {} versions at once", limits::SORTED_ENTRIES);
+            return Err(Failure::new(ErrorCode::TooLarge, why));
+        }
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.limit != 0 && u64::try_from(self.kept.len()) == Ok(self.limit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::VersionWindow;
+
+    #[test]
+    fn every_version_can_be_paged_to_and_no_page_is_cut_short() {
+        let window = |offset, limit| VersionWindow { offset, limit, seen: 0, kept: Vec::new() };
+        let mut late = window(20_000, 2);
+        late.extend(0..30_000).expect("the page is small");
+        assert_eq!((late.kept, late.seen), (vec![20_000, 20_001], 30_000));
+        window(0, 0).extend(0..30_000).expect_err("the page is too large");
     }
 }

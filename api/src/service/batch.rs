@@ -16,7 +16,7 @@ use skep_placement::ids::{DatasourceId, VersionId};
 
 use super::recycle::{bin_root, note_of_place};
 use super::{Service, command_of, id_bytes, required};
-use crate::auth::rights::{Authorized, ReadTree, WriteContent, WriteNamespace, WriteTree};
+use crate::auth::rights::{Action, Authorized, ReadTree, WriteContent, WriteNamespace, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
@@ -336,31 +336,23 @@ impl Service {
                 batch_step::What::DeleteEntry(self.delete_command(at.subject(), request))
             }
             Step::UseVersion { at, version, condition } => {
+                let condition = Precondition { must_exist: true, ..condition.unwrap_or_default() };
                 batch_step::What::UseVersion(UseVersion {
                     path: Some(at.subject().entry()),
                     version: id_bytes(self.draw_version().0),
                     of_version: id_bytes(version.0),
-                    condition: Some(Precondition {
-                        must_exist: true,
-                        ..condition.unwrap_or_default()
-                    }),
+                    condition: Some(condition),
                     ..UseVersion::default()
                 })
             }
-            Step::SetMeta { at, namespace, json } => batch_step::What::SetMeta(note(
-                at.subject(),
-                Bytes::new(),
-                namespace.subject().is_indexable(),
-                &namespace,
-                json,
-            )),
-            Step::SetOwnMeta { at, namespace, json } => batch_step::What::SetMeta(note(
-                at.subject(),
-                at.actor().user,
-                false,
-                &namespace,
-                json,
-            )),
+            Step::SetMeta { at, namespace, json } => {
+                let searchable = namespace.subject().is_indexable();
+                batch_step::What::SetMeta(SetMeta { searchable, ..note(&at, &namespace, json) })
+            }
+            Step::SetOwnMeta { at, namespace, json } => {
+                let user = at.actor().user;
+                batch_step::What::SetMeta(SetMeta { user, ..note(&at, &namespace, json) })
+            }
         }
     }
 }
@@ -376,19 +368,17 @@ fn tree_command_for(mut steps: Vec<BatchStep>) -> tree_command::What {
     }
 }
 
-fn note(
-    place: &Place,
-    user: Bytes,
-    searchable: bool,
+/// Builds the command that sets a shared note without indexing it.
+fn note<A: Action>(
+    at: &Authorized<A, Place>,
     namespace: &Authorized<WriteNamespace, Namespace>,
     json: String,
 ) -> SetMeta {
     SetMeta {
-        path: Some(place.entry()),
+        path: Some(at.subject().entry()),
         namespace: namespace.subject().name().to_owned(),
         json,
-        user,
-        searchable,
+        ..SetMeta::default()
     }
 }
 

@@ -24,6 +24,7 @@ use crate::service::transfer::TransferRequest;
 mod carried_notes;
 mod claimed_job;
 mod endpoints;
+mod leftovers;
 mod position;
 pub mod record;
 mod remove_source;
@@ -298,6 +299,9 @@ impl Service {
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
         let identity = proof.who().identity();
+        if kind.has_work() {
+            check_backlog(&self.metadata().system(context.deadline()).await?, identity.user)?;
+        }
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
             name: kind.name().to_owned(),
@@ -330,6 +334,18 @@ pub(crate) fn failure_of(job: &JobRecord) -> Failure {
         AuditRule::Already
     };
     Failure::new(code, detail).audit(audit)
+}
+
+/// Fails if a user has too many unfinished jobs. Concurrent requests may exceed the limit.
+fn check_backlog(view: &SystemView, user: RecordId) -> Result<(), Failure> {
+    let states = vec![JobState::Queued, JobState::Running];
+    let jobs = view.jobs(&JobFilter { user: Some(user), states, limit: 0 })?;
+    let unfinished = jobs.iter().filter_map(JobKind::of).filter(|kind| kind.has_work()).count();
+    if unfinished < limits::JOBS_PER_USER {
+        return Ok(());
+    }
+    let why = format!("you already have {unfinished} unfinished jobs; wait for one or stop one");
+    Err(Failure::new(ErrorCode::TooBusy, why))
 }
 
 fn newest_first(view: &SystemView, filter: JobFilter) -> Result<Vec<JobRecord>, Failure> {

@@ -9,6 +9,7 @@ use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::service::collected_size::CollectedSize;
 use crate::service::page_hints::{PageHint, PageKey};
 use crate::service::place::Place;
 
@@ -188,7 +189,11 @@ impl FolderReader {
     }
 
     /// Reads all remaining members. Fails if there are more than `most`.
-    pub(crate) async fn rest(&mut self, most: usize) -> Result<Vec<Entry>, Failure> {
+    pub(crate) async fn rest(
+        &mut self,
+        most: usize,
+        size: &mut CollectedSize,
+    ) -> Result<Vec<Entry>, Failure> {
         let mut all = Vec::new();
         while let Some(page) = self.next_page().await? {
             if all.len() + page.len() > most {
@@ -199,9 +204,20 @@ impl FolderReader {
                 );
                 return Err(Failure::new(ErrorCode::TooLarge, why));
             }
+            self.measure(&page, size)?;
             all.extend(page);
         }
         Ok(all)
+    }
+
+    /// Adds the folder and the page that this reader holds to `size`.
+    pub(crate) fn measure_buffered(&self, size: &mut CollectedSize) -> Result<(), Failure> {
+        size.add_entry(&self.folder, &[])?;
+        self.measure(self.page.as_deref().unwrap_or_default(), size)
+    }
+
+    fn measure(&self, page: &[Entry], size: &mut CollectedSize) -> Result<(), Failure> {
+        page.iter().try_for_each(|entry| size.add_entry(entry, self.place().path().names()))
     }
 
     async fn query_page(&mut self, skip: u32, count_total: bool) -> Result<EntryPage, Failure> {

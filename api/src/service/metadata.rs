@@ -24,6 +24,7 @@ use crate::auth::rights::{
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::service::collected_size::CollectedSize;
 use crate::service::place::Place;
 
 mod value;
@@ -356,6 +357,7 @@ impl Service {
             limit: limits::PAGE_ENTRIES,
             ..MetaQuery::default()
         };
+        let mut size = CollectedSize::default();
         let mut all = Vec::new();
         loop {
             let answer = self
@@ -368,7 +370,9 @@ impl Service {
                 other => return Err(absent_or_fault(proof.subject(), other)),
             };
             for found in page.found {
-                all.extend(noted(proof.subject(), found)?);
+                let Some(note) = noted(proof.subject(), found)? else { continue };
+                size.add_entry(&note.entry, note.place.path().names())?;
+                all.push(note);
             }
             if all.len() > limits::NOTES_FOUND {
                 let why = format!(

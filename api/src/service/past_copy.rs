@@ -5,6 +5,7 @@
 //! not copied.
 
 use bytes::Bytes;
+use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::{
     BatchStep, CreateFolder, DeleteEntry, Entry, EntryPath, HoldsStill, Precondition, TreeBatch,
     UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
@@ -19,6 +20,7 @@ use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::service::collected_size::CollectedSize;
 use crate::service::place::Place;
 
 /// The maximum number of attempts while the target keeps changing.
@@ -109,11 +111,13 @@ impl Service {
         from: &mut Authorized<ReadContent, Place>,
         context: &RequestContext,
     ) -> Result<Vec<WalkEntry>, Failure> {
+        let mut size = CollectedSize::default();
         let mut all: Vec<WalkEntry> = Vec::new();
         loop {
             let after = all.last().map(|last| last.names.clone()).unwrap_or_default();
             let (path, at) = (from.subject().entry(), from.subject().instant());
             let page = self.walk_page(from, path, at, after, &context.continued()).await?;
+            size.add(page.entries.iter().map(|walked| path_bytes(&walked.names)).sum())?;
             all.extend(page.entries);
             if all.len() >= limits::BATCH_STEPS {
                 let why = format!(

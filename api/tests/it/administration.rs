@@ -278,7 +278,10 @@ async fn datasource_quota_is_enforced() {
         "skep:recycle_seconds": "60",
         "skep:history_seconds": "3600",
     });
+    let zero = json!({"StorageConfiguration": {"skep:history_seconds": "0"}});
+    set_datasource(&node, &token, &zero).await;
     set_datasource(&node, &token, &json!({"StorageConfiguration": configuration})).await;
+    assert_eq!(node.rest(&token, "POST", "/a/config/datasource/pydiods1", &zero).await.status, 400);
     let got = node.rest(&token, "GET", "/a/config/datasource/pydiods1", &Value::Null).await.json();
     let configuration = &got["StorageConfiguration"];
     assert_eq!(

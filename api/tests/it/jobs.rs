@@ -4,11 +4,15 @@ use std::sync::atomic::Ordering;
 
 use axum::body::Body;
 use serde_json::{Value, json};
+use skep_api::limits;
 use skep_api::service::jobs::worker::Worker;
+use skep_metadata::system_view::JobFilter;
+use skep_metadata::wire::meta::v1::{EntryPath, Query, StatQuery, answer, query};
 use skep_placement::ids::NodeId;
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::Node;
+use crate::shortcuts::COMMON;
 
 /// Starts a job and polls it until it finishes, as clients do.
 pub(crate) async fn run(node: &Node, token: &str, name: &str, parameters: &Value) -> Value {
@@ -272,5 +276,112 @@ async fn move_fails_cleanly_if_its_source_is_renamed_or_deleted() {
         );
     }
     worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_job_does_not_follow_its_source_into_another_workspace() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let token = node.token().await;
+    let board = json!({"Label": "Board", "RootNodes": {"r": {"Path": "pydiods1/board"}}});
+    assert_eq!(node.rest(&token, "PUT", "/a/workspace/board", &board).await.status, 200);
+    let grant = json!({"Login": "admin", "Workspace": "board", "Permission": "rw"});
+    assert_eq!(node.rest(&token, "PUT", "/a/skep/grant", &grant).await.status, 200);
+    for (kind, status) in [("move", "Error"), ("copy", "Finished")] {
+        let reads = node.chunks.reads.load(Ordering::Relaxed);
+        let job = begin_and_hold(&node, &token, kind, kind).await;
+        move_to(&node, &format!("common-files/{kind}"), &format!("board/{kind}")).await;
+        node.write(&format!("board/{kind}/secret"), "salaries").await;
+        let note = json!({"Metadatas": [{"Namespace": "salary", "JsonMeta": "1"}]});
+        let noted = node.rest(&token, "POST", &format!("/a/meta/set/board/{kind}/a"), &note).await;
+        assert_eq!(noted.status, 200, "{}", noted.text());
+        node.chunks.held.send_replace(false);
+        assert_eq!(end_of(&node, &token, &job).await["Status"], status);
+        assert_eq!(node.chunks.reads.load(Ordering::Relaxed), reads + 3, "the secret is not read");
+    }
+    let copy = node.stat(&token, "personal-files/copy/a").await;
+    assert!(!copy.to_string().contains("salary"), "{copy}");
+    worker.stop().await;
+    node.stop().await;
+}
+
+/// Returns true if the only job that copies into `common-files` has an item in its hidden folder.
+async fn has_staged_copy(node: &Node) -> bool {
+    let audit = node.audit(COMMON).await;
+    let hidden = audit.into_iter().find(|record| record.action == "begin-copy").expect("a job");
+    let path = Some(EntryPath { base: hidden.entry, names: vec!["item".to_owned()] });
+    let stat = Query { what: Some(query::What::Stat(StatQuery { path, ..StatQuery::default() })) };
+    let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
+    let found = node.metadata.query(COMMON, stat, deadline).await.expect("the group answers");
+    matches!(found.what, Some(answer::What::Entry(_)))
+}
+
+async fn stop_job(node: &Node, token: &str, job: &str) {
+    let stop = json!({"Cmd": "Stop", "JobId": job});
+    assert_eq!(node.rest(token, "PUT", "/a/jobs/user", &stop).await.status, 200, "{job}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stopped_job_deletes_its_copy_and_does_not_link_it() {
+    // A job that stays blocked is abandoned. One that continues gets as far as the link.
+    for stays_blocked in [true, false] {
+        let node = Node::start().await;
+        let worker = node.start_worker();
+        let token = node.token().await;
+        node.mkdir("personal-files/dir").await;
+        node.write("personal-files/dir/a", "alpha").await;
+        node.chunks.held.send_replace(true);
+        let copy = json!({"nodes": ["personal-files/dir"], "target": "common-files/dir"});
+        let job = begin(&node, &token, "copy", &copy).await;
+        node.eventually("a read", async || node.chunks.reads.load(Ordering::Relaxed) > 0).await;
+        assert!(has_staged_copy(&node).await);
+        stop_job(&node, &token, &job).await;
+        node.chunks.held.send_replace(stays_blocked);
+        node.eventually("a deletion", async || !has_staged_copy(&node).await).await;
+        assert!(!exists(&node, "common-files/dir/a").await);
+        worker.stop().await;
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_whose_source_has_changed_keeps_the_target() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    node.write("common-files/a", "source").await;
+    node.write("personal-files/a", "target").await;
+    node.chunks.held.send_replace(true);
+    let change = async {
+        node.eventually("a read", async || node.chunks.reads.load(Ordering::Relaxed) > 0).await;
+        node.write("common-files/a", "changed").await;
+        node.chunks.held.send_replace(false);
+    };
+    let onto = [("destination", "/dav/personal-files/a")];
+    let (moved, ()) =
+        tokio::join!(node.dav("MOVE", "/dav/common-files/a", &onto, Body::empty()), change);
+    assert_eq!(moved.status, 409, "{}", moved.text());
+    assert_eq!(node.read("common-files/a").await, Ok("changed".to_owned()));
+    assert_eq!(node.read("personal-files/a").await, Ok("target".to_owned()));
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unfinished_jobs_are_limited_and_listed_without_parameters() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let copy = json!({"nodes": ["common-files/a"], "target": "common-files/b"});
+    let first = begin(&node, &token, "copy", &copy).await;
+    for _ in 1..limits::JOBS_PER_USER {
+        begin(&node, &token, "copy", &copy).await;
+    }
+    let request = json!({"JsonParameters": copy.to_string()});
+    let refused = node.rest(&token, "PUT", "/a/jobs/user/copy", &request).await;
+    assert!(refused.text().contains("unfinished jobs"), "{}", refused.text());
+    stop_job(&node, &token, &first).await;
+    begin(&node, &token, "copy", &copy).await;
+    let jobs = node.metadata.system_stale().jobs(&JobFilter::default()).expect("the jobs are read");
+    assert!(jobs.iter().all(|job| job.parameters_json.is_empty()));
     node.stop().await;
 }

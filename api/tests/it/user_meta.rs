@@ -498,6 +498,8 @@ async fn tags_are_listed_added_and_removed() {
             .status,
         200
     );
+    let none = node.rest(&token, "DELETE", "/a/user-meta/tags/usermeta-tags/,", &Value::Null).await;
+    assert_eq!(none.status, 400);
     assert_eq!(tags().await, json!(["blue", "red"]));
     assert_eq!(
         node.rest(&token, "DELETE", "/a/user-meta/tags/usermeta-tags/*", &Value::Null).await.status,
@@ -572,5 +574,29 @@ async fn clients_can_set_any_namespace_except_reserved_ones() {
         node.rest(&token, "POST", "/a/meta/get/common-files/none", &json!({})).await.status,
         404
     );
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_request_that_selects_too_much_metadata_is_refused() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.write("common-files/a", "x").await;
+    let value = json!("x".repeat(64_000)).to_string();
+    let notes = ["n1", "n2", "n3", "n4"].map(|name| json!({"Namespace": name, "JsonMeta": value}));
+    let noted =
+        node.rest(&token, "POST", "/a/meta/set/common-files/a", &json!({"Metadatas": notes})).await;
+    let stats = |path: &str, order: &str| {
+        let paths = vec![path; 300];
+        json!({"NodePaths": paths, "AllMetaProviders": true, "SortField": order})
+    };
+    for (url, body) in [
+        ("/a/tree/stats", stats("common-files/a", "")),
+        ("/a/tree/stats", stats("common-files/*", "")),
+        ("/a/tree/stats", stats("common-files/*", "size")),
+        ("/a/user-meta/search", json!({"NodeUuids": vec![noted.json()["Uuid"].clone(); 100]})),
+    ] {
+        assert_eq!(node.rest(&token, "POST", url, &body).await.status, 413, "{url}");
+    }
     node.stop().await;
 }

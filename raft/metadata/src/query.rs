@@ -174,3 +174,9 @@ fn page(limit: u32) -> usize {
         Ok(_) | Err(_) => limits::PAGE_MAX,
     }
 }
+
+/// Returns the memory that the names of a path take.
+#[must_use]
+pub fn path_bytes(names: &[String]) -> usize {
+    size_of_val(names) + names.iter().map(String::len).sum::<usize>()
+}

@@ -340,7 +340,8 @@ impl SystemView {
         self.one(&JobKey { job })
     }
 
-    /// Returns the matching jobs, grouped by state and newest first within each state.
+    /// Returns the matching jobs, grouped by state and newest first within each state. Their
+    /// parameters and positions can be large and are left out.
     pub fn jobs(&self, filter: &JobFilter) -> Result<Vec<JobRecord>, StateError> {
         const ALL: [JobState; 5] = [
             JobState::Running,
@@ -363,7 +364,11 @@ impl SystemView {
                 }
                 let job = read::expect(&*self.0, &JobKey { job: row?.0.job })?;
                 if filter.user.is_none_or(|user| job.user.as_ref() == user.0.as_slice()) {
-                    jobs.push(job);
+                    jobs.push(JobRecord {
+                        parameters_json: String::new(),
+                        position_json: String::new(),
+                        ..job
+                    });
                 }
             }
         }

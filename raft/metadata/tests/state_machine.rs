@@ -60,6 +60,8 @@ mod script;
 mod script_past;
 #[path = "state_machine/sessions.rs"]
 mod sessions;
+#[path = "state_machine/sizes.rs"]
+mod sizes;
 #[path = "state_machine/steps.rs"]
 mod steps;
 #[path = "state_machine/store_checks.rs"]

@@ -106,6 +106,11 @@ impl MetaStore {
         self.0.iter().map(|(_, value)| value)
     }
 
+    /// Returns the total length of the keys and values.
+    pub(crate) fn length_bytes(&self) -> usize {
+        self.0.iter().map(|(key, value)| key.len() + value.len()).sum()
+    }
+
     pub(crate) fn with_capacity(count: usize) -> Self {
         Self(Vec::with_capacity(count))
     }

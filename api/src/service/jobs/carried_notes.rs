@@ -63,6 +63,10 @@ async fn ask(
     endpoints: &TransferEndpoints,
     question: MetaQuery,
 ) -> Result<Vec<FoundMeta>, Failure> {
+    // An entry may have left the user's workspace since the snapshot, and got private notes. A move
+    // needs no filter, because it drops such entries when it catches up.
+    let within = endpoints.removal.is_none().then(|| endpoints.source.subject().root());
+    let question = MetaQuery { within, ..question };
     let question = Query { what: Some(query::What::Meta(question)) };
     let group = endpoints.source.subject().group();
     match running

@@ -138,8 +138,11 @@ impl ClaimedJob {
     }
 
     /// Persists the position now. Call this before a step that the next owner must know about.
+    /// It fails if the job was stopped or has another owner.
     pub(crate) async fn save(&self) -> Result<(), Failure> {
-        self.report(self.report_of(JobState::Running, None)).await.map_err(Failure::from)
+        self.report_with_retries(self.report_of(JobState::Running, None))
+            .await
+            .map_err(Failure::from)
     }
 
     /// Renews the lease until it is lost.
@@ -173,6 +176,10 @@ impl ClaimedJob {
                 ReportJob { failure: failure.code.name().to_owned(), ..report }
             }
         };
+        self.report_with_retries(report).await
+    }
+
+    async fn report_with_retries(&self, report: ReportJob) -> Result<(), ProposeError> {
         let mut tries = 0;
         loop {
             match self.report(report.clone()).await {
@@ -202,6 +209,8 @@ impl ClaimedJob {
 
     fn report_of(&self, state: JobState, message: Option<String>) -> ReportJob {
         let progress = self.progress.lock().expect("no holder of this lock panics").clone();
+        let mut message = message.unwrap_or(progress.message);
+        message.truncate(message.floor_char_boundary(limits::JOB_MESSAGE_BYTES));
         ReportJob {
             job: id_bytes(self.id().0),
             node: self.node.0,
@@ -213,7 +222,7 @@ impl ClaimedJob {
             } else {
                 (progress.permille + self.work.part_of(progress.share)).min(999)
             },
-            message: message.unwrap_or(progress.message),
+            message,
             position_json: progress.position.to_json(),
             failure: String::new(),
         }

@@ -35,6 +35,11 @@ impl JobKind {
         }
     }
 
+    /// Returns false if the job only records a change that has already happened.
+    pub(crate) fn has_work(self) -> bool {
+        !matches!(self, Self::Delete | Self::Recycled)
+    }
+
     pub(crate) fn of(job: &JobRecord) -> Option<Self> {
         [Self::Copy, Self::Move, Self::Delete, Self::Recycled, Self::Restore]
             .into_iter()

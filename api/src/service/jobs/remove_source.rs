@@ -14,6 +14,7 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, DeleteEntry, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, TreeBatch,
     batch_step, tree_command,
 };
+use skep_placement::ids::RecordId;
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
@@ -25,7 +26,7 @@ use crate::limits;
 use crate::service::id_bytes;
 
 /// The outcome of trying to remove a move's source.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) enum SourceRemoval {
     /// The source was removed from its path.
     Removed,
@@ -33,13 +34,15 @@ pub(super) enum SourceRemoval {
     Changed,
     /// Someone else moved or deleted the source.
     Elsewhere,
+    /// The source is still in place and cannot be removed.
+    Refused(Failure),
 }
 
 /// Moves the source into a hidden folder, if it still matches the copy.
 ///
 /// # Errors
-/// [`ErrorCode::Unknown`] if the source may have been removed, or may yet be. The copy must then be
-/// kept.
+/// After any error, this attempt or an earlier one may have removed the source, or may yet do so.
+/// The copy must then be kept.
 pub(super) async fn remove_source(
     running: &ClaimedJob,
     endpoints: &mut TransferEndpoints,
@@ -76,13 +79,29 @@ pub(super) async fn remove_source(
             ErrorCode::PreconditionFailed if at_place => Ok(SourceRemoval::Changed),
             _ if !is_decided => Err(Failure::new(ErrorCode::Unknown, refused.detail)),
             _ if !at_place => Ok(SourceRemoval::Elsewhere),
-            _ => Err(refused),
+            _ => Ok(SourceRemoval::Refused(refused)),
         };
     }
     Err(Failure::new(
         ErrorCode::Unknown,
         "it was copied, but it is unknown whether the source was removed",
     ))
+}
+
+/// Adds to the failure of a move that withdrawing its copy does not bring back a replaced target.
+pub(super) fn withdrawn(mut failure: Failure, endpoints: &TransferEndpoints) -> Failure {
+    if endpoints.overwrite {
+        failure.detail.push_str("; if the target existed, it was deleted and can be restored");
+    }
+    failure
+}
+
+/// Returns the failure of a move whose source no longer matches its copy.
+pub(super) fn source_changed() -> Failure {
+    Failure::new(
+        ErrorCode::Conflict,
+        "it was changed during the move, and was left where it is; try again",
+    )
 }
 
 fn removal_steps(place: EntryPath, running: &ClaimedJob, position: &JobPosition) -> TreeBatch {
@@ -98,7 +117,7 @@ fn removal_steps(place: EntryPath, running: &ClaimedJob, position: &JobPosition)
     };
     let leaves = MoveEntry {
         from: Some(place),
-        to: Some(left(running, position)),
+        to: Some(hidden_source_path(running.id(), position.item)),
         expected: position.source_bytes(),
         ..MoveEntry::default()
     };
@@ -114,7 +133,7 @@ pub(super) async fn delete_hidden_source(
 ) {
     let Some(removal) = &endpoints.removal else { return };
     let delete = DeleteEntry {
-        path: Some(left(running, position)),
+        path: Some(hidden_source_path(running.id(), position.item)),
         permanently: true,
         ..DeleteEntry::default()
     };
@@ -130,10 +149,11 @@ pub(super) async fn delete_hidden_source(
     }
 }
 
-fn left(running: &ClaimedJob, position: &JobPosition) -> EntryPath {
-    EntryPath { base: hidden(running, position), names: vec!["left".to_owned()] }
+/// Returns the path at which a move hides the source of an item.
+pub(super) fn hidden_source_path(job: RecordId, item: usize) -> EntryPath {
+    EntryPath { base: id_bytes(derived_id(job, item, "left", b"")), names: vec!["left".to_owned()] }
 }
 
 fn hidden(running: &ClaimedJob, position: &JobPosition) -> Bytes {
-    id_bytes(derived_id(running.id(), position.item, "left", b""))
+    hidden_source_path(running.id(), position.item).base
 }

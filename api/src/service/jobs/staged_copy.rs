@@ -17,7 +17,7 @@ use skep_metadata::wire::meta::v1::{
     CopyEntry, CreateFolder, Entry, EntryPath, OpenHidden, Precondition, UseVersion, WalkEntry,
     tree_command,
 };
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, RecordId};
 
 use super::carried_notes;
 use super::claimed_job::ClaimedJob;
@@ -39,6 +39,11 @@ mod parts;
 const ITEM: &str = "item";
 /// The maximum number of files whose bytes are copied concurrently.
 const FILES_AT_ONCE: usize = 4;
+
+/// Returns the path at which a job stages an item.
+pub(super) fn staged_path(job: RecordId, item: usize) -> EntryPath {
+    EntryPath { base: id_bytes(derived_id(job, item, "hidden", b"")), names: vec![ITEM.to_owned()] }
+}
 
 /// Stages and links one item.
 pub(super) struct StagedCopy<'a> {
@@ -119,6 +124,8 @@ impl<'a> StagedCopy<'a> {
         }
         self.renew().await?;
         if self.endpoints.removal.is_some() {
+            // Linking may replace the target, so a move that cannot finish must fail before it.
+            self.endpoints.check_removable(self.running).await?;
             self.catch_up(position).await?;
         }
         self.link(position).await
@@ -343,10 +350,10 @@ impl<'a> StagedCopy<'a> {
     }
 
     fn built_path(&self, names: &[String]) -> EntryPath {
-        let mut all = vec![ITEM.to_owned()];
-        all.extend(self.part.as_ref().map(|_| self.root().to_string()));
-        all.extend_from_slice(names);
-        EntryPath { base: id_bytes(self.hidden()), names: all }
+        let mut path = staged_path(self.running.id(), self.item);
+        path.names.extend(self.part.as_ref().map(|_| self.root().to_string()));
+        path.names.extend_from_slice(names);
+        path
     }
 
     fn source_path(&self, names: &[String]) -> EntryPath {

@@ -18,7 +18,9 @@ use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
 use super::position::JobPosition;
 use super::record::{JobKind, TransferParameters, derived_id};
-use super::remove_source::{SourceRemoval, delete_hidden_source, remove_source};
+use super::remove_source::{
+    SourceRemoval, delete_hidden_source, remove_source, source_changed, withdrawn,
+};
 use super::staged_copy::StagedCopy;
 use super::work::ItemProgress;
 use tokio::time::Instant;
@@ -327,30 +329,27 @@ async fn move_across(
                 delete_hidden_source(running, endpoints, position).await;
                 return Ok(());
             }
-            Err(failure) if failure.code == ErrorCode::Unknown => return Err(failure),
+            Err(failure) => {
+                let why =
+                    format!("the copy is complete, but the source may remain: {}", failure.detail);
+                return Err(Failure::new(ErrorCode::Unknown, why));
+            }
             Ok(SourceRemoval::Changed) => (!is_folder(source)).then(source_changed),
             Ok(SourceRemoval::Elsewhere) => Some(Failure::new(
                 ErrorCode::Conflict,
-                "somebody else moved or deleted it during the move; this move has changed nothing",
+                "somebody else moved or deleted it during the move",
             )),
-            Err(failure) => Some(failure),
+            Ok(SourceRemoval::Refused(failure)) => Some(failure),
         };
         let mut builder = StagedCopy::new(running, endpoints, source);
         builder.unlink(position).await?;
         if let Some(why) = why {
             builder.discard().await;
-            return Err(why);
+            return Err(withdrawn(why, endpoints));
         }
     }
     StagedCopy::new(running, endpoints, source).discard().await;
-    Err(source_changed())
-}
-
-fn source_changed() -> Failure {
-    Failure::new(
-        ErrorCode::Conflict,
-        "it was changed during the move, and was left where it is; try again",
-    )
+    Err(withdrawn(source_changed(), endpoints))
 }
 
 async fn move_at_once(

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::claimed_job::{AbandonReason, ClaimedJob};
 use super::position::JobPosition;
 use super::record::JobKind;
-use super::{Service, job_id, restore_job, transfer_job};
+use super::{Service, job_id, leftovers, restore_job, transfer_job};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::command_of;
@@ -55,7 +55,7 @@ impl Worker {
             self.start_jobs(&mut running, &mut mine, &stop).await;
             if Instant::now() >= next_sweep {
                 next_sweep = Instant::now() + limits::HOUSEKEEPING;
-                self.sweep().await;
+                stop.run_until_cancelled(self.sweep()).await;
             }
             tokio::time::sleep(SCAN_INTERVAL_MIN).await;
             tokio::select! {
@@ -106,7 +106,12 @@ impl Worker {
             mine.insert(id);
             let (service, node, stop) = (self.service.clone(), self.node, stop.clone());
             running.spawn(async move {
-                work(service, node, claimed, stop).await;
+                work(service.clone(), node, claimed, stop.clone()).await;
+                if let Some(Err(failure)) =
+                    stop.run_until_cancelled(leftovers::delete(&service, id)).await
+                {
+                    tracing::info!(job = %id, %failure, "a job's leftovers will be deleted later");
+                }
                 id
             });
         }
@@ -132,10 +137,13 @@ impl Worker {
         }
     }
 
-    /// Deletes old jobs and expired tokens. Runs only on the leader of the system group.
+    /// Deletes leftovers, old jobs and expired tokens. Runs only on the system group's leader.
     async fn sweep(&self) {
         if !self.service.metadata().is_leader(GroupId::SYSTEM).await {
             return;
+        }
+        if let Err(failure) = leftovers::sweep(&self.service).await {
+            tracing::info!(%failure, "the leftovers of jobs were not deleted; will retry later");
         }
         let prune = PruneJobs {
             retention_seconds: limits::JOB_RETENTION.as_secs(),
@@ -168,7 +176,8 @@ fn is_free(job: &JobRecord, now_micros: u64) -> bool {
     }
 }
 
-fn cluster_context(what: &str) -> RequestContext {
+/// Returns a context for commands that the cluster issues in its own name.
+pub(super) fn cluster_context(what: &str) -> RequestContext {
     RequestContext::new(what.into(), std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST))
 }
 

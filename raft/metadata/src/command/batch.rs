@@ -27,7 +27,13 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &TreeBatch) -> R
             Some(What::CreateFolder(_) | What::PutFile(_)) => transaction.enable_folder_cache(),
             _ => transaction.disable_folder_cache(),
         }
-        steps.push(step(transaction, command).map_err(|stop| at(stop, place))?);
+        let mut done = step(transaction, command).map_err(|stop| at(stop, place))?;
+        transaction.check_size().map_err(|stop| at(stop, place))?;
+        // The outcome is stored, and must not repeat all notes of an entry for each step.
+        if let Some(entry) = &mut done.entry {
+            entry.meta = Vec::new();
+        }
+        steps.push(done);
     }
     transaction.disable_folder_cache();
     let count = u64::try_from(steps.len()).unwrap_or(u64::MAX);

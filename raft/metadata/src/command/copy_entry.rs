@@ -84,6 +84,7 @@ fn copy_below(
         for (key, current) in members.collect::<Result<Vec<_>, StateError>>()? {
             let target = Target { folder: Rc::clone(&copy), name: key.name.0, existing: None };
             let made = copy_one(transaction, seed, &current, &target)?;
+            transaction.check_size()?;
             count += 1;
             if made.is_folder() {
                 open.push((read::stored_id(&current.entry, "an entry id")?, Rc::new(made)));

@@ -147,6 +147,10 @@ fn give_up(job: &mut JobRecord, next: JobState) {
     job.state = next.into();
     job.owner_node = 0;
     job.lease_until = 0;
+    if ENDED.contains(&next) {
+        // The parameters can be large, and the record is kept long after they were needed.
+        job.parameters_json.clear();
+    }
 }
 
 /// Deletes terminated jobs after the retention period, oldest first within each state.

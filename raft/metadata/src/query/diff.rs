@@ -10,10 +10,10 @@ use std::cmp::Ordering;
 use skep_placement::ids::{EntryId, VersionId};
 
 use super::past::{self, NameState};
-use super::{Found, absent, not_a_folder};
+use super::{Found, absent, not_a_folder, path_bytes};
 use crate::keys::{ByIdKey, SumsKey, VersionByIdKey};
 use crate::state::path::{self, Located, Lookup};
-use crate::state::{entry, read};
+use crate::state::{entry, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
 
@@ -59,6 +59,8 @@ pub(super) fn diff(state: &dyn ReadState, query: &DiffQuery) -> Result<Found, St
         },
         page: DiffPage::default(),
         names: Vec::new(),
+        paths_bytes: 0,
+        is_truncated: false,
     };
     if let Some(is) = &is {
         let place = is.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
@@ -72,6 +74,10 @@ pub(super) fn diff(state: &dyn ReadState, query: &DiffQuery) -> Result<Found, St
         // Compare only the members: the base itself has no past mtime to restore.
         Some(is) if names.is_empty() && is.is_folder() => walk.compare(was.entry, is.entry)?,
         Some(_) | None => walk.pair(Some(was.current), is.map(|is| is.current))?,
+    }
+    if walk.is_truncated {
+        // Callers recognize an incomplete list by a total that no answer can list.
+        walk.page.total = walk.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
     }
     Ok(Found::Diff(walk.page))
 }
@@ -88,6 +94,10 @@ struct DiffWalk<'a> {
     page: DiffPage,
     /// The path from the root to the current position.
     names: Vec<String>,
+    /// The memory that the listed paths take.
+    paths_bytes: usize,
+    /// True if a part of the tree was skipped, because it is too deep or its paths are too long.
+    is_truncated: bool,
 }
 
 impl DiffWalk<'_> {
@@ -144,6 +154,12 @@ impl DiffWalk<'_> {
         was: Option<CurrentRecord>,
         is: Option<CurrentRecord>,
     ) -> Result<(), StateError> {
+        if self.names.len() >= limits::DIFF_DEPTH_MAX
+            || self.paths_bytes >= limits::PAGE_PATHS_BYTES
+        {
+            self.is_truncated = true;
+            return Ok(());
+        }
         self.names.push(name);
         self.pair(was, is)?;
         self.names.pop();
@@ -237,9 +253,7 @@ impl DiffWalk<'_> {
         for row in past::members(state, folder, "", self.at) {
             let (name, was) = row?;
             self.page.looked_at += 1;
-            self.names.push(name);
-            self.differs(Some(was), None)?;
-            self.names.pop();
+            self.member(name, Some(was), None)?;
         }
         Ok(())
     }
@@ -279,6 +293,8 @@ impl DiffWalk<'_> {
             let above = located.chain.iter().skip_while(|folder| **folder != self.root).skip(1);
             difference.above = above.map(|folder| folder.0.to_vec().into()).collect();
         }
+        self.paths_bytes +=
+            path_bytes(&difference.names) + size_of_val(difference.above.as_slice());
         self.page.differences.push(difference);
         Ok(())
     }

@@ -18,6 +18,10 @@ pub(super) fn meta(state: &dyn ReadState, query: &MetaQuery) -> Result<Found, St
             Err(absence) => return Ok(Found::Absence(absence)),
         },
     };
+    // No stored namespace contains NUL, and a key cannot be built from one that does.
+    if query.namespace.contains('\0') {
+        return Ok(Found::Meta(MetaPage::default()));
+    }
     let mut search = NoteSearch { state, within, page: MetaPage::default() };
     if !query.entries.is_empty() {
         search.of_entries(query)?;

@@ -51,6 +51,10 @@ fn superseded(
     name: &str,
     at: u64,
 ) -> Result<Option<CurrentRecord>, StateError> {
+    // No stored name contains NUL, and a key cannot be built from one that does.
+    if name.contains('\0') {
+        return Ok(None);
+    }
     let name = NameThen(name.to_owned());
     let prefix = keys::prefix::<HistoryKey>(&[&parent, &name]);
     let end = HistoryKey { parent, name, until: Descending(at) }.to_bytes();
@@ -283,4 +287,16 @@ pub(super) fn show(
         etag,
         created_at: 0,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EntryId, member};
+    use crate::store::{MemoryStore, StateStore};
+
+    #[test]
+    fn a_name_with_nul_never_existed() {
+        let state = MemoryStore::new().snapshot();
+        assert_eq!(member(&*state, EntryId::ROOT, "a\0b", 1).unwrap(), None);
+    }
 }

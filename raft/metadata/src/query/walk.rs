@@ -7,9 +7,9 @@
 use skep_placement::ids::EntryId;
 
 use super::past::Members;
-use super::{Found, look_up_folder, not_a_folder, page, past};
+use super::{Found, look_up_folder, not_a_folder, page, past, path_bytes};
 use crate::keys::CurrentKey;
-use crate::state::{entry, read};
+use crate::state::{entry, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, WalkEntry, WalkPage, WalkQuery};
 
@@ -45,9 +45,10 @@ pub(super) fn walk(state: &dyn ReadState, query: &WalkQuery) -> Result<Found, St
     let limit = page(query.limit);
     let mut open = resume(state, folder.entry, query)?;
     let mut answer = WalkPage::default();
+    let mut paths_bytes = 0;
     while let Some(mut here) = open.pop() {
         let Some((name, current)) = here.left.next().transpose()? else { continue };
-        if answer.entries.len() == limit {
+        if answer.entries.len() == limit || paths_bytes >= limits::PAGE_PATHS_BYTES {
             answer.more = true;
             break;
         }
@@ -59,10 +60,9 @@ pub(super) fn walk(state: &dyn ReadState, query: &WalkQuery) -> Result<Found, St
         };
         here.after = name;
         open.push(here);
-        answer.entries.push(WalkEntry {
-            names: open.iter().map(|open| open.after.clone()).collect(),
-            entry: Some(shown),
-        });
+        let names: Vec<String> = open.iter().map(|open| open.after.clone()).collect();
+        paths_bytes += path_bytes(&names);
+        answer.entries.push(WalkEntry { names, entry: Some(shown) });
         if let Some(folder) = folder_of(&current)? {
             open.push(FolderCursor::new(state, folder, "", query.at));
         }

@@ -7,6 +7,13 @@ pub(crate) const PATH_NAMES_MAX: usize = 1_000;
 pub(crate) const NAME_BYTES_MAX: usize = 255;
 /// The maximum number of entries that one command may touch.
 pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
+/// The maximum size of the rows that a batch or a copy may write. Every replica holds them in
+/// memory.
+pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
+/// The memory that the paths in one answer may take. Moves can make a tree arbitrarily deep.
+pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
+/// The maximum depth to which a comparison recurses.
+pub(crate) const DIFF_DEPTH_MAX: usize = 256;
 /// The maximum number of entry ids in use in a datasource, including deleted entries that are still
 /// retained.
 pub(crate) const ENTRIES_MAX: u64 = 100_000_000;

@@ -29,6 +29,8 @@ pub(crate) struct Overlay<'a> {
     base: &'a dyn ReadState,
     changes: Changes,
     undo: Vec<((Family, Bytes), PreviousChange)>,
+    /// The size of the encoded rows written since the last savepoint.
+    pub(crate) written_bytes: usize,
     pub(crate) sums: Decoded<EntryId, FolderSums>,
     pub(crate) counters: Decoded<Counter, u64>,
     pub(crate) totals: Decoded<(), GroupTotals>,
@@ -40,6 +42,7 @@ impl<'a> Overlay<'a> {
             base,
             changes: Changes::new(),
             undo: Vec::new(),
+            written_bytes: 0,
             sums: Decoded::default(),
             counters: Decoded::default(),
             totals: Decoded::default(),
@@ -53,6 +56,7 @@ impl<'a> Overlay<'a> {
             Some(DecodedKey::Totals) => self.totals.forget(()),
             None => {}
         }
+        self.written_bytes += key.len() + value.as_ref().map_or(0, Bytes::len);
         let before = self.changes.set(family, key.clone(), value);
         self.undo.push(((family, key), before));
     }
@@ -60,6 +64,7 @@ impl<'a> Overlay<'a> {
     /// Sets a savepoint: the changes so far can no longer be rolled back.
     pub(crate) fn mark(&mut self) {
         self.undo.clear();
+        self.written_bytes = 0;
         self.sums.mark();
         self.counters.mark();
         self.totals.mark();
@@ -79,6 +84,7 @@ impl<'a> Overlay<'a> {
             };
             assert!(undone.is_some(), "the undo log refers to a key without a pending change");
         }
+        self.written_bytes = 0;
         self.sums.roll_back();
         self.counters.roll_back();
         self.totals.roll_back();

@@ -10,9 +10,10 @@ use skep_placement::ids::EntryId;
 use crate::keys::{Counter, CounterKey, RightsIndexKey, StampKey, StateKey, SumsKey, TotalsKey};
 use crate::state::overlay::Overlay;
 use crate::state::path::Located;
+use crate::state::rejection::{Stop, refuse};
 use crate::state::{ApplyPosition, GroupKind, limits, read};
 use crate::store::{Changes, Family, ReadState, StateError};
-use crate::wire::meta::v1::{Actor, Batch, Command, FolderSums, GroupTotals};
+use crate::wire::meta::v1::{Actor, Batch, Command, FolderSums, GroupTotals, RejectionCode};
 
 /// The size of the buffers that keys and records are encoded into. Dozens of rows share one
 /// allocation.
@@ -123,6 +124,17 @@ impl<'a> Transaction<'a> {
     /// Sets a savepoint: the changes so far can no longer be rolled back.
     pub(crate) fn keep(&mut self) {
         self.overlay.mark();
+    }
+
+    /// Rejects the command if it has written too much. A command that can write far more than its
+    /// own size calls this as it proceeds.
+    pub(crate) fn check_size(&self) -> Result<(), Stop> {
+        if self.overlay.written_bytes <= limits::WRITTEN_BYTES_MAX {
+            return Ok(());
+        }
+        let detail =
+            format!("one change may write at most {} bytes of metadata", limits::WRITTEN_BYTES_MAX);
+        Err(refuse(RejectionCode::TooManyEntries, detail))
     }
 
     /// Undoes all changes since the last savepoint.

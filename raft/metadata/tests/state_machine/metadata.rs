@@ -587,3 +587,9 @@ fn large_notes_shorten_a_page() {
     }
     assert_eq!((names.len(), pages), (30, 2), "{names:?}");
 }
+
+#[test]
+fn a_namespace_with_nul_has_no_notes() {
+    let question = MetaQuery { namespace: "a\0b".to_owned(), ..MetaQuery::default() };
+    assert_eq!(found(&Group::datasource(), question), MetaPage::default());
+}

@@ -334,6 +334,8 @@ impl<'a> MultipartRestore<'a> {
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(plan.steps);
         let batch = TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).collect() };
         let what = tree_command::What::Batch(batch);
+        // Saving keeps a job that was stopped from changing the folder.
+        self.running.save().await?;
         step_as(self.running, &self.proof, what, &self.running.commit_context())
             .await
             .map(|_done| ())

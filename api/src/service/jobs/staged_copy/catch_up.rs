@@ -4,8 +4,8 @@
 //! step is therefore safe to repeat after a crash, on any node.
 
 use skep_metadata::wire::meta::v1::{
-    CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, EntryPath,
-    Query, SetTimes, StatQuery, answer, query, tree_command,
+    CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, Query, SetTimes,
+    StatQuery, answer, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
@@ -13,6 +13,7 @@ use super::StagedCopy;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::jobs::position::JobPosition;
+use crate::service::jobs::remove_source::source_changed;
 use crate::service::jobs::transfer_job::step;
 use crate::service::tree::{absent_or_fault, entry_id};
 
@@ -25,16 +26,24 @@ impl StagedCopy<'_> {
     pub(super) async fn catch_up(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
         for _ in 0..ROUNDS {
             if position.until == 0 {
-                let by_id = EntryPath { base: position.source_bytes(), names: Vec::new() };
-                let Some((source, stamp)) = self.endpoints.stat_source(self.running, by_id).await?
+                // Rights apply to the path. A lookup by id would follow the source into a workspace
+                // that the job's user may not read.
+                let path = self.endpoints.source.subject().entry();
+                let found = self.endpoints.stat_source(self.running, path).await?;
+                let Some((source, stamp)) =
+                    found.filter(|(source, _)| source.entry == position.source_bytes())
                 else {
                     return Err(Failure::new(
                         ErrorCode::Conflict,
-                        "somebody else deleted it during the move",
+                        "somebody else moved or deleted it during the move",
                     ));
                 };
-                if position.at == 0 || position.source_etag.as_ref() == Some(&source.etag) {
+                if position.source_etag.as_ref() == Some(&source.etag) {
                     return Ok(());
+                }
+                // A single file has no snapshot to catch up from.
+                if position.at == 0 {
+                    return Err(source_changed());
                 }
                 (position.until, position.source_etag) = (stamp, Some(source.etag));
                 self.running.set_position(position.clone());

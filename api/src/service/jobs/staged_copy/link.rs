@@ -26,8 +26,9 @@ impl StagedCopy<'_> {
             // since.
             position.copy_etag = Some(etag);
             self.running.set_position(position.clone());
-            self.running.save().await?;
         }
+        // Saving also keeps a job that was stopped from changing its target.
+        self.running.save().await?;
         let moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
         let what = match &self.replacing {
             None => tree_command::What::MoveEntry(moved),
@@ -76,6 +77,8 @@ impl StagedCopy<'_> {
         &mut self,
         position: &mut JobPosition,
     ) -> Result<(), Failure> {
+        // Confirm the lease. If a later owner has finished the move, the copy is all that is left.
+        self.running.save().await?;
         let root = Self::root_entry(self.running, self.item);
         let condition = Precondition {
             etags_any: position.copy_etag.clone().into_iter().collect(),

@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::EntryId;
 
-use super::{ITEM, StagedCopy};
+use super::{StagedCopy, staged_path};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
@@ -73,8 +73,5 @@ impl StagedCopy<'_> {
 
 /// Returns the folder that contains the staged parts.
 fn all_parts(running: &ClaimedJob) -> EntryPath {
-    EntryPath {
-        base: id_bytes(derived_id(running.id(), 0, "hidden", b"")),
-        names: vec![ITEM.to_owned()],
-    }
+    staged_path(running.id(), 0)
 }

@@ -1,0 +1,77 @@
+//! Deletes the hidden entries of stopped and failed jobs. No user can reach these entries, and the
+//! job's user may have lost their rights, so the cluster deletes them in its own name.
+//!
+//! Invariant: only duplicates are deleted. A staged copy is hidden only while its source is in
+//! place, and the source of a move is hidden only after its copy was linked.
+
+use skep_metadata::system_view::JobFilter;
+use skep_metadata::wire::meta::v1::{
+    Actor, DeleteEntry, EntryPath, JobState, Query, StatQuery, TreeCommand, answer, command, query,
+    tree_command,
+};
+use skep_placement::ids::{GroupId, RecordId};
+
+use super::position::JobPosition;
+use super::remove_source::hidden_source_path;
+use super::staged_copy::staged_path;
+use super::worker::cluster_context;
+use super::{JobKind, job_id};
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::{Service, command_of};
+
+/// The states in which a job has ended without completing its work.
+const ABORTED: [JobState; 2] = [JobState::Cancelled, JobState::Failed];
+
+/// Deletes the leftovers of the most recent jobs, in case their nodes could not.
+pub(super) async fn sweep(service: &Service) -> Result<(), Failure> {
+    for state in ABORTED {
+        let filter = JobFilter { user: None, states: vec![state], limit: limits::JOBS_LISTED };
+        let jobs = service.metadata().system_stale().jobs(&filter)?;
+        for job in jobs {
+            delete(service, job_id(&job)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the leftovers of a job if it was stopped or has failed.
+pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failure> {
+    let view = service.metadata().system(cluster_context("job-cleanup").deadline()).await?;
+    let Some(job) = view.job(id)?.filter(|job| ABORTED.contains(&job.state())) else {
+        return Ok(());
+    };
+    // A job saves its position before it hides anything.
+    let position = JobPosition::parse(&job.position_json).unwrap_or_default();
+    if !position.is_started() {
+        return Ok(());
+    }
+    // A restore stages all of its parts as the first item.
+    let item = if JobKind::of(&job) == Some(JobKind::Restore) { 0 } else { position.item };
+    // The job's workspaces may be gone, so its paths do not tell which datasources it used.
+    let mut result = Ok(());
+    for datasource in view.datasources()? {
+        for path in [staged_path(id, item), hidden_source_path(id, item)] {
+            result = result.and(delete_if_exists(service, GroupId(datasource.id), path).await);
+        }
+    }
+    result
+}
+
+async fn delete_if_exists(
+    service: &Service,
+    group: GroupId,
+    path: EntryPath,
+) -> Result<(), Failure> {
+    let context = cluster_context("job-cleanup");
+    let stat = StatQuery { path: Some(path.clone()), ..StatQuery::default() };
+    let question = Query { what: Some(query::What::Stat(stat)) };
+    let found = service.metadata().query(group, question, context.deadline()).await?;
+    if matches!(found.what, Some(answer::What::Entry(_))) {
+        let delete = DeleteEntry { path: Some(path), permanently: true, ..DeleteEntry::default() };
+        let tree = TreeCommand { what: Some(tree_command::What::DeleteEntry(delete)) };
+        let command = command_of(Actor::default(), 0, command::What::Tree(tree), &context);
+        service.metadata().propose(group, command, context.deadline()).await?;
+    }
+    Ok(())
+}

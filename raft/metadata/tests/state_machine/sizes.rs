@@ -1,0 +1,81 @@
+//! Tests that small commands and queries cannot produce huge changes or answers.
+
+use skep_metadata::wire::meta::v1::batch_step::What;
+use skep_metadata::wire::meta::v1::{
+    BatchStep, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, Rejection, RejectionCode,
+    SetMeta, TreeBatch, WalkQuery, answer, query, tree_command,
+};
+
+use super::group::{Group, code, path};
+
+/// Sets a note of the maximum size on each path, in one batch.
+fn set_notes(group: &mut Group, paths: &[&str]) -> Result<Done, Rejection> {
+    let json = "1".repeat(64 << 10);
+    let steps = paths.iter().map(|at| {
+        let note = SetMeta {
+            path: path(at),
+            namespace: "n".to_owned(),
+            json: json.clone(),
+            ..SetMeta::default()
+        };
+        BatchStep { what: Some(What::SetMeta(note)) }
+    });
+    group.tree(tree_command::What::Batch(TreeBatch { steps: steps.collect() }))
+}
+
+#[test]
+fn a_batch_or_copy_that_writes_too_much_is_rejected() {
+    let mut group = Group::datasource();
+    group.mkdir("/d").unwrap();
+    assert_eq!(code(set_notes(&mut group, &vec!["/d"; 1_025])), RejectionCode::TooManyEntries);
+    for number in 0..1_025 {
+        let folder = format!("/d/{number}");
+        group.mkdir(&folder).unwrap();
+        set_notes(&mut group, &[&folder]).unwrap();
+    }
+    let copy =
+        CopyEntry { from: path("/d"), to: path("/e"), seed: group.id(), ..CopyEntry::default() };
+    assert_eq!(
+        code(group.tree(tree_command::What::CopyEntry(copy))),
+        RejectionCode::TooManyEntries
+    );
+}
+
+#[test]
+fn the_outcome_of_a_batch_has_no_notes() {
+    let mut group = Group::datasource();
+    group.mkdir("/d").unwrap();
+    let done = set_notes(&mut group, &["/d", "/d"]).unwrap();
+    assert!(done.steps.into_iter().all(|step| step.entry.unwrap().meta.is_empty()));
+}
+
+#[test]
+fn answers_about_a_deep_tree_are_bounded_and_marked_incomplete() {
+    const DEPTH: usize = 300;
+    for (name_bytes, has_more_pages) in [(1, false), (255, true)] {
+        let mut group = Group::datasource();
+        let top = format!("/{}", "a".repeat(name_bytes));
+        let create = CreateFolder {
+            path: path(&top.repeat(DEPTH)),
+            entry: group.id(),
+            recursive: true,
+            parents: (1..DEPTH).map(|_| group.id()).collect(),
+            ..CreateFolder::default()
+        };
+        let at = group.next_stamp();
+        group.tree(tree_command::What::CreateFolder(create)).unwrap();
+        let walk = WalkQuery { path: path("/"), ..WalkQuery::default() };
+        let answer::What::Walk(page) = group.query(query::What::Walk(walk)) else {
+            panic!("expected a page")
+        };
+        assert_eq!(page.more, has_more_pages);
+
+        let delete = DeleteEntry { path: path(&top), permanently: true, ..DeleteEntry::default() };
+        group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
+        let diff = DiffQuery { path: path("/"), at, ..DiffQuery::default() };
+        let answer::What::Diff(page) = group.query(query::What::Diff(diff)) else {
+            panic!("expected differences")
+        };
+        assert!(page.differences.len() < DEPTH && page.total > 10_000);
+    }
+}
