@@ -3,12 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
+
 use crate::client::{Client, Outcome};
 use crate::content::{length_of, random_bytes};
 use crate::wait::INTERVAL;
 
 /// How long reads of a file may fail after a fault.
 pub const READABLE_WITHIN: Duration = Duration::from_secs(30);
+/// The number of files that a check reads concurrently.
+const READS_AT_ONCE: usize = 8;
 
 /// The possible states of each path. A file with one possible state must be in that state.
 #[derive(Clone, Debug, Default)]
@@ -110,37 +114,47 @@ impl Oracle {
 
     /// Returns the first file that is wrong or cannot be read within `limit`, if any.
     pub async fn first_mismatch(&self, client: &Client, limit: Duration) -> Option<FileMismatch> {
-        for (path, possible) in &self.files {
-            let wrong =
-                |is_refused, why| Some(FileMismatch { path: path.clone(), is_refused, why });
-            // Retry failed reads, which are expected after a fault. Never retry a wrong result.
-            let started = Instant::now();
-            let found = loop {
-                match client.get(path).await {
-                    Ok(found) => break found,
-                    Err(why) if started.elapsed() > limit => {
-                        return wrong(true, format!("{path} through {}: {why}", client.base()));
-                    }
-                    Err(_not_yet) => tokio::time::sleep(INTERVAL).await,
-                }
-            };
-            let matches = possible.iter().any(|possible| match (possible, &found) {
-                (PossibleState::Absent, None) => true,
-                (PossibleState::Content(seed, length), Some(bytes)) => {
-                    bytes.len() == *length && *bytes == random_bytes(*seed, *length)
-                }
-                (PossibleState::Absent, Some(_)) | (PossibleState::Content(..), None) => false,
-            });
-            if !matches {
-                let found = found.map(|bytes| bytes.len());
-                return wrong(
-                    false,
-                    format!(
-                        "{path} through {}: found {found:?} bytes, expected one of {possible:?}",
-                        client.base()
-                    ),
-                );
+        // Concurrent reads share their round trips to the leader.
+        let files: Vec<_> = self.files.iter().collect();
+        for some in files.chunks(READS_AT_ONCE) {
+            let reads = some.iter().map(|(path, _)| self.mismatch(client, path, limit));
+            if let Some(mismatch) = join_all(reads).await.into_iter().flatten().next() {
+                return Some(mismatch);
             }
+        }
+        None
+    }
+
+    async fn mismatch(&self, client: &Client, path: &str, limit: Duration) -> Option<FileMismatch> {
+        let possible = &self.files[path];
+        let wrong = |is_refused, why| Some(FileMismatch { path: path.to_owned(), is_refused, why });
+        // Retry failed reads, which are expected after a fault. Never retry a wrong result.
+        let started = Instant::now();
+        let found = loop {
+            match client.get(path).await {
+                Ok(found) => break found,
+                Err(why) if started.elapsed() > limit => {
+                    return wrong(true, format!("{path} through {}: {why}", client.base()));
+                }
+                Err(_not_yet) => tokio::time::sleep(INTERVAL).await,
+            }
+        };
+        let matches = possible.iter().any(|possible| match (possible, &found) {
+            (PossibleState::Absent, None) => true,
+            (PossibleState::Content(seed, length), Some(bytes)) => {
+                bytes.len() == *length && *bytes == random_bytes(*seed, *length)
+            }
+            (PossibleState::Absent, Some(_)) | (PossibleState::Content(..), None) => false,
+        });
+        if !matches {
+            let found = found.map(|bytes| bytes.len());
+            return wrong(
+                false,
+                format!(
+                    "{path} through {}: found {found:?} bytes, expected one of {possible:?}",
+                    client.base()
+                ),
+            );
         }
         None
     }

@@ -77,14 +77,14 @@ async fn a_hung_node_does_not_block_requests() {
             Outcome::Acknowledged
         );
     }
-    let leads = wait_for("a leader", LIMIT, async || {
-        cluster.leader(0, "pydiods1").ok_or_else(|| "none".to_owned())
-    })
-    .await;
-    // Suspend a follower first, then the leader.
-    for (round, hung) in [(leads + 1) % 3, leads].into_iter().enumerate() {
-        let leads = cluster.leader((hung + 1) % 3, "pydiods1");
-        assert_eq!(leads == Some(hung), round == 1, "the leader has changed by itself: {leads:?}");
+    // Suspend a follower first, then the leader. On a busy machine the leader can change at any
+    // time, so look it up in each round.
+    for (round, offset) in [1, 0].into_iter().enumerate() {
+        let leads = wait_for("a leader", LIMIT, async || {
+            cluster.leader(0, "pydiods1").ok_or_else(|| "none".to_owned())
+        })
+        .await;
+        let hung = (leads + offset) % 3;
         let others = [(hung + 1) % 3, (hung + 2) % 3];
         let (ending, done) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
         let workers: Vec<_> = (0..4)

@@ -137,7 +137,7 @@ async fn five_nodes_in_three_zones_serve_through_non_members() {
         assert_eq!(
             oracle.put_next(&client, "/common-files").await,
             Outcome::Acknowledged,
-            "through a node that is no member"
+            "through a node that is not a member"
         );
     }
     let large = random_bytes(3, 70 << 20);
@@ -162,7 +162,7 @@ async fn five_nodes_in_three_zones_serve_through_non_members() {
     cluster.kill_nodes(&of_zone);
     let alive = (0..5).find(|index| !of_zone.contains(index)).unwrap();
     let client = cluster.client(alive);
-    wait_for("a write without a zone", LIMIT, async || {
+    wait_for("a write with one zone down", LIMIT, async || {
         match oracle.put_next(&client, "/common-files").await {
             Outcome::Acknowledged => Ok(()),
             other => Err(format!("{other:?}")),

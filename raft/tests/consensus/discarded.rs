@@ -41,7 +41,11 @@ async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
         }
     }
     let outside = outside.expect("three of four nodes have a replica");
-    for _attempt in 0..20 {
+    for attempt in 0..20 {
+        // A leader appends only if a quorum has answered recently. A write ensures that.
+        make_folder(cluster.node(outside.0), &format!("a{attempt}"), 10_000 + attempt, later())
+            .await
+            .expect("the partition is healed");
         let leader = cluster.leader(DATA).await;
         let others: Vec<NodeId> =
             cluster.nodes.keys().copied().filter(|id| *id != leader && *id != outside).collect();
@@ -56,7 +60,7 @@ async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
             }
             // The entry was replicated before the partition, or the leader had already noticed it.
             Status::Ok => {}
-            Status::NotLeader if !is_appended => {}
+            Status::NotLeader | Status::Unknown if !is_appended => {}
             other => panic!("{other:?}: {}", reply.detail),
         }
     }

@@ -95,8 +95,10 @@ async fn a_reader_finishes_although_its_file_is_reencoded_and_deleted() {
         assert_eq!(gateway.repair(DATASOURCE, chunk).await.unwrap(), Repaired::Done);
     }
     assert!(rig.devices.deleted().is_empty(), "only the delete list removes a replaced instance");
+    let mut new_shards = rig.devices.stored();
+    new_shards.retain(|shard| !old_shards.contains(shard));
     let listed = group.delete_and_collect("f");
     assert_eq!(collect(&rig, &group, listed).await, file.chunks.len());
-    assert!(rig.devices.deleted().into_iter().eq(old_shards), "the pin keeps the new instances");
+    assert_eq!(rig.devices.stored(), new_shards, "the pin keeps exactly the new instances");
     assert!(read_to_end(reading).await == Ok(bytes.slice(received..)), "the rest differs");
 }

@@ -271,7 +271,12 @@ proptest! {
         let (then, now) = (plain_then(&then, &written), plain_then(&now.1, &written));
         for moves in [true, false] {
             let Some(page) = diff(&pair.group, base, at, moves) else {
-                prop_assert!(base != "/" && split(then, base).0.is_empty(), "{:?} was there", base);
+                // A restore must not replace a file above its path, so it is refused then too.
+                let is_below_file = now.iter().any(|(at, (_, bytes))| {
+                    bytes.is_some() && base.starts_with(&format!("/{}/", at.join("/")))
+                });
+                let was_absent = base != "/" && split(then, base).0.is_empty();
+                prop_assert!(was_absent || is_below_file, "{:?} was there", base);
                 return Ok(());
             };
             prop_assert_eq!(page.total, page.differences.len() as u64);
