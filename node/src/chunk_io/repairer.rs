@@ -121,6 +121,10 @@ impl<'a> Repair<'a> {
         gone: u32,
     ) -> Option<Self> {
         let (pg, sets, _) = map.place(map.datasources.get(&datasource)?.pool, &chunk)?;
+        // This node does not know the devices of a newer epoch yet. The repair is retried later.
+        if Epoch(record.epoch) > sets.group.epoch {
+            return None;
+        }
         let code = record.code.as_ref().and_then(code)?;
         let total = usize::from(code.total());
         let home = sets

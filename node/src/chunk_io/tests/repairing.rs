@@ -73,3 +73,13 @@ async fn writes_start_at_a_horizon_that_is_ahead_of_the_clock() {
     rig.chunks.repair(DATASOURCE, &rig.groups.placed(&stored)).await.unwrap_err();
     assert_eq!(rig.store(&large()).await[0].begun, HORIZON);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_record_that_is_newer_than_the_map_is_not_repaired_yet() {
+    let rig = Rig::new(&Settings::default());
+    let stored = rig.store(&large()).await.remove(0);
+    rig.devices.lose(rig.set[1]);
+    rig.groups.record(&stored, meta::ChunkRecord { missing: 0b010, epoch: 9, ..(&stored).into() });
+    rig.chunks.repair(DATASOURCE, &rig.groups.placed(&stored)).await.unwrap_err();
+    assert_eq!(rig.groups.placed(&stored).record.unwrap().missing, 0b010);
+}
