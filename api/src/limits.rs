@@ -44,6 +44,10 @@ pub const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
 pub const STREAMS_PER_CONNECTION: u32 = 128;
 /// The maximum size of a JSON or form body.
 pub const JSON_BODY_BYTES: usize = 4 * 1024 * 1024;
+/// The number of values that a JSON body of any length may have.
+pub const JSON_VALUES_FREE: usize = 4_096;
+/// The number of bytes that a JSON body must have for each further value.
+pub const JSON_BYTES_PER_VALUE: usize = 8;
 /// The maximum size of a WebDAV request's XML body.
 pub const XML_BODY_BYTES: usize = 32 * 1024;
 /// The maximum number of tags in an XML body.
@@ -75,6 +79,10 @@ pub const SETTLED_MICROS: u64 = 20_000_000;
 pub const SORTED_ENTRIES: usize = 10_000;
 /// The maximum size of the entries, paths and notes that one request collects in memory.
 pub const COLLECTED_BYTES: usize = 64 * 1024 * 1024;
+/// The size of results that a request may collect without charging the node's budget.
+pub const COLLECTED_BYTES_FREE: usize = 1024 * 1024;
+/// The node's budget for the collected results of all requests.
+pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
 /// The maximum number of chunks in the first page of a manifest.
 pub const CHUNKS_PER_PAGE: u32 = 256;
 /// The maximum number of concurrent password checks. Each takes 19 MiB.

@@ -11,6 +11,7 @@ pub(crate) mod batch;
 pub(crate) mod body;
 pub(crate) mod bulk;
 pub(crate) mod changes;
+mod charged_response;
 pub(crate) mod datasources;
 pub(crate) mod frontend;
 pub(crate) mod jobs;

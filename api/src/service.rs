@@ -2,7 +2,7 @@
 //! changes the metadata, and transfers contents through the node's ports.
 //!
 //! Invariant: a use case changes nothing without an [`Authorized`] proof taken by value, and every
-//! command carries the proof's system index.
+//! command carries the system group's log index at which the proof was checked.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -17,9 +17,12 @@ use skep_raft::handle::{Metadata, Proposed};
 use tokio::time::Instant;
 
 use crate::auth::rights::{Action, Authorized, Subject};
+use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::request_context::RequestContext;
+use crate::service::collected_size::CollectedSize;
 
 pub mod batch;
 pub(crate) mod by_id;
@@ -80,11 +83,23 @@ pub struct Service {
     /// The home folders that are known to exist, as (user, workspace) pairs.
     homes: Arc<Mutex<BTreeSet<(RecordId, RecordId)>>>,
     page_hints: Arc<page_hints::PageHints>,
+    /// The memory for results that are not streamed, by user id.
+    collected: Budget<Bytes>,
 }
 
 impl Service {
     pub(crate) fn from_parts(parts: ServiceParts) -> Self {
-        Self { parts: Arc::new(parts), homes: Arc::default(), page_hints: Arc::default() }
+        Self {
+            parts: Arc::new(parts),
+            homes: Arc::default(),
+            page_hints: Arc::default(),
+            collected: Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0),
+        }
+    }
+
+    /// Starts counting the results of a request against its user's share of the node's memory.
+    pub(crate) fn collected_size(&self, context: &RequestContext) -> CollectedSize {
+        CollectedSize::new(self.collected.clone(), context.asker().unwrap_or_default().user)
     }
 
     pub(crate) fn metadata(&self) -> &Metadata {

@@ -208,7 +208,7 @@ mod tests {
 
     const TOKEN: &str = "opaquelocktoken:01234567-89ab-cdef-0123-456789abcdef";
 
-    /// Parses a header and formats each list as its resource, followed by its signed tests.
+    /// Parses a header and formats each list as its resource, then its tests (`-` if negated).
     fn shown(text: &str) -> Vec<String> {
         let test = |test: &skep_metadata::wire::meta::v1::StateTest| {
             let what =

@@ -124,7 +124,7 @@ fn token_to_refresh(headers: &HeaderMap) -> Result<[u8; 16], Failure> {
     tokens.dedup();
     match tokens.as_slice() {
         [token] => Ok(*token),
-        [] => Err(Failure::new(ErrorCode::PreconditionFailed, "If: no lock token of this server")),
+        [] => Err(Failure::new(ErrorCode::PreconditionFailed, "If: no token is from this server")),
         _several => bad("If: only one lock can be refreshed at a time"),
     }
 }

@@ -15,6 +15,7 @@ use http::HeaderValue;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
+use super::charged_response::charged;
 use super::messages::{BulkRequest, BulkResponse, Pagination, RestError, TreeNode};
 use super::node::{NodeFolder, root_node, version_node, workspace_node};
 use super::tree::{is_writable, stat_node};
@@ -105,7 +106,8 @@ pub(crate) async fn bulk(State(_app): State<App>, request: RestRequest) -> RestR
         }
     }
     results.check()?;
-    results.answer(&page).await.map_err(Into::into)
+    let size = results.size.take();
+    Ok(charged(results.answer(&page).await?, size))
 }
 
 /// The paging, filter and sort options of a request.
@@ -194,7 +196,7 @@ impl BulkResults {
             total: 0,
             listed: false,
             missing: Vec::new(),
-            size: CollectedSize::default(),
+            size: caller.service().collected_size(caller.context()),
         }
     }
 

@@ -51,7 +51,7 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
     let message: UpdateNamespacesRequest = request.json()?;
     let caller = request.caller().await?;
     if message.namespaces.is_empty() || message.namespaces.len() > limits::PATHS_PER_REQUEST {
-        let why = format!("Namespaces: send 1 to {}", limits::PATHS_PER_REQUEST);
+        let why = format!("Namespaces: send 1 to {} namespaces", limits::PATHS_PER_REQUEST);
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
     }
     let mut done = Vec::with_capacity(message.namespaces.len());

@@ -5,10 +5,12 @@
 //! commands, and are acquired or released before the values are written.
 
 use axum::extract::{Path, State};
+use skep_metadata::query::path_bytes;
 use skep_metadata::state::namespace::BOOKMARK;
 use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
 use skep_placement::ids::EntryId;
 
+use super::charged_response::charged;
 use super::messages::{
     BookmarksRequest, BulkResponse, MetaNamesRequest, MetaValuesRequest, Pagination, RestError,
     SearchUserMetaRequest, TreeNode, UpdateUserMetaRequest, UpdateUserMetaResponse,
@@ -66,10 +68,12 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
         }
     };
     let mut changes = Vec::with_capacity(message.meta_datas.len());
+    let mut size = caller.service().collected_size(caller.context());
     let mut meta_datas = Vec::with_capacity(message.meta_datas.len());
     for (number, sent) in message.meta_datas.into_iter().enumerate() {
         let place = place_of_text(&caller.continued(), &sent.node_uuid).await;
         let place = place.map_err(|failure| failure.at(&format!("MetaDatas[{number}]")))?;
+        size.add(path_bytes(place.path().names()))?;
         let json = if clears { String::new() } else { value_of(&sent.json_value) };
         meta_datas.push(UserMetaMessage {
             uuid: uuid_of(&sent.node_uuid, &sent.namespace),
@@ -106,9 +110,10 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
     for uuid in &message.meta_uuids {
         asked.push(parts_of(uuid)?);
     }
+    let mut size = caller.service().collected_size(caller.context());
     let found = if !asked.is_empty() {
         check_count("NodeUuids and MetaUuids", asked.len())?;
-        notes_of_nodes(&caller, asked).await?
+        notes_of_nodes(&caller, asked, &mut size).await?
     } else if message.namespace.is_empty() {
         return Err(Failure::new(
             ErrorCode::BadRequest,
@@ -116,14 +121,13 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
         )
         .into());
     } else {
-        in_all_workspaces(&caller, &message.namespace, &message.json_value).await?
+        in_all_workspaces(&caller, &message.namespace, &message.json_value, &mut size).await?
     };
     let wanted = found
         .into_iter()
         .filter(|noted| message.json_value.is_empty() || noted.json == message.json_value);
-    Ok(answer(UserMetaCollection {
-        metadatas: wanted.map(|noted| found_message(&caller, &noted)).collect(),
-    }))
+    let metadatas = wanted.map(|noted| found_message(&caller, &noted)).collect();
+    Ok(charged(answer(UserMetaCollection { metadatas }), size))
 }
 
 /// Lists the nodes that the caller has bookmarked.
@@ -134,13 +138,14 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
 pub(crate) async fn bookmarks(State(_app): State<App>, request: RestRequest) -> RestResult {
     let _message: BookmarksRequest = request.json()?;
     let caller = request.caller().await?;
-    let nodes: Vec<TreeNode> = in_all_workspaces(&caller, BOOKMARK, "")
+    let mut size = caller.service().collected_size(caller.context());
+    let nodes: Vec<TreeNode> = in_all_workspaces(&caller, BOOKMARK, "", &mut size)
         .await?
         .iter()
         .map(|noted| node_of(&caller, &noted.entry, &noted.place))
         .collect();
     let pagination = Pagination::of(0, 0, u64::try_from(nodes.len()).unwrap_or(u64::MAX));
-    Ok(answer(BulkResponse { nodes, pagination }))
+    Ok(charged(answer(BulkResponse { nodes, pagination }), size))
 }
 
 /// Returns a node with its notes.
@@ -278,9 +283,9 @@ async fn visible_entry(caller: &Caller, place: Place) -> Result<(Place, Entry), 
 async fn notes_of_nodes(
     caller: &Caller,
     asked: Vec<(String, String)>,
+    size: &mut CollectedSize,
 ) -> Result<Vec<FoundNote>, Failure> {
     let mut found = Vec::new();
-    let mut size = CollectedSize::default();
     for (uuid, namespace) in asked {
         let (place, entry) =
             visible_entry(caller, place_of_text(&caller.continued(), &uuid).await?).await?;
@@ -304,6 +309,7 @@ async fn in_all_workspaces(
     caller: &Caller,
     namespace: &str,
     json: &str,
+    size: &mut CollectedSize,
 ) -> Result<Vec<FoundNote>, Failure> {
     let namespace = caller.namespace::<ReadNamespace>(namespace)?;
     let mut found = Vec::new();
@@ -312,7 +318,7 @@ async fn in_all_workspaces(
         found.extend(
             caller
                 .service()
-                .find_meta(proof, &namespace, json, &caller.context().continued())
+                .find_meta(proof, &namespace, json, size, &caller.context().continued())
                 .await?,
         );
     }
@@ -360,7 +366,7 @@ fn check_count(field: &str, count: usize) -> Result<(), Failure> {
     if count == 0 || count > limits::PATHS_PER_REQUEST {
         return Err(Failure::new(
             ErrorCode::BadRequest,
-            format!("{field}: send 1 to {}, not {count}", limits::PATHS_PER_REQUEST),
+            format!("{field}: send 1 to {} items, not {count}", limits::PATHS_PER_REQUEST),
         ));
     }
     Ok(())

@@ -88,11 +88,34 @@ impl RestRequest {
     /// newer clients send them.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         let body: &[u8] = if self.body.is_empty() { b"{}" } else { &self.body };
+        check_value_count(body)?;
         match Json::<T>::from_bytes(body) {
             Ok(Json(message)) => Ok(message),
             Err(rejection) => Err(Failure::new(ErrorCode::BadRequest, rejection.body_text())),
         }
     }
+}
+
+/// Rejects JSON that consists of very many tiny values. The budget charges a body by its length,
+/// but even `{}` becomes a whole message in memory.
+fn check_value_count(json: &[u8]) -> Result<(), Failure> {
+    let (mut values, mut is_in_string) = (0, false);
+    let mut bytes = json.iter();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => {
+                bytes.next();
+            }
+            b'"' => is_in_string = !is_in_string,
+            b'{' | b'[' | b',' if !is_in_string => values += 1,
+            _ => {}
+        }
+    }
+    if values > limits::JSON_VALUES_FREE + json.len() / limits::JSON_BYTES_PER_VALUE {
+        let why = "the request body has too many small JSON values; send fewer at a time";
+        return Err(Failure::new(ErrorCode::TooLarge, why));
+    }
+    Ok(())
 }
 
 /// A failure that is rendered as a REST error response.
@@ -177,7 +200,7 @@ pub(crate) fn seconds(micros: u64) -> u64 {
 mod tests {
     use serde::Deserialize;
 
-    use super::number;
+    use super::{check_value_count, number};
 
     #[derive(Debug, Deserialize)]
     struct Message {
@@ -189,6 +212,17 @@ mod tests {
         serde_json::from_str::<Message>(text)
             .map(|message| message.limit)
             .map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn very_many_tiny_values_are_refused() {
+        let check = |item: &str| check_value_count(vec![item; 10_000].join(",").as_bytes());
+        for tiny in ["{}", "[]", "0", r#""\\""#] {
+            assert!(check(tiny).is_err(), "{tiny}");
+        }
+        for usual in [r#"{"Type":"DELETE","Path":"a/b"}"#, r#""\"{},{},{}""#] {
+            assert!(check(usual).is_ok(), "{usual}");
+        }
     }
 
     #[test]

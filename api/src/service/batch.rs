@@ -186,7 +186,7 @@ impl Step {
         }
     }
 
-    /// Returns a key that is equal for steps which one authorization decision covers.
+    /// Returns a key for grouping: steps with the same key share one authorization check.
     fn authorization_key(&self) -> (String, String, RequiredRight) {
         let slug = |place: &Place| place.workspace().slug.clone();
         let decided = match self {
@@ -410,7 +410,7 @@ fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
             let here = *datasource.get_or_insert_with(|| at.datasource());
             if here != at.datasource() {
                 let why = format!(
-                    "step {number}: {}: it is in another datasource than the earlier steps; a \
+                    "step {number}: {}: it is in a different datasource from the earlier steps; a \
                      batch can change only one datasource",
                     at.path()
                 );

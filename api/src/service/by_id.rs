@@ -124,8 +124,7 @@ fn best(
         let Some(below) = below_root(&root.place, root.base, entry, names, ancestors) else {
             continue;
         };
-        let path =
-            below.iter().try_fold(root.place.path().clone(), |path, name| path.child(name))?;
+        let path = root.place.path().descendant(below)?;
         let place = root.place.with_path(path);
         if root.writable {
             return Ok(Some(place));

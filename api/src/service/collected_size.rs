@@ -1,19 +1,40 @@
-//! Limits the memory that one request uses for results that are not streamed. A limit on their
+//! Limits the memory that requests use for results that are not streamed. A limit on their
 //! number is not enough, because an entry can have large notes and a long path.
 
+use bytes::Bytes;
 use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::Entry;
 
+use crate::budget::{Budget, BudgetPermit};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-/// The estimated size of the results that a request has collected so far.
-#[derive(Debug, Default)]
+/// The estimated size of the results that a request has collected so far. It holds a share of the
+/// node's budget, so it must live as long as the results do.
+#[derive(Debug)]
 pub(crate) struct CollectedSize {
     bytes: usize,
+    budget: Budget<Bytes>,
+    user: Bytes,
+    permits: Vec<BudgetPermit<Bytes>>,
 }
 
 impl CollectedSize {
+    pub(crate) fn new(budget: Budget<Bytes>, user: Bytes) -> Self {
+        Self { bytes: 0, budget, user, permits: Vec::new() }
+    }
+
+    /// Moves the count and its share of the budget out, and starts again at zero.
+    pub(crate) fn take(&mut self) -> Self {
+        let empty = Self::new(self.budget.clone(), self.user.clone());
+        std::mem::replace(self, empty)
+    }
+
+    /// Returns true if the results have outgrown the free allowance.
+    pub(crate) fn is_charged(&self) -> bool {
+        !self.permits.is_empty()
+    }
+
     /// Counts an entry with its notes and its path.
     pub(crate) fn add_entry(&mut self, entry: &Entry, path: &[String]) -> Result<(), Failure> {
         let notes = entry
@@ -23,16 +44,49 @@ impl CollectedSize {
         self.add(size_of::<Entry>() + entry.name.len() + path_bytes(path) + notes.sum::<usize>())
     }
 
-    /// Counts more bytes, and fails if the total exceeds the limit.
+    /// Counts more bytes, and fails if the total exceeds the limit or the user's share.
     pub(crate) fn add(&mut self, bytes: usize) -> Result<(), Failure> {
         self.bytes += bytes;
         if self.bytes <= limits::COLLECTED_BYTES {
-            return Ok(());
+            return self.charge();
         }
         let why = format!(
             "the selected entries have more than {} bytes of metadata; select fewer at a time",
             limits::COLLECTED_BYTES
         );
         Err(Failure::new(ErrorCode::TooLarge, why))
+    }
+
+    /// Charges the budget in steps of the free allowance. It never waits, because requests that
+    /// already hold memory would wait for each other.
+    fn charge(&mut self) -> Result<(), Failure> {
+        const STEP: usize = limits::COLLECTED_BYTES_FREE;
+        while self.bytes > (1 + self.permits.len()) * STEP {
+            let Some(permit) = self.budget.try_take(&self.user, STEP) else {
+                let why = "too many requests with large results are in progress; try again";
+                return Err(Failure::new(ErrorCode::TooBusy, why));
+            };
+            self.permits.push(permit);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Budget, CollectedSize, ErrorCode};
+    use crate::limits::{COLLECTED_BYTES, COLLECTED_BYTES_FREE, COLLECTED_BYTES_PER_NODE};
+
+    #[test]
+    fn concurrent_requests_of_a_user_leave_room_for_others() {
+        let budget = Budget::new(COLLECTED_BYTES_PER_NODE, 0);
+        let request = |user: &'static str| CollectedSize::new(budget.clone(), user.into());
+        let (mut first, mut second) = (request("eve"), request("eve"));
+        first.add(COLLECTED_BYTES).expect("one request fits");
+        assert_eq!(second.add(COLLECTED_BYTES).expect_err("refused").code, ErrorCode::TooBusy);
+        request("eve").add(COLLECTED_BYTES_FREE).expect("small results are free");
+        request("bob").add(COLLECTED_BYTES / 4).expect("another user has room");
+        drop((first, second));
+        request("eve").add(COLLECTED_BYTES).expect("the memory was returned");
     }
 }

@@ -331,11 +331,12 @@ impl Service {
     /// # Errors
     /// [`ErrorCode::BadRequest`] if the namespace is not searchable, [`ErrorCode::TooLarge`] for
     /// too many results; [`ErrorCode::Unavailable`].
-    pub async fn find_meta(
+    pub(crate) async fn find_meta(
         &self,
         mut proof: Authorized<ReadTree, Place>,
         namespace: &Authorized<ReadNamespace, Namespace>,
         json: &str,
+        size: &mut CollectedSize,
         context: &RequestContext,
     ) -> Result<Vec<FoundNote>, Failure> {
         let what = namespace.subject();
@@ -357,7 +358,6 @@ impl Service {
             limit: limits::PAGE_ENTRIES,
             ..MetaQuery::default()
         };
-        let mut size = CollectedSize::default();
         let mut all = Vec::new();
         loop {
             let answer = self
@@ -405,7 +405,7 @@ impl Service {
 fn noted(root: &Place, found: FoundMeta) -> Result<Option<FoundNote>, Failure> {
     let top = crate::service::user_path::UserPath::default()
         .child(root.path().slug().unwrap_or_default())?;
-    let path = found.names.iter().try_fold(top, |path, name| path.child(name))?;
+    let path = top.descendant(&found.names)?;
     let place = root.with_path(path);
     if place.is_in_recycle_bin() {
         return Ok(None);

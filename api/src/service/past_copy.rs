@@ -43,8 +43,9 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::PreconditionFailed, why));
         }
+        let mut size = self.collected_size(context);
         let below = if is_folder(&was) && !request.shallow {
-            self.past_descendants(&mut from, context).await?
+            self.past_descendants(&mut from, &mut size, context).await?
         } else {
             Vec::new()
         };
@@ -109,9 +110,9 @@ impl Service {
     async fn past_descendants(
         &self,
         from: &mut Authorized<ReadContent, Place>,
+        size: &mut CollectedSize,
         context: &RequestContext,
     ) -> Result<Vec<WalkEntry>, Failure> {
-        let mut size = CollectedSize::default();
         let mut all: Vec<WalkEntry> = Vec::new();
         loop {
             let after = all.last().map(|last| last.names.clone()).unwrap_or_default();

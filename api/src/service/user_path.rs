@@ -67,6 +67,15 @@ impl UserPath {
         Ok(Self { names })
     }
 
+    /// Appends several names, and copies the path only once.
+    pub(crate) fn descendant(&self, below: &[String]) -> Result<Self, Failure> {
+        let mut names = self.names.clone();
+        for name in below {
+            names.push(name_of(name)?);
+        }
+        Ok(Self { names })
+    }
+
     /// Returns true if the path is `other` or one of its descendants.
     pub(crate) fn is_within(&self, other: &Self) -> bool {
         self.names.starts_with(&other.names)

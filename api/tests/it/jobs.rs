@@ -7,8 +7,10 @@ use serde_json::{Value, json};
 use skep_api::limits;
 use skep_api::service::jobs::worker::Worker;
 use skep_metadata::system_view::JobFilter;
-use skep_metadata::wire::meta::v1::{EntryPath, Query, StatQuery, answer, query};
-use skep_placement::ids::NodeId;
+use skep_metadata::wire::meta::v1::{
+    EntryPath, MoveEntry, Query, StatQuery, answer, query, tree_command,
+};
+use skep_placement::ids::{EntryId, NodeId};
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::Node;
@@ -306,11 +308,15 @@ async fn a_job_does_not_follow_its_source_into_another_workspace() {
     node.stop().await;
 }
 
-/// Returns true if the only job that copies into `common-files` has an item in its hidden folder.
-async fn has_staged_copy(node: &Node) -> bool {
+/// Returns the hidden path of the only job that copies into `common-files`.
+async fn staged_path(node: &Node) -> EntryPath {
     let audit = node.audit(COMMON).await;
     let hidden = audit.into_iter().find(|record| record.action == "begin-copy").expect("a job");
-    let path = Some(EntryPath { base: hidden.entry, names: vec!["item".to_owned()] });
+    EntryPath { base: hidden.entry, names: vec!["item".to_owned()] }
+}
+
+async fn has_staged_copy(node: &Node) -> bool {
+    let path = Some(staged_path(node).await);
     let stat = Query { what: Some(query::What::Stat(StatQuery { path, ..StatQuery::default() })) };
     let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
     let found = node.metadata.query(COMMON, stat, deadline).await.expect("the group answers");
@@ -363,6 +369,36 @@ async fn a_move_whose_source_has_changed_keeps_the_target() {
     assert_eq!(moved.status, 409, "{}", moved.text());
     assert_eq!(node.read("common-files/a").await, Ok("changed".to_owned()));
     assert_eq!(node.read("personal-files/a").await, Ok("target".to_owned()));
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_keeps_its_linked_copy_if_the_source_is_gone() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let token = node.token().await;
+    node.mkdir("personal-files/dir").await;
+    node.write("personal-files/dir/a", "alpha").await;
+    node.chunks.held.send_replace(true);
+    let parameters = json!({"nodes": ["personal-files/dir"], "target": "common-files/dir"});
+    let job = begin(&node, &token, "move", &parameters).await;
+    node.eventually("a read", async || node.chunks.reads.load(Ordering::Relaxed) > 0).await;
+    worker.stop().await;
+    node.chunks.held.send_replace(false);
+
+    // Link the copy by hand, so that the job resumes just before it removes the source.
+    let names = vec!["common-files".to_owned(), "dir".to_owned()];
+    let to = Some(EntryPath { base: EntryId::ROOT.0.to_vec().into(), names });
+    let link = MoveEntry { from: Some(staged_path(&node).await), to, ..MoveEntry::default() };
+    node.propose_tree_command(tree_command::What::MoveEntry(link)).await;
+    let deleted = node.dav("DELETE", "/dav/personal-files/dir", &[], Body::empty()).await;
+    assert_eq!(deleted.status, 204);
+
+    let worker = node.start_worker();
+    let task = end_of(&node, &token, &job).await;
+    assert!(task.to_string().contains("the copy was kept"), "{task}");
+    assert!(node.names(&token, "common-files").await.contains(&"dir".to_owned()));
     worker.stop().await;
     node.stop().await;
 }

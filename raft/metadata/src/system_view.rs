@@ -343,6 +343,19 @@ impl SystemView {
     /// Returns the matching jobs, grouped by state and newest first within each state. Their
     /// parameters and positions can be large and are left out.
     pub fn jobs(&self, filter: &JobFilter) -> Result<Vec<JobRecord>, StateError> {
+        self.jobs_in_order(filter, Direction::Backward)
+    }
+
+    /// Returns the matching jobs like [`Self::jobs`], but oldest first within each state.
+    pub fn oldest_jobs(&self, filter: &JobFilter) -> Result<Vec<JobRecord>, StateError> {
+        self.jobs_in_order(filter, Direction::Forward)
+    }
+
+    fn jobs_in_order(
+        &self,
+        filter: &JobFilter,
+        direction: Direction,
+    ) -> Result<Vec<JobRecord>, StateError> {
         const ALL: [JobState; 5] = [
             JobState::Running,
             JobState::Queued,
@@ -354,11 +367,9 @@ impl SystemView {
         let limit = if filter.limit == 0 { usize::MAX } else { filter.limit };
         let mut jobs = Vec::new();
         for state in states {
-            for row in read::rows::<JobByStateKey>(
-                &*self.0,
-                &[&JobByStateKey::number(*state)],
-                Direction::Backward,
-            ) {
+            for row in
+                read::rows::<JobByStateKey>(&*self.0, &[&JobByStateKey::number(*state)], direction)
+            {
                 if jobs.len() >= limit {
                     return Ok(jobs);
                 }

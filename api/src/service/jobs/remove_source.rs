@@ -4,7 +4,7 @@
 //! never a moment when neither is.
 //!
 //! Invariant: the source is removed only if it is still the same entry at the same path and has not
-//! changed since it was copied. Otherwise the copy is hidden again.
+//! changed since it was copied. The copy is hidden again only if the source is still in place.
 //!
 //! The source is first moved into a hidden folder that is unique to this item of this job, and
 //! deleted there. A retry can therefore distinguish its own removal from someone else's deletion.

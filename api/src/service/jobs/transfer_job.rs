@@ -335,10 +335,12 @@ async fn move_across(
                 return Err(Failure::new(ErrorCode::Unknown, why));
             }
             Ok(SourceRemoval::Changed) => (!is_folder(source)).then(source_changed),
-            Ok(SourceRemoval::Elsewhere) => Some(Failure::new(
-                ErrorCode::Conflict,
-                "somebody else moved or deleted it during the move",
-            )),
+            Ok(SourceRemoval::Elsewhere) => {
+                // The copy may be all that is left: it may have replaced the copy of a second move,
+                // which then removed the source.
+                let why = "somebody else moved or deleted it during the move; the copy was kept";
+                return Err(Failure::new(ErrorCode::Conflict, why));
+            }
             Ok(SourceRemoval::Refused(failure)) => Some(failure),
         };
         let mut builder = StagedCopy::new(running, endpoints, source);

@@ -81,12 +81,13 @@ impl Worker {
         mine: &mut BTreeSet<RecordId>,
         stop: &CancellationToken,
     ) {
+        // Interrupted jobs come first and then the oldest, so that new jobs cannot starve them.
         let filter = JobFilter {
             user: None,
-            states: vec![JobState::Queued, JobState::Running],
+            states: vec![JobState::Running, JobState::Queued],
             limit: limits::JOBS_LISTED,
         };
-        let jobs = match self.service.metadata().system_stale().jobs(&filter) {
+        let jobs = match self.service.metadata().system_stale().oldest_jobs(&filter) {
             Ok(jobs) => jobs,
             Err(error) => {
                 tracing::error!(%error, "the jobs cannot be read");

@@ -38,6 +38,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         return Ok(Done { entry: Some(shown), ..Done::default() });
     }
     check_apart(&source, &target)?;
+    tree::check_depth(&target.folder, tree::weight(transaction, &source)?)?;
     lock::check_removal(transaction, &source)?;
     let mut final_path = String::new();
     if let Some(existing) = &target.existing {

@@ -2,11 +2,11 @@
 
 use skep_placement::ids::{EntryId, RecordId};
 
-use super::{Found, absent, look_up_folder, page};
+use super::{Found, absent, look_up_folder, page, path_bytes};
 use crate::command::by_value;
 use crate::keys::{ByIdKey, EntryMetaKey, MetaValueKey, NameRest, NameThen, UserNoteKey};
 use crate::state::path::{self, Located};
-use crate::state::{entry, read};
+use crate::state::{entry, limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{EntryMetaRecord, FoundMeta, MetaPage, MetaQuery};
 
@@ -22,7 +22,7 @@ pub(super) fn meta(state: &dyn ReadState, query: &MetaQuery) -> Result<Found, St
     if query.namespace.contains('\0') {
         return Ok(Found::Meta(MetaPage::default()));
     }
-    let mut search = NoteSearch { state, within, page: MetaPage::default() };
+    let mut search = NoteSearch { state, within, page: MetaPage::default(), page_bytes: 0 };
     if !query.entries.is_empty() {
         search.of_entries(query)?;
     } else if let Ok(user) = RecordId::try_from(query.user.as_ref()) {
@@ -41,6 +41,8 @@ struct NoteSearch<'a> {
     state: &'a dyn ReadState,
     within: EntryId,
     page: MetaPage,
+    /// The size of the paths and values in the page.
+    page_bytes: usize,
 }
 
 impl NoteSearch<'_> {
@@ -103,7 +105,7 @@ impl NoteSearch<'_> {
             {
                 self.found(&located, query.namespace.clone(), record, user)?;
             }
-            if count + 1 == limit {
+            if count + 1 == limit || self.page_bytes >= limits::PAGE_NOTES_BYTES {
                 self.page.cursor = key.entry.0.to_vec().into();
                 break;
             }
@@ -128,7 +130,7 @@ impl NoteSearch<'_> {
             if let (Some(record), Some(located)) = (record, self.locate_within(key.entry)?) {
                 self.found(&located, query.namespace.clone(), record, RecordId::default())?;
             }
-            if count + 1 == limit {
+            if count + 1 == limit || self.page_bytes >= limits::PAGE_NOTES_BYTES {
                 self.page.cursor = key.entry.0.to_vec().into();
                 break;
             }
@@ -158,7 +160,7 @@ impl NoteSearch<'_> {
             {
                 self.found(&located, query.namespace.clone(), record, RecordId::default())?;
             }
-            if count + 1 == limit {
+            if count + 1 == limit || self.page_bytes >= limits::PAGE_NOTES_BYTES {
                 self.page.cursor = [key.hash, key.entry.0].concat().into();
                 break;
             }
@@ -194,6 +196,7 @@ impl NoteSearch<'_> {
             if user == RecordId::default() { bytes::Bytes::new() } else { user.0.to_vec().into() };
         let shown = Some(entry::show(self.state, located, false)?);
         let entry = located.entry.0.to_vec().into();
+        self.page_bytes += path_bytes(&names) + record.json.len();
         self.page.found.push(FoundMeta {
             entry,
             namespace,

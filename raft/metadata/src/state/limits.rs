@@ -1,8 +1,10 @@
 //! Limits on commands and answers. They affect outcomes and must be the same on all replicas, so
 //! changing one requires a new command version.
 
-/// The maximum number of names in a path, which limits the depth at which entries are created.
+/// The maximum number of names in a path.
 pub(crate) const PATH_NAMES_MAX: usize = 1_000;
+/// The maximum depth at which a folder may be created, or end up after a move.
+pub(crate) const FOLDER_DEPTH_MAX: u32 = 512;
 /// The maximum length of a name.
 pub(crate) const NAME_BYTES_MAX: usize = 255;
 /// The maximum number of entries that one command may touch.
@@ -10,7 +12,7 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 /// The maximum size of the rows that a batch or a copy may write. Every replica holds them in
 /// memory.
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
-/// The memory that the paths in one answer may take. Moves can make a tree arbitrarily deep.
+/// The memory that the paths in one answer may take.
 pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
 /// The maximum depth to which a comparison recurses.
 pub(crate) const DIFF_DEPTH_MAX: usize = 256;

@@ -32,14 +32,16 @@ pub(crate) struct Weight {
     pub(crate) bytes: u64,
     pub(crate) files: u64,
     pub(crate) folders: u64,
+    /// An upper bound on the levels of folders, including the entry itself.
+    pub(crate) levels: u32,
 }
 
 impl Weight {
-    pub(crate) const NOTHING: Weight = Weight { bytes: 0, files: 0, folders: 0 };
-    pub(crate) const FOLDER: Weight = Weight { bytes: 0, files: 0, folders: 1 };
+    pub(crate) const NOTHING: Weight = Weight { bytes: 0, files: 0, folders: 0, levels: 0 };
+    pub(crate) const FOLDER: Weight = Weight { bytes: 0, files: 0, folders: 1, levels: 1 };
 
     pub(crate) fn file(bytes: u64) -> Self {
-        Self { bytes, files: 1, folders: 0 }
+        Self { bytes, files: 1, folders: 0, levels: 0 }
     }
 
     pub(crate) fn entries(self) -> u64 {
@@ -66,7 +68,27 @@ pub(crate) fn weight(
         return Ok(Weight::file(located.current.size));
     }
     let sums = transaction.sums(located.entry)?.unwrap_or_default();
-    Ok(Weight { bytes: sums.bytes, files: sums.files, folders: sums.folders + 1 })
+    Ok(Weight {
+        bytes: sums.bytes,
+        files: sums.files,
+        folders: sums.folders + 1,
+        levels: sums.height.saturating_add(1),
+    })
+}
+
+/// Rejects a new member of `parent` whose folders could end up too deep. Every lookup by id and
+/// every change visits all ancestors. Recycling adds at most one level and is not checked.
+pub(crate) fn check_depth(parent: &Located, weight: Weight) -> Result<(), Stop> {
+    if weight.levels > 0 && levels_of(&parent.chain, weight) > limits::FOLDER_DEPTH_MAX {
+        let detail = format!("folders can be nested at most {} deep", limits::FOLDER_DEPTH_MAX);
+        return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    Ok(())
+}
+
+/// Returns the levels of folders in `chain` and `weight` together.
+fn levels_of(chain: &[EntryId], weight: Weight) -> u32 {
+    u32::try_from(chain.len()).unwrap_or(u32::MAX).saturating_add(weight.levels)
 }
 
 /// Marks folders as changed at the current stamp.
@@ -80,7 +102,10 @@ pub(crate) fn add(
     chain: &[EntryId],
     weight: Weight,
 ) -> Result<(), Stop> {
+    let mut height = levels_of(chain, weight);
     change_sums(transaction, chain, |sums, is_parent| {
+        height -= 1;
+        sums.height = sums.height.max(height);
         let too_much =
             || refuse(RejectionCode::LimitReached, "a folder's total size would overflow");
         sums.bytes = sums.bytes.checked_add(weight.bytes).ok_or_else(too_much)?;
@@ -128,6 +153,7 @@ fn shrink(sums: &mut FolderSums, weight: Weight, is_parent: bool) -> Result<(), 
     take(&mut sums.bytes, weight.bytes, "bytes of a folder")?;
     take(&mut sums.files, weight.files, "files of a folder")?;
     take(&mut sums.folders, weight.folders, "folders of a folder")?;
+    sums.height = sums.height.min(u32::try_from(sums.folders).unwrap_or(u32::MAX));
     match members_of(sums, weight).filter(|_| is_parent) {
         Some(members) => take(members, 1, "members of a folder"),
         None => Ok(()),
@@ -373,6 +399,7 @@ pub(crate) fn create_folder(
     entry: EntryId,
     mtime: u64,
 ) -> Result<Located, Stop> {
+    check_depth(parent, Weight::FOLDER)?;
     create(transaction, entry, Some((parent.entry, name)), EntryKind::Folder)?;
     let stamp = transaction.stamp();
     let current = CurrentRecord {

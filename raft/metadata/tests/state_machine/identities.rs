@@ -546,6 +546,8 @@ fn jobs_are_listed_by_state_and_pruned_when_old() {
             .collect::<Vec<u64>>()
     };
     assert_eq!(ids(JobFilter::default()), [55, 54, 53, 52, 51, 50]);
+    let oldest = group.view().oldest_jobs(&JobFilter { limit: 1, ..JobFilter::default() }).unwrap();
+    assert_eq!(oldest[0].id, id(53), "the limit cuts off the newest jobs");
     assert_eq!(
         ids(JobFilter { states: vec![JobState::Cancelled], ..JobFilter::default() }),
         [52, 51, 50]

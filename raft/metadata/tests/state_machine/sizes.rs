@@ -2,8 +2,8 @@
 
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, Rejection, RejectionCode,
-    SetMeta, TreeBatch, WalkQuery, answer, query, tree_command,
+    BatchStep, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, MoveEntry, Rejection,
+    RejectionCode, SetMeta, TreeBatch, WalkQuery, answer, query, tree_command,
 };
 
 use super::group::{Group, code, path};
@@ -55,15 +55,8 @@ fn answers_about_a_deep_tree_are_bounded_and_marked_incomplete() {
     for (name_bytes, has_more_pages) in [(1, false), (255, true)] {
         let mut group = Group::datasource();
         let top = format!("/{}", "a".repeat(name_bytes));
-        let create = CreateFolder {
-            path: path(&top.repeat(DEPTH)),
-            entry: group.id(),
-            recursive: true,
-            parents: (1..DEPTH).map(|_| group.id()).collect(),
-            ..CreateFolder::default()
-        };
         let at = group.next_stamp();
-        group.tree(tree_command::What::CreateFolder(create)).unwrap();
+        create_nested(&mut group, &top, DEPTH).unwrap();
         let walk = WalkQuery { path: path("/"), ..WalkQuery::default() };
         let answer::What::Walk(page) = group.query(query::What::Walk(walk)) else {
             panic!("expected a page")
@@ -78,4 +71,35 @@ fn answers_about_a_deep_tree_are_bounded_and_marked_incomplete() {
         };
         assert!(page.differences.len() < DEPTH && page.total > 10_000);
     }
+}
+
+fn create_nested(group: &mut Group, top: &str, depth: usize) -> Result<Done, Rejection> {
+    let create = CreateFolder {
+        path: path(&top.repeat(depth)),
+        entry: group.id(),
+        recursive: true,
+        parents: (1..depth).map(|_| group.id()).collect(),
+        ..CreateFolder::default()
+    };
+    group.tree(tree_command::What::CreateFolder(create))
+}
+
+#[test]
+fn folders_cannot_be_nested_without_limit() {
+    let moving = |from: &str, to: &str| {
+        tree_command::What::MoveEntry(MoveEntry {
+            from: path(from),
+            to: path(to),
+            ..MoveEntry::default()
+        })
+    };
+    let mut group = Group::datasource();
+    assert_eq!(code(create_nested(&mut group, "/a", 513)), RejectionCode::LimitReached);
+    create_nested(&mut group, "/a", 511).unwrap();
+    group.mkdir("/b").unwrap();
+    group.mkdir("/c").unwrap();
+    group.tree(moving("/a", "/b/a")).unwrap();
+    assert_eq!(code(group.tree(moving("/b", "/c/b"))), RejectionCode::LimitReached);
+    group.tree(moving("/b/a", "/a")).unwrap();
+    group.tree(moving("/b", "/c/b")).unwrap();
 }
