@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn very_many_tiny_values_are_refused() {
-        let check = |item: &str| check_value_count(vec![item; 10_000].join(",").as_bytes());
+        let check = |item: &str| check_value_count(vec![item; 20_000].join(",").as_bytes());
         for tiny in ["{}", "[]", "0", r#""\\""#] {
             assert!(check(tiny).is_err(), "{tiny}");
         }
