@@ -167,7 +167,8 @@ async fn jumps_change_nothing(nodes: u64, error: i64) {
             .await
             .expect("a quorum is there");
     }
-    let before = now_micros();
+    let marker = make_folder(cluster.node(1), "marker", 1_500, later()).await;
+    let before = marker.expect("a quorum is there").stamp.0;
     assert!(can_delete(&cluster, "deleted").await, "nobody has locked it");
     lock(&cluster, "long", 3_600).await;
     for round in 0..nodes {

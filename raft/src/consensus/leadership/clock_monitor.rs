@@ -117,8 +117,11 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
         .into_inner();
     let round_trip = context.clocks.monotonic().saturating_sub(sent);
     let here = sent.saturating_add(round_trip / 2);
+    // A difference within the measurement's error is no difference. Otherwise slow replies would
+    // move the cluster time away from clocks that agree.
+    let (measured, own) = (difference(reply.micros, here)?, context.clocks.own_ahead());
     Some(ClockReading {
-        ahead: difference(reply.micros, here)?,
+        ahead: if measured.abs_diff(own) <= round_trip / 2 { own } else { measured },
         time_ahead: if reply.time == 0 { None } else { difference(reply.time, here) },
         low_on_space: reply.low_on_space,
         at: Instant::now(),

@@ -121,7 +121,8 @@ impl Clocks {
     }
 
     /// Returns this node's wall clock minus its monotonic clock.
-    fn own_ahead(&self) -> i64 {
+    /// Returns this node's clock minus the monotonic clock.
+    pub(super) fn own_ahead(&self) -> i64 {
         difference(self.own.now_micros(), self.monotonic()).unwrap_or(i64::MAX)
     }
 
