@@ -121,7 +121,6 @@ impl Clocks {
     }
 
     /// Returns this node's wall clock minus its monotonic clock.
-    /// Returns this node's clock minus the monotonic clock.
     pub(super) fn own_ahead(&self) -> i64 {
         difference(self.own.now_micros(), self.monotonic()).unwrap_or(i64::MAX)
     }
