@@ -95,6 +95,9 @@ pub const READ_ID_ATTEMPT: Duration = Duration::from_millis(1_000);
 /// that the retry does not apply the command twice.
 pub const PROPOSAL_ATTEMPT: Duration = Duration::from_millis(2_000);
 
+/// The interval at which an unanswered proposal checks whether a new leader has been elected.
+pub const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
 /// The margin before a reader's deadline at which fetching stops, so that it learns the reason.
 pub const ANSWER_MARGIN: Duration = Duration::from_millis(50);
 

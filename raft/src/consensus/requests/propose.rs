@@ -264,6 +264,19 @@ impl Context {
         replica.batcher.propose(proposal).await
     }
 
+    /// Waits until the local replica learns of a new leader other than the destination. Without
+    /// this, an attempt sent to a hung leader just before an election would use up the deadline.
+    async fn wait_for_other_leader(&self, destination: Destination) {
+        let leader = || Some(leader_of(&self.replica(destination.group)?.raft)?.1);
+        let before = leader();
+        loop {
+            tokio::time::sleep(limits::LEADER_CHECK_INTERVAL).await;
+            if leader().is_some_and(|node| node != destination.node && Some(node) != before) {
+                return;
+            }
+        }
+    }
+
     async fn propose_remote(
         &self,
         node: NodeId,
@@ -272,7 +285,14 @@ impl Context {
         deadline: Instant,
     ) -> ProposalAttempt {
         let destination = Destination { group, node };
-        let reply = match self.forwards.send(destination, proposal.clone(), deadline).await {
+        let sent = tokio::select! {
+            biased;
+            sent = self.forwards.send(destination, proposal.clone(), deadline) => sent,
+            () = self.wait_for_other_leader(destination) => {
+                Err(ForwardError::MaybeProposed(format!("node {node} is no longer the leader")))
+            }
+        };
+        let reply = match sent {
             Ok(reply) => reply,
             Err(ForwardError::NotProposed(why)) => return ProposalAttempt::NotProposed(why),
             Err(ForwardError::MaybeProposed(why)) => return ProposalAttempt::MaybeProposed(why),
