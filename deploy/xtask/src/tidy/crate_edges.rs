@@ -38,7 +38,7 @@ const FOR_BENCHES: &str = "skep-micro";
 /// Each restricted external crate and the workspace crates that may depend on it.
 const RESERVED: [(&str, &[&str]); 6] = [
     ("openraft", &["skep-raft"]),
-    ("rocksdb", &["skep-raft"]),
+    ("rocksdb", &["skep-raft", "skep"]),
     ("axum", &["skep-api"]),
     ("criterion", &[FOR_BENCHES]),
     ("reed-solomon-erasure", &["skep-placement", "skep-chaos-tests", "skep-bench", "xtask"]),
