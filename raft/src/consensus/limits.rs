@@ -174,8 +174,9 @@ pub const LEADER_CLOCK_OFF_MICROS_MAX: u64 = 2_000_000;
 /// The pause between hand-over attempts of a leader whose clock is off.
 pub const CLOCK_HAND_OVER_PAUSE: Duration = Duration::from_secs(60);
 
-/// The pause between hand-over attempts of a leader that is low on space.
-pub const SPACE_HAND_OVER_PAUSE: Duration = Duration::from_secs(60);
+/// The pause between hand-over attempts of a leader that is low on space. It is short, because the
+/// group accepts no new data until an attempt succeeds.
+pub const SPACE_HAND_OVER_PAUSE: Duration = Duration::from_secs(5);
 
 /// The interval between measurements of free space.
 pub const SPACE_INTERVAL: Duration = Duration::from_secs(1);
