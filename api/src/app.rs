@@ -7,25 +7,32 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use http::HeaderMap;
 use ipnet::IpNet;
+use skep_metadata::state::rights::Facts;
+use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::auth::authenticator::{Authenticator, SignInContext};
+use crate::auth::authenticator::{Authenticator, LinkSession, SignInContext, SignedIn};
 use crate::auth::credentials::Credentials;
+use crate::auth::gate;
 use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::refusals::Refusals;
 use crate::request_context::RequestContext;
+use crate::search::Search;
 use crate::service::{Service, ServiceParts};
+use crate::thumbnails::Thumbnails;
 
 mod caller;
+mod sign_in;
 
 pub use caller::Caller;
 pub(crate) use caller::Proofs;
+pub(crate) use sign_in::OperatorCall;
 
 /// API settings, which the node fills in from its configuration.
 #[derive(Clone, Debug)]
@@ -97,6 +104,8 @@ struct AppState {
     anonymous_sockets: Budget<IpAddr>,
     metrics: Mutex<Option<(Instant, Bytes)>>,
     refusals: Refusals,
+    search: Search,
+    thumbnails: Thumbnails,
 }
 
 impl App {
@@ -106,7 +115,7 @@ impl App {
         let AppParts { metadata, chunks, node, clock, random } = parts;
         let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
         let service = Service::from_parts(ServiceParts { metadata, chunks, node, clock, random });
-        let refusals = Refusals::new(service.metadata().clone());
+        let refusals = Refusals::new(service.clone());
         let inner = AppState {
             service,
             authenticator,
@@ -120,6 +129,8 @@ impl App {
             metrics: Mutex::default(),
             options,
             refusals,
+            search: Search::default(),
+            thumbnails: Thumbnails::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -199,6 +210,16 @@ impl App {
         &self.inner.refusals
     }
 
+    /// Returns the search index. The node must run it in a task.
+    #[must_use]
+    pub fn search(&self) -> &Search {
+        &self.inner.search
+    }
+
+    pub(crate) fn thumbnails(&self) -> &Thumbnails {
+        &self.inner.thumbnails
+    }
+
     pub(crate) fn random(&self) -> &dyn Random {
         self.inner.service.random()
     }
@@ -218,20 +239,29 @@ impl App {
         credentials: &Credentials,
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
+        if let Some(call) = &context.operator {
+            return self.operator_caller(call, context).await;
+        }
         if matches!(credentials, Credentials::None) {
             return Err(Failure::new(ErrorCode::Unauthorized, "sign in first"));
         }
         context.asked_as(credentials.login());
         let view = self.service().metadata().system(context.deadline()).await?;
+        if let Credentials::Bearer(token) = credentials
+            && let Some(session) = LinkSession::of_token(token.expose(), self.service(), &view)?
+        {
+            // All visitors share one identity, so their idempotency keys could collide.
+            return self.caller_for(SignedIn::of_link(session), view, &context.once());
+        }
         let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().sign_in(credentials, asking).await?;
-        context.asked_by(who.actor());
-        if let Err(failure) = self.service().extend_if_sliding(&who, &view, context).await {
+        let caller = self.caller_for(who, view, context)?;
+        let extended = self.service().extend_if_sliding(caller.who(), caller.view(), context).await;
+        if let Err(failure) = extended {
             // The token is still valid, and a later request will extend it.
             tracing::debug!(%failure, "a sliding token was not extended");
         }
-        // Restart the deadline: time spent hashing a password must not count against it.
-        Ok(Caller::new(self.clone(), Arc::new(who), view, context.continued()))
+        Ok(caller)
     }
 
     /// Authenticates a login and password in order to open a session.
@@ -245,7 +275,21 @@ impl App {
         let view = self.service().metadata().system(context.deadline()).await?;
         let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().by_password(login, password, asking).await?;
+        self.caller_for(who, view, context)
+    }
+
+    /// Makes the caller of a request whose credentials have been checked against `view`.
+    pub(crate) fn caller_for(
+        &self,
+        who: SignedIn,
+        view: SystemView,
+        context: &RequestContext,
+    ) -> Result<Caller, Failure> {
         context.asked_by(who.actor());
+        let now_micros = self.authenticator().now_micros(&view)?;
+        let who = who.with_facts(Facts { request: Arc::clone(&context.facts), now_micros });
+        context.admitted(gate::admit(&view, &who)?, view.audit_settings()?.reads());
+        // Restart the deadline: time spent hashing a password must not count against it.
         Ok(Caller::new(self.clone(), Arc::new(who), view, context.continued()))
     }
 }

@@ -6,9 +6,14 @@
 pub mod attempts;
 pub mod authenticator;
 pub mod credentials;
+pub(crate) mod gate;
+pub(crate) mod oauth;
 pub mod password;
 pub mod remembered;
 pub mod rights;
 pub mod secret;
 mod sign_in_queue;
+pub(crate) mod steps;
+pub(crate) mod ticket;
 pub mod token;
+pub(crate) mod totp;

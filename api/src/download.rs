@@ -117,7 +117,7 @@ fn may_run_scripts(media_type: &str) -> bool {
 }
 
 /// Formats a `Content-Disposition` value. Source: RFC 6266, with the encoding of RFC 8187.
-fn attachment(name: &str) -> String {
+pub(crate) fn attachment(name: &str) -> String {
     format!("attachment; filename*=UTF-8''{}", utf8_percent_encode(name, NON_ALPHANUMERIC))
 }
 

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
+use skep_metadata::state::rights::gate::Closed;
 
 mod from_raft;
 
@@ -308,6 +309,8 @@ pub struct Failure {
     pub retry_after: Option<Duration>,
     /// Controls whether the failure is written to the audit log.
     pub(crate) audit: AuditRule,
+    /// The reason, if a security policy refused the request.
+    pub(crate) closed: Option<Box<Closed>>,
 }
 
 /// The rule for writing a failure to the audit log.
@@ -330,6 +333,7 @@ impl Failure {
             detail: detail.into(),
             retry_after: code.retry_after_default(),
             audit: AuditRule::ByCode,
+            closed: None,
         }
     }
 

@@ -17,22 +17,32 @@
 //! [`ports`] defines what this crate needs from the node that runs it. [`limits`] lists its bounds.
 
 pub mod app;
+mod archive;
 pub mod auth;
 pub mod budget;
 mod client_address;
 pub mod dav;
 pub(crate) mod download;
 pub mod error_code;
+mod form_upload;
 pub mod health;
 pub mod limits;
 pub mod metrics;
 pub mod openapi;
+mod page;
 pub mod ports;
+mod public;
+mod qr;
 pub mod refusals;
 pub mod request_conditions;
 pub mod request_context;
+mod request_facts;
 pub mod rest;
+pub mod search;
 pub mod server;
 pub mod service;
+mod sign_in;
+mod thumbnails;
+pub mod tolerance;
 pub mod web;
 pub(crate) mod ws;

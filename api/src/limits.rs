@@ -68,6 +68,20 @@ pub const NAME_BYTES: usize = 255;
 pub const PATH_DEPTH: usize = 256;
 /// The maximum number of paths in one request.
 pub const PATHS_PER_REQUEST: usize = 1_000;
+/// The allowed lengths of the parts of a resumable upload.
+pub const UPLOAD_PART_BYTES: std::ops::RangeInclusive<u32> = 64 << 10..=32 << 20;
+/// The maximum number of parts of a resumable upload.
+pub const UPLOAD_PARTS: u64 = 1 << 20;
+/// The time after its last use at which a resumable upload expires.
+pub const RESUMABLE_UPLOAD_LEASE: Duration = Duration::from_secs(24 * 3_600);
+/// The lifetime of a signed path to content.
+pub const SIGNED_PATH_LIFETIME: Duration = Duration::from_secs(600);
+/// The maximum length of a signed path. Proxies commonly refuse longer addresses.
+pub const SIGNED_PATH_BYTES: usize = 8_000;
+/// The maximum number of feed pages that are read to find a folder's recent changes.
+pub const RECENT_CHANGES_PAGES: u32 = 16;
+/// The maximum size of the names in a folder's recent changes.
+pub const RECENT_CHANGES_BYTES: usize = 1 << 20;
 /// The maximum number of entries in one page of a listing.
 pub const PAGE_ENTRIES: u32 = 1_000;
 /// The maximum number of page boundaries that a node caches to speed up paging.
@@ -243,3 +257,164 @@ pub const CONTENT_LOCK_SECONDS: u64 = 24 * 3_600;
 
 /// The duration above which even a successful request is logged.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(2);
+
+/// The maximum size of an image file that gets a thumbnail.
+pub(crate) const THUMBNAIL_SOURCE_BYTES: u64 = 32 << 20;
+
+/// The maximum size of an image's decoded pixels.
+pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 96 << 20;
+
+/// The time that a request waits for its thumbnail.
+pub(crate) const THUMBNAIL_WAIT: Duration = Duration::from_secs(30);
+
+/// The maximum number of thumbnails that a node keeps in memory.
+pub(crate) const THUMBNAILS_KEPT: usize = 4_096;
+
+/// The maximum total size of the thumbnails that a node keeps in memory.
+pub(crate) const THUMBNAILS_KEPT_BYTES: usize = 32 << 20;
+
+/// The maximum length of each fact about a request.
+pub const FACT_BYTES: usize = 256;
+/// The average interval between two changes of rights by one user on one node. Each change makes
+/// all commands in flight decide again.
+pub const RIGHTS_CHANGE_INTERVAL: Duration = Duration::from_millis(200);
+/// The number of changes of rights that a user can make without waiting.
+pub const RIGHTS_CHANGES_AT_ONCE: u32 = 20;
+/// The maximum number of rows in one answer about access rights.
+pub const ACL_ROWS: usize = 10_000;
+/// The maximum number of rows that one search for access rights examines.
+pub const ACL_ROWS_EXAMINED: usize = 1_000_000;
+/// The maximum number of queries in one search for access rights, and of actions in each.
+pub const ACL_QUERIES: usize = 64;
+
+/// The maximum number of items that one request selects for a share.
+pub const SHARE_ROOTS: usize = 64;
+/// The maximum number of members that one request names.
+pub const SHARE_MEMBERS: usize = 1_001;
+/// The maximum number of shares in one page of a list.
+pub const SHARES_LISTED: usize = 200;
+/// The number of characters of a cell's label that its slug and its folder use.
+pub const CELL_NAME_CHARACTERS: usize = 50;
+/// The highest number that is tried to make the name of a new folder unique.
+pub const NUMBERED_FOLDERS: u32 = 100;
+/// The maximum number of people that the preview of a cell counts.
+pub const PEOPLE_PREVIEWED: usize = 10_000;
+/// The lifetime of a link visitor's session.
+pub const LINK_SESSION_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
+/// The maximum number of requests for unknown links from one address in [`ATTEMPT_WINDOW`].
+pub const LINK_MISSES_PER_ADDRESS: u32 = 100;
+/// The maximum number of downloads through links by one address in [`ATTEMPT_WINDOW`].
+pub const LINK_DOWNLOADS_PER_ADDRESS: u32 = 10_000;
+/// The number of entries on one page of a linked folder.
+pub const LINK_PAGE_ENTRIES: u32 = 200;
+/// The maximum number of items that one request selects for an archive.
+pub const ARCHIVE_SELECTION: usize = 1_000;
+
+/// The maximum size of a body that is parsed into a tree of values, which takes far more memory.
+pub const JSON_TREE_BYTES: usize = 256 * 1024;
+/// The lifetime of an access token.
+pub const ACCESS_LIFETIME: Duration = Duration::from_secs(600);
+/// The time after which an unused refresh token expires.
+pub const REFRESH_LIFETIME: Duration = Duration::from_secs(60 * 24 * 3_600);
+/// The time after which an unused document token expires.
+pub const DOCUMENT_LIFETIME: Duration = Duration::from_secs(1_800);
+/// The lifetime of an authorization code.
+pub const CODE_LIFETIME: Duration = Duration::from_secs(60);
+/// The time that a person has for one step of signing in.
+pub const STEP_LIFETIME: Duration = Duration::from_secs(900);
+/// The lifetime of a link for resetting a password.
+pub const RESET_LIFETIME: Duration = Duration::from_secs(1_200);
+/// The lifetime of an invitation.
+pub const INVITATION_LIFETIME: Duration = Duration::from_secs(48 * 3_600);
+/// The maximum length of the query of an OAuth authorization request.
+pub const AUTHORIZATION_BYTES: usize = 2_048;
+/// The maximum number of scopes per token.
+pub const TOKEN_SCOPES: usize = 64;
+/// The maximum number of recipients that a user can name in one request.
+pub const MAIL_RECIPIENTS: usize = 20;
+/// The maximum length of the note that a user adds to a mail.
+pub const MAIL_NOTE_BYTES: usize = 2_000;
+/// The length at which the text of a mail is cut.
+pub const MAIL_TEXT_BYTES: usize = 8_000;
+/// The timeout for handing one mail to the SMTP server. It is shorter than a claim on the mail.
+pub const SMTP_WAIT: Duration = Duration::from_secs(25);
+/// The number of attempts after which a mail is given up. They take about two days.
+pub const MAIL_ATTEMPTS: u32 = 50;
+/// The interval at which each node looks for mail that is due.
+pub const MAIL_SEARCH: Duration = Duration::from_millis(500);
+/// The maximum size of the answer to a call of the command line.
+pub const OPERATOR_ANSWER_BYTES: usize = 60 << 20;
+
+/// The period within which a node audits repeated reads of one version by one user only once.
+pub const AUDITED_READ_WINDOW: Duration = Duration::from_secs(600);
+/// The maximum number of audited reads that a node remembers.
+pub const AUDITED_READS_REMEMBERED: usize = 100_000;
+/// The maximum length of a search of the audit log.
+pub const AUDIT_QUERY_BYTES: usize = 4_096;
+/// The maximum number of terms in a search of the audit log.
+pub const AUDIT_QUERY_TERMS: usize = 64;
+/// The maximum number of audit lines in one answer.
+pub const AUDIT_PAGE_LINES: usize = 1_000;
+/// The number of audit lines in an answer if the client does not choose one.
+pub const AUDIT_PAGE_LINES_DEFAULT: usize = 100;
+/// The number of audit lines that are fetched from a group at a time.
+pub const AUDIT_LINES_PER_QUERY: u32 = 250;
+/// The number of audit lines after which a search or a dry run stops reading.
+pub const AUDIT_LINES_SEARCHED: u64 = 100_000;
+/// The number of audit lines after which a count stops reading.
+pub const AUDIT_LINES_COUNTED: u64 = 2_000_000;
+/// The time by which an export reaches beyond its start, because the groups' clocks may differ.
+pub const AUDIT_EXPORT_LEEWAY_MICROS: u64 = 60_000_000;
+/// The maximum number of audit lines in an XLSX file.
+pub const AUDIT_WORKBOOK_ROWS: usize = 2_000_000;
+/// The maximum number of XLSX files that a node builds at the same time.
+pub const AUDIT_WORKBOOKS_AT_ONCE: usize = 2;
+/// The number of examples that a dry run gives for each effect.
+pub const DRY_RUN_EXAMPLES: usize = 20;
+/// The number of entries after which a dry run of file rules stops looking them up.
+pub const DRY_RUN_ENTRIES: usize = 2_000;
+/// The maximum length of a share's label or description.
+pub const SHARE_TEXT_BYTES: usize = 4 * 1024;
+/// The estimated memory for one member or item on the card of a share.
+pub const CARD_ROW_BYTES: usize = 2 * 1024;
+
+/// The number of external users that one user may try to create in [`USER_CREATIONS_PERIOD`].
+pub const USER_CREATIONS: u32 = 20;
+/// The period in which attempts to create external users are counted.
+pub const USER_CREATIONS_PERIOD: Duration = Duration::from_secs(3_600);
+/// The maximum number of roles in a user's record, including teams and user groups.
+pub const ROLES_SENT: usize = 256;
+/// The maximum number of filters and ids in one search for people.
+pub const PEOPLE_FILTERS: usize = 256;
+/// The maximum size of a search for people, which is compared with every user.
+pub const PEOPLE_SEARCH_BYTES: usize = 32 << 10;
+/// The maximum number of users, user groups or roles in one answer.
+pub const PEOPLE_LISTED: usize = 10_000;
+/// The number of searches for people that run at once on a node.
+pub const PEOPLE_SCANS: usize = 8;
+/// The number of contacts in a page.
+pub const CONTACTS_PAGE: usize = 100;
+/// The maximum number of activities in a page, and the number at which unread ones stop counting.
+pub const ACTIVITIES_PAGE: usize = 100;
+/// The maximum number of notices whose visibility one request decides.
+pub const ACTIVITIES_EXAMINED: usize = 1_000;
+/// The interval at which the leader of a datasource turns new changes into notices.
+pub const ACTIVITY_INTERVAL: Duration = Duration::from_millis(500);
+/// The maximum number of users who are notified of one share.
+pub const SHARE_NOTICES: usize = 10_000;
+/// The number of new members above which a share is announced only in their inboxes, not by mail.
+pub const SHARE_MAILS: usize = 50;
+/// The pause in which changes are collected before sockets look for messages and notices.
+pub const SIGNAL_PAUSE: Duration = Duration::from_millis(50);
+/// The pause in which changes are collected before sockets look for jobs and workspaces.
+pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
+/// The maximum number of rooms that one chat socket joins.
+pub const SOCKET_ROOMS: usize = 16;
+/// The pause between two pages of the search for shares that have stopped working.
+pub const SHARE_SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+/// The number of shares in one such page.
+pub const SHARES_SWEPT: usize = 1_000;
+
+/// The number of a role's denials beyond which restores and moves may add none. It is below the
+/// role's maximum, so that users cannot keep administrators from denying something.
+pub(crate) const CARRIED_DENIALS: usize = 768;

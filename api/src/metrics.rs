@@ -5,6 +5,7 @@ use std::time::Duration;
 use metrics::{
     Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
 };
+use skep_placement::ids::GroupId;
 
 const REQUESTS: &str = "skep_api_requests_total";
 const REQUEST_SECONDS: &str = "skep_api_request_seconds";
@@ -15,6 +16,7 @@ const SIGN_INS: &str = "skep_api_sign_ins_total";
 const JOBS_RUNNING: &str = "skep_api_jobs_running";
 const JOBS_ENDED: &str = "skep_api_jobs_ended_total";
 const REFUSALS: &str = "skep_api_refusals_total";
+const AUDITED_READS: &str = "skep_api_audited_reads_total";
 
 /// Registers the help text of every metric. The node calls this once.
 pub fn describe() {
@@ -34,6 +36,7 @@ pub fn describe() {
         REFUSALS,
         "Requests refused by the gateway, by whether they reached the audit log."
     );
+    describe_counter!(AUDITED_READS, "Reads to be audited, by whether they reached the audit log.");
 }
 
 /// The client interface that a request arrived on, used as the `interface` label.
@@ -143,10 +146,11 @@ pub(crate) fn job_ended(result: &'static str) {
     counter!(JOBS_ENDED, "result" => result).increment(1);
 }
 
-/// Counts refusals that were written to the audit log, or dropped before they reached it.
-pub(crate) fn refusals(audited: bool, count: usize) {
+/// Counts refusals or reads that were written to the audit log, or dropped before they reached it.
+pub(crate) fn queued_audit_lines(group: GroupId, audited: bool, count: usize) {
+    let name = if group == GroupId::SYSTEM { REFUSALS } else { AUDITED_READS };
     let count = u64::try_from(count).unwrap_or(u64::MAX);
-    counter!(REFUSALS, "audit" => if audited { "written" } else { "dropped" }).increment(count);
+    counter!(name, "audit" => if audited { "written" } else { "dropped" }).increment(count);
 }
 
 #[cfg(test)]

@@ -4,6 +4,9 @@
 //! [`ChunkIo::write`] returns only when the bytes are durable under the write rule. The resulting
 //! [`Written`] owns them, and is either consumed by a commit or dropped, which deletes the bytes.
 
+mod cluster;
+mod proposal;
+
 use std::fmt;
 use std::pin::Pin;
 use std::time::Duration;
@@ -12,8 +15,10 @@ use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    Actor, Command, ContentAnswer, NewContent, TreeCommand, command, tree_command,
+    Actor, Command, ContentAnswer, NewContent, TreeCommand, command, content_command, new_content,
+    tree_command,
 };
 use skep_placement::ids::DatasourceId;
 use skep_raft::errors::ProposeError;
@@ -21,6 +26,10 @@ use skep_raft::handle::Proposed;
 pub use skep_raft::options::Clock;
 use tokio::time::Instant;
 use utoipa::ToSchema;
+
+use crate::error_code::Failure;
+pub use cluster::{ClusterAction, NewDatasource, PreparedAction};
+pub use proposal::Proposal;
 
 /// A stream of bytes. An error ends the stream; the bytes before it are correct but incomplete.
 pub type ByteStream = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>> + Send>>;
@@ -40,6 +49,9 @@ pub enum BodyError {
         /// The limit in bytes.
         limit: u64,
     },
+    /// The body is larger than a quota that applies to it.
+    #[error("the file is larger than the quota")]
+    OverQuota,
     /// A chunk cannot be read because too few of its shards are reachable and intact.
     #[error("a part of the file cannot be read now: {0}")]
     Unreadable(String),
@@ -56,6 +68,9 @@ pub struct ContentWriteRequest {
     pub expected_length: Option<u64>,
     /// Also compute the MD5.
     pub want_md5: bool,
+    /// True for a part of a resumable upload. It always becomes a chunk list, and is committed with
+    /// an `AppendUpload` command.
+    pub is_part: bool,
     /// The id of the client request.
     pub request_id: String,
     /// The client's address, for the audit log.
@@ -90,10 +105,10 @@ impl Written {
     /// The command continues if the future is dropped.
     pub async fn commit(
         self,
-        command: Command,
+        command: impl Into<Proposal>,
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
-        self.content.commit(command, deadline).await
+        self.content.commit(command.into(), deadline).await
     }
 }
 
@@ -102,17 +117,24 @@ pub trait UnnamedContent: Send + Sync + fmt::Debug {
     /// See [`Written::commit`].
     fn commit(
         self: Box<Self>,
-        command: Command,
+        proposal: Proposal,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>>;
 }
 
-/// Inserts content into a `PutFile` command.
+/// Inserts content into a `PutFile` command, or a chunk list into an `AppendUpload` command.
 ///
 /// # Panics
-/// If the command is not a `PutFile`, because the content would be acknowledged but unreferenced.
+/// For any other command, because the content would be acknowledged but unreferenced.
 #[must_use]
 pub fn with_content(mut command: Command, content: NewContent) -> Command {
+    if let Some(command::What::Content(inner)) = &mut command.what
+        && let Some(content_command::What::AppendUpload(append)) = &mut inner.what
+        && let Some(new_content::From::Chunks(list)) = &content.from
+    {
+        append.chunks.clone_from(&list.chunks);
+        return command;
+    }
     let Some(command::What::Tree(TreeCommand { what: Some(tree_command::What::PutFile(put)) })) =
         &mut command.what
     else {
@@ -204,9 +226,30 @@ pub trait NodePort: Send + Sync {
     /// Renders all metrics in the Prometheus text format, with help texts.
     fn metrics_text(&self) -> String;
 
+    /// Returns the key that seals secrets in the metadata. All nodes have the same one.
+    fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]>;
+
     /// Returns the cluster status as this node sees it. Takes bounded time: components that do not
     /// respond are reported as silent.
     fn status<'a>(&'a self) -> BoxFuture<'a, ClusterStatus>;
+
+    /// Like [`NodePort::status`], but may reuse a status that is up to a second old.
+    fn recent_status(&self) -> BoxFuture<'_, ClusterStatus> {
+        self.status()
+    }
+
+    /// Returns the names of the node's running background tasks.
+    fn tasks(&self) -> Vec<String>;
+
+    /// Checks an action and returns the command that carries it out.
+    ///
+    /// # Errors
+    /// Fails for invalid settings, and for a node or device that is unknown or still responds.
+    fn prepare<'a>(
+        &'a self,
+        view: &'a SystemView,
+        action: ClusterAction,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>>;
 }
 
 /// A cryptographically secure random source.
@@ -303,6 +346,8 @@ pub struct NodeStatus {
     pub version: String,
     /// The milliseconds by which the node's clock is ahead of the cluster median, if known.
     pub clock_offset_ms: Option<i64>,
+    /// The time since an unresponsive node last responded, if known.
+    pub silent_seconds: Option<u64>,
 }
 
 /// The status of a device.

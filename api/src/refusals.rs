@@ -1,28 +1,23 @@
 //! Writes the API layer's refusals to the audit log: denied rights, failed sign-ins, and conditions
 //! that failed an early check. Groups record their own rejections.
 //!
-//! Refusals are queued on this node and written periodically in one command. Invariants: no request
-//! waits for the write, and refusals dropped for lack of room or quorum are counted. Refusals of
-//! unauthenticated clients are aggregated ([`anonymous`]), so that they cannot flood the audit log.
+//! Refusals wait in the node's queue of audit lines, which this module writes periodically. Those
+//! of unauthenticated clients are aggregated ([`anonymous`]), so that they cannot flood the log.
 
 mod anonymous;
 
-use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use skep_metadata::wire::meta::v1::{
-    Actor, AuditRecord, Command, IdentityCommand, NoteRefusal, command, identity_command,
-};
+use skep_metadata::wire::meta::v1::{Actor, AuditRecord, Origin, RequestFacts};
 use skep_placement::ids::GroupId;
-use skep_raft::errors::ProposeError;
-use skep_raft::handle::Metadata;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 use crate::error_code::{AuditRule, ErrorCode, Failure};
+use crate::limits;
 use crate::request_context::RequestContext;
-use crate::{limits, metrics};
+use crate::service::Service;
 use anonymous::AnonymousRefusals;
 
 /// A response extension that carries the failure behind the response.
@@ -32,23 +27,13 @@ pub(crate) struct Refused(pub(crate) Failure);
 /// The queue of refusals that have yet to be written to the audit log.
 #[derive(Debug)]
 pub struct Refusals {
-    metadata: Metadata,
-    waiting: Mutex<VecDeque<AuditRecord>>,
+    service: Service,
     anonymous: Mutex<AnonymousRefusals>,
-    /// Held during a write, so that a holder who finds the queue empty knows that no write is in
-    /// flight.
-    writing: tokio::sync::Mutex<()>,
 }
 
 impl Refusals {
-    pub(crate) fn new(metadata: Metadata) -> Self {
-        let anonymous = Mutex::new(AnonymousRefusals::new(Instant::now()));
-        Self {
-            metadata,
-            waiting: Mutex::default(),
-            anonymous,
-            writing: tokio::sync::Mutex::default(),
-        }
+    pub(crate) fn new(service: Service) -> Self {
+        Self { service, anonymous: Mutex::new(AnonymousRefusals::new(Instant::now())) }
     }
 
     /// Queues a request's failure if it belongs in the audit log.
@@ -56,7 +41,13 @@ impl Refusals {
         if !is_for_audit(failure, context) {
             return;
         }
-        let record = record_of(failure, context, subject);
+        let origin = Origin {
+            facts: Some(RequestFacts::clone(&context.facts)),
+            profile: context.profile().to_owned(),
+            node: self.service.metadata().node().0,
+            ..Origin::default()
+        };
+        let record = AuditRecord { origin: Some(origin), ..record_of(failure, context, subject) };
         if context.is_signed_in() {
             self.add(record);
         } else if let Some(first) = self.anonymous().note(record) {
@@ -65,98 +56,39 @@ impl Refusals {
     }
 
     fn add(&self, record: AuditRecord) {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        if waiting.len() >= limits::REFUSALS_WAITING {
-            metrics::refusals(false, 1);
-            return;
-        }
-        waiting.push_back(record);
+        self.service.audit_queue().add(GroupId::SYSTEM, record);
     }
 
     fn anonymous(&self) -> MutexGuard<'_, AnonymousRefusals> {
         self.anonymous.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes queued refusals periodically, and flushes the rest once all requests have finished.
+    /// Writes queued lines periodically, and flushes the rest once all requests have finished.
     pub(crate) async fn run(&self, answered: CancellationToken) {
+        let queue = self.service.audit_queue();
         let mut tick = interval(limits::REFUSALS_WRITTEN);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 _time = tick.tick() => {}
+                () = queue.filling() => {
+                    queue.write_reads(Instant::now() + limits::METADATA_WAIT).await;
+                    continue;
+                }
                 () = answered.cancelled() => break,
             }
             let sums = self.anonymous().finish_if_elapsed(Instant::now());
             sums.into_iter().for_each(|sum| self.add(sum));
-            self.write_some(Instant::now() + limits::METADATA_WAIT).await;
+            queue.write(Instant::now() + limits::METADATA_WAIT).await;
         }
         self.flush(Instant::now() + limits::REFUSALS_LAST_WAIT).await;
     }
 
-    /// Writes all queued refusals. Any that remain at the deadline are counted as dropped.
+    /// Writes all queued lines. Any that remain at the deadline are counted as dropped.
     pub async fn flush(&self, deadline: Instant) {
         let sums = self.anonymous().finish(Instant::now());
         sums.into_iter().for_each(|sum| self.add(sum));
-        while self.write_some(deadline).await && Instant::now() < deadline {}
-        let left =
-            std::mem::take(&mut *self.waiting.lock().unwrap_or_else(PoisonError::into_inner));
-        if !left.is_empty() {
-            tracing::warn!(
-                count = left.len(),
-                "refusals were not written to the audit log before the node stopped"
-            );
-            metrics::refusals(false, left.len());
-        }
-    }
-
-    /// Writes one batch. Returns true if the caller may write the next batch immediately.
-    async fn write_some(&self, deadline: Instant) -> bool {
-        let _writing = self.writing.lock().await;
-        let some: Vec<AuditRecord> = {
-            let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-            let count = waiting.len().min(limits::REFUSALS_PER_COMMAND);
-            waiting.drain(..count).collect()
-        };
-        if some.is_empty() {
-            return false;
-        }
-        let what = identity_command::What::NoteRefusal(NoteRefusal { refusals: some.clone() });
-        let what = Some(command::What::Identity(IdentityCommand { what: Some(what) }));
-        match self
-            .metadata
-            .propose(GroupId::SYSTEM, Command { what, ..Command::default() }, deadline)
-            .await
-        {
-            Ok(_done) => metrics::refusals(true, some.len()),
-            Err(
-                ProposeError::Unavailable { .. } | ProposeError::TooBusy | ProposeError::NoSpace,
-            ) => {
-                self.put_back(some);
-                return false;
-            }
-            Err(error) => {
-                // The batch may have been written, so a retry could duplicate it.
-                tracing::warn!(
-                    count = some.len(),
-                    %error,
-                    "refusals may be missing from the audit log"
-                );
-                metrics::refusals(false, some.len());
-            }
-        }
-        true
-    }
-
-    fn put_back(&self, some: Vec<AuditRecord>) {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        for record in some.into_iter().rev() {
-            waiting.push_front(record);
-        }
-        let beyond = waiting.len().saturating_sub(limits::REFUSALS_WAITING);
-        if beyond > 0 {
-            waiting.truncate(limits::REFUSALS_WAITING);
-            metrics::refusals(false, beyond);
-        }
+        self.service.audit_queue().flush(deadline).await;
     }
 }
 
@@ -180,8 +112,10 @@ fn record_of(failure: &Failure, context: &RequestContext, subject: String) -> Au
     } else {
         limits::ANONYMOUS_REFUSAL_TEXT_BYTES
     };
-    let is_sign_in = matches!(failure.code, ErrorCode::Unauthorized | ErrorCode::TooManyAttempts)
-        && !context.is_signed_in();
+    let closed = failure.closed.as_deref();
+    let is_sign_in = closed.is_some_and(|closed| closed.is_sign_in)
+        || (matches!(failure.code, ErrorCode::Unauthorized | ErrorCode::TooManyAttempts)
+            && !context.is_signed_in());
     AuditRecord {
         actor: context
             .asker()
@@ -192,6 +126,7 @@ fn record_of(failure: &Failure, context: &RequestContext, subject: String) -> Au
         action: if is_sign_in { "sign-in" } else { "request" }.to_owned(),
         subject: shortened(subject, bytes_max),
         entry: Bytes::new(),
+        rule: closed.map_or("", |closed| closed.rule.as_deref().unwrap_or("default")).to_owned(),
         outcome: failure.code.name().to_uppercase().replace('-', "_"),
         detail: shortened(failure.detail.clone(), bytes_max),
         ..AuditRecord::default()

@@ -7,10 +7,11 @@ use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
 use http::HeaderMap;
-use skep_metadata::wire::meta::v1::{Actor, Command, Idempotency};
+use skep_metadata::wire::meta::v1::{Actor, AuditReads, Command, Idempotency, RequestFacts};
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::RecordId;
 
+use crate::app::OperatorCall;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
@@ -38,10 +39,14 @@ pub struct RequestContext {
     pub request_id: Arc<str>,
     /// The client's IP address.
     pub remote: IpAddr,
+    /// The circumstances of the request.
+    pub facts: Arc<RequestFacts>,
     /// The idempotency key, if the client sent one.
     pub repeatable: Option<Arc<IdempotentRequest>>,
     /// The client's lock tokens and state lists, which are attached to every tree command.
     pub conditions: Arc<RequestConditions>,
+    /// The mark of a call from the command line, which needs no credentials.
+    pub(crate) operator: Option<OperatorCall>,
     asker: Arc<ClientIdentity>,
     deadline: Instant,
 }
@@ -53,6 +58,8 @@ struct ClientIdentity {
     claimed_login: OnceLock<String>,
     /// The authenticated user.
     authenticated: OnceLock<Actor>,
+    /// The profile of the admitted caller, and the reads that were audited at that time.
+    admitted: OnceLock<(&'static str, AuditReads)>,
 }
 
 /// The idempotency key of a request, together with a hash of the request.
@@ -91,6 +98,12 @@ impl IdempotentRequest {
         Self { key: self.key.clone(), request: hash(&[&self.request, parts]) }
     }
 
+    /// Returns an id for the object that the request creates. A retry gets the same one.
+    pub(crate) fn new_id(&self, user: RecordId) -> RecordId {
+        let hash = hash(&[&user.0, self.key.as_bytes(), &self.request]);
+        RecordId(*hash.first_chunk().expect("a hash has 32 bytes"))
+    }
+
     /// Returns the idempotency record for one command of the request. Its step is a hash of the
     /// command's action and subject, which are the same in a retry.
     pub(crate) fn of_command(
@@ -122,11 +135,19 @@ impl RequestContext {
     /// Creates the context for a request that starts now.
     #[must_use]
     pub fn new(request_id: Arc<str>, remote: IpAddr) -> Self {
+        let facts = RequestFacts { address: remote.to_string(), ..RequestFacts::default() };
+        Self::with_facts(request_id, remote, facts)
+    }
+
+    /// Like [`RequestContext::new`], for a request of which more than the address is known.
+    pub(crate) fn with_facts(request_id: Arc<str>, remote: IpAddr, facts: RequestFacts) -> Self {
         Self {
             request_id,
             remote,
+            facts: Arc::new(facts),
             repeatable: None,
             conditions: Arc::default(),
+            operator: None,
             asker: Arc::default(),
             deadline: Instant::now() + limits::METADATA_WAIT,
         }
@@ -151,6 +172,21 @@ impl RequestContext {
                 .get()
                 .map(|login| Actor { login: login.clone(), ..Actor::default() })
         })
+    }
+
+    /// Records that the security policies have let the caller in.
+    pub(crate) fn admitted(&self, profile: &'static str, audited_reads: AuditReads) {
+        self.asker.admitted.get_or_init(|| (profile, audited_reads));
+    }
+
+    /// Returns the name of the caller's profile, which is empty until the caller is admitted.
+    pub(crate) fn profile(&self) -> &'static str {
+        self.asker.admitted.get().map_or("", |(profile, _)| *profile)
+    }
+
+    /// Returns the reads that get an audit line. Those of the cluster's own work get none.
+    pub(crate) fn audited_reads(&self) -> AuditReads {
+        self.asker.admitted.get().map_or(AuditReads::None, |(_, reads)| *reads)
     }
 
     /// Returns true if the client has been authenticated.
@@ -191,11 +227,27 @@ impl RequestContext {
         Self { repeatable: None, ..self.clone() }
     }
 
+    /// Returns a copy with a separate idempotency key for one item of the request. Batches of equal
+    /// length have the same description, so under one key the second would pass for a retry.
+    pub(crate) fn for_item(&self, item: usize) -> Self {
+        // A client's own key cannot contain a space.
+        let own = self.repeatable.as_ref().map(|whole| IdempotentRequest {
+            key: format!("{} {item}", whole.key),
+            request: whole.request,
+        });
+        self.clone().repeatable(own)
+    }
+
     /// Returns the deadline for metadata operations. All of them share it, so that together they
     /// take at most [`limits::METADATA_WAIT`].
     #[must_use]
     pub fn deadline(&self) -> Instant {
         self.deadline
+    }
+
+    /// Returns a copy with another deadline.
+    pub(crate) fn until(&self, deadline: Instant) -> Self {
+        Self { deadline, ..self.clone() }
     }
 
     /// Returns a copy with a fresh deadline, for use after reading a body or finishing a job step.

@@ -7,11 +7,14 @@ use http::Uri;
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
 
+pub(crate) mod acl;
+pub(crate) mod activity;
 pub(crate) mod batch;
 pub(crate) mod body;
 pub(crate) mod bulk;
 pub(crate) mod changes;
 mod charged_response;
+pub(crate) mod cluster;
 pub(crate) mod datasources;
 pub(crate) mod frontend;
 pub(crate) mod jobs;
@@ -19,9 +22,17 @@ pub(crate) mod locks;
 pub(crate) mod messages;
 pub(crate) mod namespaces;
 pub(crate) mod node;
+pub(crate) mod page;
+pub(crate) mod people;
 pub(crate) mod policies;
+pub(crate) mod rights;
+pub(crate) mod search;
+pub(crate) mod security;
 pub(crate) mod session;
+pub(crate) mod sharing;
+pub(crate) mod sign_in;
 pub(crate) mod status;
+pub(crate) mod thumbnail;
 pub(crate) mod tokens;
 pub(crate) mod tree;
 pub(crate) mod user_meta;
@@ -36,6 +47,7 @@ pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/frontend/session", post(session::session))
         .route("/frontend/state", get(frontend::state))
+        .route("/frontend/bootconf", get(frontend::boot_configuration))
         .route("/config/discovery", get(frontend::discovery))
         .route("/config/versioning", get(policies::list))
         .route(
@@ -65,14 +77,26 @@ pub(crate) fn routes() -> Router<App> {
         .route("/tree/delete", post(tree::delete))
         .route("/tree/batch", post(batch::batch))
         .route("/tree/restore", post(tree::restore))
+        .route("/search/nodes", post(search::search_nodes))
+        .route("/skep/thumbnail/{*path}", get(thumbnail::thumbnail))
         .route("/changes", get(changes::changes))
         .route("/jobs/user", post(jobs::list).put(jobs::control))
         .route("/jobs/user/{name}", put(jobs::start).post(jobs::start))
         .route("/auth/token/personal", post(tokens::create))
         .route("/auth/tokens", post(tokens::list))
         .route("/auth/tokens/{id}", axum::routing::delete(tokens::delete))
-        .route("/user", post(users::list))
-        .route("/user/{login}", get(users::get).put(users::put).delete(users::delete))
+        .merge(people::routes())
+        .merge(activity::routes())
+        .route("/skep/cluster", get(cluster::overview))
+        .route("/skep/cluster/actions", post(cluster::act))
+        .merge(page::routes())
+        .merge(security::routes())
+        .merge(sign_in::routes())
+        .route("/acl", post(acl::search_acl).put(acl::put_acl))
+        .route("/acl/bulk/delete", post(acl::delete_acl))
+        .route("/skep/rights", post(rights::explain))
+        .route("/skep/rights/who", post(rights::who))
+        .merge(sharing::routes())
         .route("/skep/status", get(status::status))
         .route("/skep/grant", put(users::grant))
         .route("/skep/locks/{*path}", get(locks::list).delete(locks::delete))

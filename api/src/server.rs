@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use crate::app::{App, remote_or_unspecified};
+use crate::auth::gate::admit_stranger;
 use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::client_address::client_address;
 use crate::error_code::{ErrorCode, Failure};
@@ -31,6 +32,7 @@ use crate::request_conditions::RequestConditions;
 use crate::request_context::{
     IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport, request_id,
 };
+use crate::request_facts::{facts_of, path_without_secrets};
 use crate::{dav, health, limits, metrics, openapi, rest, web, ws};
 
 mod activity;
@@ -88,12 +90,16 @@ pub fn routes(app: App) -> Router {
         )
         .merge(dav::routes())
         .merge(web::routes())
+        .merge(crate::sign_in::routes())
+        .merge(crate::public::routes())
+        .merge(crate::page::routes())
         .merge(ws::routes())
         .merge(health::routes())
         .merge(openapi::routes())
         .fallback(web::unknown)
         .layer(DefaultBodyLimit::disable())
         .layer(middleware::from_fn_with_state(app.clone(), with_context))
+        .layer(middleware::from_fn_with_state(app.clone(), crate::page::peers::allow_peers))
         .with_state(app)
 }
 
@@ -222,19 +228,26 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     );
     let stated =
         check_single_host(&request).and_then(|()| RequestConditions::of_headers(request.headers()));
-    let context = match repeatable.and_then(|repeatable| Ok((repeatable, stated?))) {
-        Ok((repeatable, stated)) => RequestContext::new(Arc::clone(&id), remote)
+    fill_host_header(&mut request);
+    let facts = facts_of(&request, remote);
+    let mut context = match repeatable.and_then(|repeatable| Ok((repeatable, stated?))) {
+        Ok((repeatable, stated)) => RequestContext::with_facts(Arc::clone(&id), remote, facts)
             .repeatable(repeatable)
             .with_conditions(stated),
         Err(failure) => return rest::wire::RestFailure(failure).into_response(),
     };
+    context.operator = request.extensions_mut().remove();
     request.extensions_mut().insert(context.clone());
-    fill_host_header(&mut request);
     let interface = Interface::of_path(uri.path());
-    let shown = &uri.path()[..uri.path().floor_char_boundary(limits::PATH_LOGGED_BYTES)];
+    let shown = path_without_secrets(uri.path());
+    let shown = &shown[..shown.floor_char_boundary(limits::PATH_LOGGED_BYTES)];
     let span = tracing::info_span!("request", request_id = %id, %method, path = %shown, %remote);
+    let admitted = admit_stranger(&app, &context).map_err(rest::wire::RestFailure);
     let mut response = async move {
-        let response = next.run(request).await;
+        let response = match admitted {
+            Ok(()) => next.run(request).await,
+            Err(refusal) => refusal.into_response(),
+        };
         let (status, took) = (response.status().as_u16(), started.elapsed());
         let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
         // Fast, successful requests are already covered by the metrics and the audit log.
@@ -267,7 +280,9 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it
 /// may contain secrets.
 fn subject_of(method: &Method, uri: &Uri, target: &[u8]) -> String {
-    let decoded = |bytes: &[u8]| percent_decode(bytes).decode_utf8_lossy().into_owned();
+    let decoded = |bytes: &[u8]| {
+        path_without_secrets(&percent_decode(bytes).decode_utf8_lossy()).into_owned()
+    };
     let mut subject = format!("{method} {}", decoded(uri.path().as_bytes()));
     if !target.is_empty() {
         subject += &format!(" to {}", decoded(target));

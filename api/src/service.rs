@@ -1,22 +1,18 @@
 //! The use cases, which do not depend on HTTP. Each takes an authorization proof, queries or
 //! changes the metadata, and transfers contents through the node's ports.
 //!
-//! Invariant: a use case changes nothing without an [`Authorized`] proof taken by value, and every
-//! command carries the system group's log index at which the proof was checked.
+//! Invariant: a use case changes nothing without an `Authorized` proof taken by value. Its commands
+//! leave through `proposal` and its queries through `queries`, which attach the proof's reach.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use skep_metadata::wire::meta::v1::{
-    Actor, Command, RejectionCode, TreeCommand, command, tree_command,
-};
-use skep_placement::ids::{EntryId, GroupId, RecordId, VersionId};
-use skep_raft::errors::ProposeError;
-use skep_raft::handle::{Metadata, Proposed};
+use skep_metadata::wire::meta::v1::{Actor, Command, TreeCommand, command, tree_command};
+use skep_placement::ids::{EntryId, RecordId, VersionId};
+use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
-use crate::auth::rights::{Action, Authorized, Subject};
 use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -24,8 +20,14 @@ use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::request_context::RequestContext;
 use crate::service::collected_size::CollectedSize;
 
+pub(crate) mod access;
+pub(crate) mod activity;
+pub(crate) mod audit;
 pub mod batch;
 pub(crate) mod by_id;
+pub(crate) mod chat;
+mod checked_download;
+mod cluster;
 pub(crate) mod collected_size;
 pub mod content;
 pub mod datasources;
@@ -37,18 +39,31 @@ pub mod jobs;
 pub mod listing;
 pub mod locks;
 pub(crate) mod lookup;
+pub(crate) mod mail;
 pub mod metadata;
 pub(crate) mod name;
 pub(crate) mod page_hints;
 mod past_copy;
+pub(crate) mod people;
 pub mod place;
 pub mod policies;
 pub mod properties;
+mod proposal;
+mod queries;
 pub(crate) mod quota;
+pub(crate) mod recent_changes;
 pub mod recycle;
 pub mod restore;
+pub(crate) mod resumable;
+mod rights_pace;
 mod roots;
+mod sealing;
+pub(crate) mod search;
+pub(crate) mod security;
 pub mod sessions;
+pub(crate) mod sharing;
+pub(crate) mod sign_in;
+mod top_level;
 pub mod transfer;
 pub mod tree;
 pub mod user_path;
@@ -83,6 +98,13 @@ pub struct Service {
     /// The home folders that are known to exist, as (user, workspace) pairs.
     homes: Arc<Mutex<BTreeSet<(RecordId, RecordId)>>>,
     page_hints: Arc<page_hints::PageHints>,
+    creations: Arc<people::creations::Creations>,
+    people_scans: Budget<RecordId>,
+    signals: Arc<activity::signals::Signals>,
+    visitors: Arc<sharing::visitors::Visitors>,
+    audit_queue: Arc<audit::queue::AuditQueue>,
+    recent_reads: Arc<Mutex<audit::reads::RecentReads>>,
+    rights_pace: Arc<rights_pace::RightsPace>,
     /// The memory for results that are not streamed, by user id.
     collected: Budget<Bytes>,
 }
@@ -90,9 +112,16 @@ pub struct Service {
 impl Service {
     pub(crate) fn from_parts(parts: ServiceParts) -> Self {
         Self {
+            audit_queue: Arc::new(audit::queue::AuditQueue::new(parts.metadata.clone())),
+            recent_reads: Arc::default(),
             parts: Arc::new(parts),
             homes: Arc::default(),
             page_hints: Arc::default(),
+            creations: Arc::default(),
+            people_scans: Budget::new(limits::PEOPLE_SCANS, 1),
+            signals: Arc::default(),
+            visitors: Arc::default(),
+            rights_pace: Arc::default(),
             collected: Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0),
         }
     }
@@ -102,8 +131,17 @@ impl Service {
         CollectedSize::new(self.collected.clone(), context.asker().unwrap_or_default().user)
     }
 
+    /// Returns the slots for searches that read all users.
+    pub(crate) fn people_scans(&self) -> &Budget<RecordId> {
+        &self.people_scans
+    }
+
     pub(crate) fn metadata(&self) -> &Metadata {
         &self.parts.metadata
+    }
+
+    pub(crate) fn audit_queue(&self) -> &audit::queue::AuditQueue {
+        &self.audit_queue
     }
 
     pub(crate) fn chunks(&self) -> &Arc<dyn ChunkIo> {
@@ -136,74 +174,13 @@ impl Service {
         VersionId(self.draw_id())
     }
 
-    /// Proposes a command under a proof, after rechecking the proof against the current rights.
-    pub(crate) async fn propose<A: Action, S: Subject>(
-        &self,
-        proof: &Authorized<A, S>,
-        group: GroupId,
-        what: command::What,
-        context: &RequestContext,
-    ) -> Result<Proposed, Failure> {
-        if group == GroupId::SYSTEM {
-            return self.propose_to_system(proof, what, context).await;
-        }
-        let index = proof
-            .index_for_proposal(self.metadata(), self.now_micros(), context.deadline())
-            .await?;
-        let again = may_remove_folder(&what).then(|| what.clone());
-        let command = |what| Command {
-            quotas: proof.quotas(),
-            ..command_of(proof.actor(), index, what, context)
-        };
-        let proposed = self.metadata().propose(group, command(what), context.deadline()).await;
-        match (proposed, again) {
-            (Err(error), Some(what))
-                if self.release_orphaned_root(group, &error, context).await =>
-            {
-                self.metadata()
-                    .propose(group, command(what), context.deadline())
-                    .await
-                    .map_err(Failure::from)
-            }
-            (proposed, _) => proposed.map_err(Failure::from),
-        }
-    }
-
-    /// Proposes a command to the system group. The group rejects it if rights have changed since
-    /// the decision, in which case it is reauthorized and retried.
-    async fn propose_to_system<A: Action, S: Subject>(
-        &self,
-        proof: &Authorized<A, S>,
-        what: command::What,
-        context: &RequestContext,
-    ) -> Result<Proposed, Failure> {
-        loop {
-            let index = proof
-                .index_for_proposal(self.metadata(), self.now_micros(), context.deadline())
-                .await?;
-            let command = Command {
-                quotas: proof.quotas(),
-                ..command_of(proof.actor(), index, what.clone(), context)
-            };
-            match self.metadata().propose(GroupId::SYSTEM, command, context.deadline()).await {
-                Err(ProposeError::Rejected(rejection))
-                    if rejection.code() == RejectionCode::RightsStale
-                        && Instant::now() < context.deadline() => {}
-                proposed => return proposed.map_err(Failure::from),
-            }
-        }
+    pub(crate) fn visitors(&self) -> &sharing::visitors::Visitors {
+        &self.visitors
     }
 
     pub(crate) fn page_hints(&self) -> &page_hints::PageHints {
         &self.page_hints
     }
-}
-
-/// Returns true if the command may remove a folder, which could contain a workspace root.
-fn may_remove_folder(what: &command::What) -> bool {
-    use tree_command::What;
-    let command::What::Tree(TreeCommand { what: Some(what) }) = what else { return false };
-    matches!(what, What::DeleteEntry(_) | What::MoveEntry(_) | What::CopyEntry(_))
 }
 
 /// Returns true if a read-modify-write lost to a concurrent change and there is time to retry.
@@ -212,7 +189,7 @@ pub(crate) fn is_outdated<T>(done: &Result<T, Failure>, context: &RequestContext
         && Instant::now() < context.deadline()
 }
 
-/// Builds the command for a request. The cluster's internal commands have no client address and no
+/// Builds a command without a reach. The cluster's internal commands have no client address and no
 /// idempotency key.
 pub(crate) fn command_of(
     actor: Actor,

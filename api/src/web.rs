@@ -17,25 +17,25 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::app::{App, Caller};
-use crate::auth::credentials::{Credentials, SESSION_COOKIE};
+use crate::auth::credentials::Credentials;
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
 use crate::auth::secret::Secret;
 use crate::auth::token;
 use crate::download::{Disposition, DownloadMode, file_response};
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
 use crate::refusals::Refused;
-use crate::request_context::{RequestContext, Transport};
+use crate::request_context::RequestContext;
 use crate::rest::body::read_whole;
 use crate::rest::tree::is_writable;
 use crate::service::content::OpenRequest;
 use crate::service::listing::ListRequest;
 use crate::service::tree::{DeleteRequest, FolderRequest};
 use crate::service::user_path::UserPath;
+use crate::sign_in::first_page;
+use crate::sign_in::site::Site;
 
-mod pages;
-mod same_site;
-mod upload;
+pub(crate) mod pages;
+pub(crate) mod same_site;
 
 /// The number of entries per page.
 const PAGE: u32 = 500;
@@ -44,13 +44,12 @@ const STYLE: &str = include_str!("web/style.css");
 
 pub(crate) fn routes() -> Router<App> {
     Router::new()
-        .route("/", get(home))
-        .route("/login", get(home))
-        .route("/web/login", post(login))
+        .route("/", get(start))
+        .route("/web", get(home))
         .route("/web/logout", post(logout))
         .route("/web/browse/{*path}", get(browse))
         .route("/web/file/{*path}", get(download))
-        .route("/web/upload/{*path}", post(upload::upload))
+        .route("/web/upload/{*path}", post(upload))
         .route("/web/folder/{*path}", post(create_folder))
         .route("/web/delete/{*path}", post(delete))
         .route("/web/nodes", get(nodes))
@@ -111,14 +110,11 @@ impl From<Failure> for WebFailure {
 
 impl IntoResponse for WebFailure {
     fn into_response(self) -> Response {
+        if self.0.code == ErrorCode::Unauthorized {
+            return first_page(Some(self.0));
+        }
         crate::rest::wire::log(&self.0);
-        let status = self.0.code.rest_status();
-        let markup = if self.0.code == ErrorCode::Unauthorized {
-            pages::sign_in(Some(&self.0.detail))
-        } else {
-            pages::failure(&self.0)
-        };
-        let mut response = page(status, markup);
+        let mut response = page(self.0.code.rest_status(), pages::failure(&self.0));
         if let Some(seconds) = self.0.retry_after_seconds() {
             response.headers_mut().insert(http::header::RETRY_AFTER, HeaderValue::from(seconds));
         }
@@ -147,8 +143,15 @@ fn context_of(request: &Request) -> Result<RequestContext, Failure> {
 }
 
 /// Parses a small form, after checking that it was submitted from this site.
-async fn form<T: DeserializeOwned>(request: Request) -> Result<T, Failure> {
+pub(crate) async fn form<T: DeserializeOwned>(request: Request) -> Result<T, Failure> {
     same_site::check(request.headers())?;
+    form_from_anywhere(request).await
+}
+
+/// Parses a small form for a handler that uses no cookie.
+pub(crate) async fn form_from_anywhere<T: DeserializeOwned>(
+    request: Request,
+) -> Result<T, Failure> {
     let (parts, body) = request.into_parts();
     let body = read_whole(body, FORM_BYTES).await?;
     let request = Request::from_parts(parts, Body::from(body));
@@ -171,9 +174,17 @@ async fn style() -> Response {
     (headers, STYLE).into_response()
 }
 
+/// Sends browsers to the full page if this build has it. Without scripts, it leads back to `/web`.
+async fn start(app: State<App>, request: Request) -> WebResult {
+    if crate::page::is_offered_to(request.headers()) {
+        return Ok(Redirect::to("/f").into_response());
+    }
+    home(app, request).await
+}
+
 async fn home(State(app): State<App>, request: Request) -> WebResult {
     if matches!(Credentials::from_cookie(request.headers()), Credentials::None) {
-        return Ok(page(StatusCode::OK, pages::sign_in(None)));
+        return Ok(first_page(None));
     }
     let visitor = Visitor::of(&app, request.headers(), &context_of(&request)?).await?;
     let seen =
@@ -182,65 +193,18 @@ async fn home(State(app): State<App>, request: Request) -> WebResult {
 }
 
 #[derive(Deserialize)]
-struct LoginForm {
-    login: String,
-    password: String,
-}
-
-async fn login(State(app): State<App>, request: Request) -> WebResult {
-    let context = context_of(&request)?;
-    let secure = app.is_https(
-        request.extensions().get::<Transport>().is_some_and(|transport| transport.secure),
-    );
-    let sent: LoginForm = form(request).await?;
-    let password = Secret::new(sent.password);
-    if sent.login.is_empty()
-        || sent.login.len() > limits::NAME_BYTES
-        || password.expose().len() > limits::PASSWORD_BYTES
-    {
-        return Err(
-            Failure::new(ErrorCode::Unauthorized, "a login and a password are needed").into()
-        );
-    }
-    let caller = app.caller_by_password(&sent.login, &password, &context).await?;
-    let token = caller
-        .service()
-        .open_session(caller.own()?, limits::BROWSER_SESSION_LIFETIME, caller.context())
-        .await?;
-    let seconds = limits::BROWSER_SESSION_LIFETIME.as_secs();
-    Ok(with_cookie(
-        Redirect::to("/").into_response(),
-        &cookie(token.secret.expose(), seconds, secure),
-    ))
-}
-
-#[derive(Deserialize)]
 struct ProofForm {
     proof: String,
 }
 
-async fn logout(State(app): State<App>, request: Request) -> WebResult {
+async fn logout(State(app): State<App>, site: Site, request: Request) -> WebResult {
     let context = context_of(&request)?;
     let visitor = Visitor::of(&app, request.headers(), &context).await?;
     let sent: ProofForm = form(request).await?;
     visitor.check(&sent.proof)?;
     let caller = &visitor.caller;
     caller.service().close_session(caller.own()?, caller.view(), caller.context()).await?;
-    Ok(with_cookie(Redirect::to("/").into_response(), &cookie("", 0, false)))
-}
-
-fn cookie(value: &str, seconds: u64, secure: bool) -> String {
-    let secure = if secure { "; Secure" } else { "" };
-    format!(
-        "{SESSION_COOKIE}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}"
-    )
-}
-
-fn with_cookie(mut response: Response, cookie: &str) -> Response {
-    if let Ok(value) = HeaderValue::from_str(cookie) {
-        response.headers_mut().insert(SET_COOKIE, value);
-    }
-    response
+    Ok(([(SET_COOKIE, site.cookie(None))], Redirect::to("/")).into_response())
 }
 
 #[derive(Deserialize)]
@@ -331,6 +295,17 @@ async fn create_folder(
     Ok(to_folder(&folder))
 }
 
+/// Stores the files of a form in a folder. The `proof` field must precede the first file.
+async fn upload(State(app): State<App>, Path(path): Path<String>, request: Request) -> WebResult {
+    let context = context_of(&request)?;
+    let visitor = Visitor::of(&app, request.headers(), &context).await?;
+    same_site::check(request.headers())?;
+    let folder: UserPath = path.parse()?;
+    let session = Some(&visitor.session);
+    crate::form_upload::store_files(&visitor.caller, &folder, request, session).await?;
+    Ok(to_folder(&folder))
+}
+
 async fn delete(State(app): State<App>, Path(path): Path<String>, request: Request) -> WebResult {
     let context = context_of(&request)?;
     let visitor = Visitor::of(&app, request.headers(), &context).await?;
@@ -356,16 +331,4 @@ async fn nodes(State(app): State<App>, request: Request) -> WebResult {
     let _proof = visitor.caller.administer()?;
     let status = app.service().node().status().await;
     Ok(page(StatusCode::OK, pages::nodes(&visitor.frame(), &status)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::cookie;
-
-    #[test]
-    fn scripts_and_other_sites_cannot_use_the_cookie() {
-        let set = cookie("a.b", 60, true);
-        assert_eq!(set, "skep_session=a.b; Path=/; Max-Age=60; HttpOnly; SameSite=Strict; Secure");
-        assert!(cookie("", 0, false).contains("Max-Age=0"));
-    }
 }

@@ -1,5 +1,5 @@
 //! The Cells event WebSocket `/ws/event`, which reports changes in all workspaces that the client
-//! may read.
+//! may read, and the chat WebSocket `/ws/chat`.
 //!
 //! The client authenticates with a `subscribe` message that carries a token. It can later subscribe
 //! again with a fresh token, or stop the events with `unsubscribe`. Events have no positions, so
@@ -7,30 +7,38 @@
 //!
 //! Source: RFC 6455.
 
-use axum::Router;
 use axum::extract::State;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::ws::{WebSocketUpgrade, close_code};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use axum::{Extension, Router};
 
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::wire::{Context, RestFailure};
 
+mod account_events;
+mod chat;
 mod socket;
 mod subscription;
 
 use socket::Socket;
 
 pub(crate) fn routes() -> Router<App> {
+    let (events, chat) = (Extension(SocketKind::Events), Extension(SocketKind::Chat));
     // Parts of the Cells documentation use the plural.
-    Router::new().route("/ws/event", any(event)).route("/ws/events", any(event))
+    Router::new()
+        .route("/ws/event", any(open).layer(events))
+        .route("/ws/events", any(open).layer(events))
+        .route("/ws/chat", any(open).layer(chat))
+        .route("/ws/chats", any(open).layer(chat))
 }
 
-async fn event(
+async fn open(
     State(app): State<App>,
+    Extension(kind): Extension<SocketKind>,
     context: Context,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, RestFailure> {
@@ -46,9 +54,21 @@ async fn event(
         .max_frame_size(limits::SOCKET_MESSAGE_BYTES);
     Ok(upgrade
         .on_upgrade(move |socket| async move {
-            Socket::new(app, context.0, socket, greeting).run().await;
+            Socket::new(app, context.0, kind, socket, greeting).run().await;
         })
         .into_response())
+}
+
+/// The protocol that a socket speaks after `subscribe`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SocketKind {
+    Events,
+    Chat,
+}
+
+/// Returns true for a failure that a socket outlasts, such as an election.
+fn is_transient(failure: &Failure) -> bool {
+    matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy)
 }
 
 /// The reason for closing a socket, which determines the close code.

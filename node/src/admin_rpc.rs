@@ -10,6 +10,7 @@ mod debug_files;
 mod lost;
 mod nodes;
 mod recovery;
+mod rest;
 mod restore;
 mod storage;
 mod workspaces;
@@ -31,8 +32,8 @@ use tonic::{Request, Response, Status};
 
 use crate::chunk_rpc::ShardTransport;
 use crate::clock::System;
+use crate::cluster_actions::ClusterActions;
 use crate::cluster_map::ClusterMaps;
-use crate::master_key::MasterKey;
 use crate::rpc_server::PeerIdentity;
 use wire::admin_server::Admin;
 
@@ -61,8 +62,8 @@ pub struct AdminParts {
     pub app: App,
     /// Provides the cluster status.
     pub port: Arc<dyn NodePort>,
-    /// The master key, which supplies the cluster id for join tokens.
-    pub master: MasterKey,
+    /// Prepares changes to nodes, devices and datasources.
+    pub actions: ClusterActions,
     /// The cluster map.
     pub maps: ClusterMaps,
     /// Queries devices for their shards.
@@ -224,6 +225,7 @@ calls! {
         change_workspace: ChangeWorkspaceRequest -> ChangeWorkspaceReply;
         delete_workspace: DeleteWorkspaceRequest -> DeleteWorkspaceReply;
         grant: GrantRequest -> GrantReply;
+        call_rest: CallRestRequest -> CallRestReply;
         list_users: ListUsersRequest -> ListUsersReply;
         create_user: CreateUserRequest -> CreateUserReply;
         change_user: ChangeUserRequest -> ChangeUserReply;

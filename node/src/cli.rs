@@ -13,6 +13,7 @@ mod join;
 mod key;
 mod node;
 mod output;
+mod people;
 mod recover;
 mod restore;
 mod status;
@@ -70,6 +71,13 @@ enum Command {
     Datasource(datasource::DatasourceArguments),
     Workspace(workspace::WorkspaceArguments),
     User(user::UserArguments),
+    Group(people::group::GroupArguments),
+    Role(people::role::RoleArguments),
+    Team(people::role::TeamArguments),
+    Cell(people::cell::CellArguments),
+    Link(people::link::LinkArguments),
+    Policy(people::policy::PolicyArguments),
+    Audit(people::audit::AuditArguments),
     Token(token::TokenArguments),
     Restore(restore::RestoreArguments),
     Recover(recover::RecoverArguments),
@@ -132,6 +140,13 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Datasource(arguments) => datasource::run(&arguments),
         Command::Workspace(arguments) => workspace::run(&arguments),
         Command::User(arguments) => user::run(&arguments),
+        Command::Group(arguments) => people::group::run(&arguments),
+        Command::Role(arguments) => people::role::run_role(&arguments),
+        Command::Team(arguments) => people::role::run_team(&arguments),
+        Command::Cell(arguments) => people::cell::run(&arguments),
+        Command::Link(arguments) => people::link::run(&arguments),
+        Command::Policy(arguments) => people::policy::run(&arguments),
+        Command::Audit(arguments) => people::audit::run(&arguments),
         Command::Token(arguments) => token::run(&arguments),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),

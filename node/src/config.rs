@@ -22,7 +22,7 @@ use skep_placement::ids::NodeId;
 pub use example::example;
 pub use source::{Fault, Faults, Overrides};
 
-use crate::telemetry::LogOptions;
+use crate::telemetry::LoggingOptions;
 
 /// The complete, validated configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub struct Config {
     /// The timing of garbage collection.
     pub collection: CollectionConfig,
     /// The log level and format.
-    pub log: LogOptions,
+    pub log: LoggingOptions,
     /// Limits on connections, shutdown time and disk usage.
     pub limits: LimitsConfig,
 }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use skep_placement::choose::Failure;
+use skep_placement::choose::DeviceFailure;
 use skep_placement::ids::{DeviceId, NodeId};
 use tokio_util::sync::CancellationToken;
 
@@ -31,10 +31,11 @@ const SLOW_AFTER_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 struct HealthState {
-    failed: BTreeMap<DeviceId, Failure>,
+    failed: BTreeMap<DeviceId, DeviceFailure>,
     slow_until: BTreeMap<DeviceId, Instant>,
     usage: BTreeMap<DeviceId, DeviceUsage>,
     alive: BTreeMap<NodeId, bool>,
+    answered_at: BTreeMap<NodeId, Instant>,
     latencies: Vec<Duration>,
     next_latency: usize,
 }
@@ -51,33 +52,33 @@ impl DeviceHealth {
     }
 
     /// Returns the devices that writers should skip, with the reason for each.
-    pub fn failures(&self) -> BTreeMap<DeviceId, Failure> {
+    pub fn failures(&self) -> BTreeMap<DeviceId, DeviceFailure> {
         let state = self.state();
         let now = Instant::now();
         let slow = state
             .slow_until
             .iter()
             .filter(|(_, until)| **until > now)
-            .map(|(device, _)| (*device, Failure::Slow));
-        let mut failures: BTreeMap<DeviceId, Failure> = slow.collect();
+            .map(|(device, _)| (*device, DeviceFailure::Slow));
+        let mut failures: BTreeMap<DeviceId, DeviceFailure> = slow.collect();
         failures.extend(state.failed.iter().map(|(device, failure)| (*device, *failure)));
         failures
     }
 
     /// Returns true unless the device is considered down.
     pub fn answers(&self, device: DeviceId) -> bool {
-        self.state().failed.get(&device) != Some(&Failure::Down)
+        self.state().failed.get(&device) != Some(&DeviceFailure::Down)
     }
 
     /// Records a failed request. Returns how a writer should treat the device, or `None` if the
     /// error is not a device failure.
-    pub fn note(&self, device: DeviceId, error: &TransportError) -> Option<Failure> {
+    pub fn note(&self, device: DeviceId, error: &TransportError) -> Option<DeviceFailure> {
         let failure = match error {
             TransportError::Unreachable { .. }
             | TransportError::Failed { .. }
-            | TransportError::UnknownDevice(_) => Failure::Down,
-            TransportError::Full(_) => Failure::Full,
-            TransportError::Refused { .. } => return Some(Failure::Down),
+            | TransportError::UnknownDevice(_) => DeviceFailure::Down,
+            TransportError::Full(_) => DeviceFailure::Full,
+            TransportError::Refused { .. } => return Some(DeviceFailure::Down),
             TransportError::NotFound(_)
             | TransportError::Corrupt { .. }
             | TransportError::StaleEpoch { .. } => return None,
@@ -120,6 +121,11 @@ impl DeviceHealth {
         self.state().alive.clone()
     }
 
+    /// Returns the time since a node last answered a ping, or `None` if it never has.
+    pub fn silent_for(&self, node: NodeId) -> Option<Duration> {
+        self.state().answered_at.get(&node).map(Instant::elapsed)
+    }
+
     fn record_ping(
         &self,
         node: NodeId,
@@ -129,16 +135,17 @@ impl DeviceHealth {
         let mut state = self.state();
         state.alive.insert(node, report.is_ok());
         let Ok(report) = report else {
-            state.failed.extend(devices.iter().map(|device| (*device, Failure::Down)));
+            state.failed.extend(devices.iter().map(|device| (*device, DeviceFailure::Down)));
             return;
         };
+        state.answered_at.insert(node, Instant::now());
         for device in devices {
             let usage = report.iter().find(|usage| usage.device == device.0);
             match usage.map(DeviceUsage::condition) {
                 Some(DeviceCondition::Working) => state.failed.remove(device),
-                Some(DeviceCondition::Full) => state.failed.insert(*device, Failure::Full),
+                Some(DeviceCondition::Full) => state.failed.insert(*device, DeviceFailure::Full),
                 Some(DeviceCondition::Failed | DeviceCondition::Unspecified) | None => {
-                    state.failed.insert(*device, Failure::Down)
+                    state.failed.insert(*device, DeviceFailure::Down)
                 }
             };
         }
@@ -208,8 +215,8 @@ mod tests {
         let health = DeviceHealth::default();
         let device = DeviceId(3);
         let gone = TransportError::Unreachable { node: NodeId(1), why: "refused".into() };
-        assert_eq!(health.note(device, &gone), Some(Failure::Down));
-        assert_eq!(health.failures().get(&device), Some(&Failure::Down));
+        assert_eq!(health.note(device, &gone), Some(DeviceFailure::Down));
+        assert_eq!(health.failures().get(&device), Some(&DeviceFailure::Down));
         assert!(!health.answers(device));
         let usage = |condition: DeviceCondition| DeviceUsage {
             device: 3,
@@ -217,7 +224,7 @@ mod tests {
             ..DeviceUsage::default()
         };
         health.record_ping(NodeId(1), &[device], Ok(vec![usage(DeviceCondition::Full)]));
-        assert_eq!(health.failures().get(&device), Some(&Failure::Full));
+        assert_eq!(health.failures().get(&device), Some(&DeviceFailure::Full));
         assert!(health.answers(device));
         health.record_ping(NodeId(1), &[device], Ok(vec![usage(DeviceCondition::Working)]));
         assert!(health.failures().is_empty());
@@ -232,6 +239,6 @@ mod tests {
         (0..LATENCIES * 2).for_each(|_| health.note_latency(Duration::from_millis(700)));
         assert_eq!(health.slow_after(), Duration::from_millis(2_800));
         health.note_slow(DeviceId(1));
-        assert_eq!(health.failures().get(&DeviceId(1)), Some(&Failure::Slow));
+        assert_eq!(health.failures().get(&DeviceId(1)), Some(&DeviceFailure::Slow));
     }
 }

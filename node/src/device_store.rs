@@ -60,7 +60,7 @@ pub use options::{DeviceOptions, OptionFault};
 pub use record::{Location, RecordHeader, RecordKind};
 pub use segment::{RecordFault, SegmentClass, SegmentHeader};
 pub use shard::{HeaderFault, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
-pub use usage::{DeviceState, DeviceUsage};
+pub use usage::{DeviceStoreState, DeviceUsage};
 
 use compaction::Compactor;
 use events::Events;
@@ -69,7 +69,7 @@ use requests::{ReaderRequest, ReplySender, WriterRequest};
 use reserve::Reserve;
 use segment_set::{SEGMENT_FOLDER, SegmentSet};
 use shared::{DeviceContext, DeviceParts};
-use writer::Writer;
+use writer::DeviceWriter;
 
 /// One open device.
 #[derive(Debug)]
@@ -115,7 +115,7 @@ impl DeviceStore {
             .map_err(io)?;
         let segments = Arc::new(segments);
         let events = Events { device: options.identity.device, sender: options.events.clone() };
-        let recovery::Recovered { index, appender, corrupt } =
+        let recovery::RecoveredDevice { index, appender, corrupt } =
             recovery::recover(&options, &segments, &events)?;
         let shared = Arc::new(DeviceContext::new(DeviceParts {
             folder: folder.to_owned(),
@@ -132,7 +132,7 @@ impl DeviceStore {
         }));
         shared.count(&shared.counts.corrupt, metrics::RECORDS_CORRUPT, corrupt);
         shared.measure_allocation().map_err(io)?;
-        let writer = Writer::new(Arc::clone(&shared), appender, fences, &options);
+        let writer = DeviceWriter::new(Arc::clone(&shared), appender, fences, &options);
         start(shared, writer, &options).map_err(io)
     }
 
@@ -328,7 +328,7 @@ fn read_fences(folder: &Path, device: DeviceId) -> Result<Fences, OpenError> {
 /// Starts the threads.
 fn start(
     shared: Arc<DeviceContext>,
-    writer: Writer,
+    writer: DeviceWriter,
     options: &DeviceOptions,
 ) -> io::Result<DeviceStore> {
     let device = shared.identity.device;

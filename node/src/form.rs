@@ -21,10 +21,10 @@ use zeroize::Zeroizing;
 use crate::clock::System;
 use crate::config::Config;
 use crate::device_folders::{DeviceFolder, DeviceFolders, weigh};
-use crate::identity::{DataFolder, Membership, NodeIdentity};
+use crate::identity::{DataFolder, MembershipStage, StoredIdentity};
 use crate::join::client::advertised;
 use crate::master_key::{MasterKey, MasterKeyError, SealPurpose};
-use crate::node::StartError;
+use crate::node::NodeStartError;
 use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 use crate::peers::{AddressBook, NodePeers};
 use crate::tls::authority::{PublicKeyInfo, fingerprint, hex};
@@ -69,25 +69,25 @@ impl std::fmt::Debug for Formed {
 /// Creates a cluster with the configured node as its first member.
 ///
 /// # Errors
-/// [`StartError`]. The call can safely be retried.
-pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, StartError> {
+/// [`NodeStartError`]. The call can safely be retried.
+pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, NodeStartError> {
     let folder = DataFolder::lock(&config.node.data_dir)?;
     folder.check_vacant()?;
     let cluster =
         folder.identity()?.map_or_else(|| ClusterId(System.new_id()), |forming| forming.cluster);
-    let identity = NodeIdentity {
+    let identity = StoredIdentity {
         cluster,
         node: FIRST_NODE,
         system_raft_id: FIRST_RAFT_ID,
         system_generation: Generation(1),
-        membership: Membership::Forming,
+        membership: MembershipStage::Forming,
         boot: BootNumber(1),
     };
     // The password is checked before anything is written.
     let mut salt = [0; 16];
     System.fill(&mut salt);
     let password_phc = hash_password(&Secret::new(options.admin_password.to_string()), salt)
-        .map_err(|weak| StartError::Refused(weak.detail))?;
+        .map_err(|weak| NodeStartError::Refused(weak.detail))?;
     folder.write(identity)?;
     let master = master_key(config, cluster)?;
     let authority = Authority::create(cluster, OffsetDateTime::now_utc())?;
@@ -126,7 +126,7 @@ pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, Start
 }
 
 /// Loads the master key of an interrupted attempt, or generates and stores a new one.
-fn master_key(config: &Config, cluster: ClusterId) -> Result<MasterKey, StartError> {
+fn master_key(config: &Config, cluster: ClusterId) -> Result<MasterKey, NodeStartError> {
     let path = &config.node.master_key_file;
     match MasterKey::load(path) {
         Ok(key) if key.cluster() == cluster => Ok(key),
@@ -144,7 +144,7 @@ fn issue(
     authority: &Authority,
     cluster: ClusterId,
     key: &KeyPair,
-) -> Result<NodeCredentials, StartError> {
+) -> Result<NodeCredentials, NodeStartError> {
     let name = PeerName { cluster, node: FIRST_NODE };
     let certificate = authority.issue(name, &PublicKeyInfo::of(key)?, OffsetDateTime::now_utc())?;
     Ok(NodeCredentials {
@@ -163,7 +163,7 @@ fn first_command(
     master: &MasterKey,
     authority: &Authority,
     folders: &[DeviceFolder],
-) -> Result<meta::InitCluster, StartError> {
+) -> Result<meta::InitCluster, NodeStartError> {
     let cluster = meta::ClusterRecord {
         cluster: Bytes::copy_from_slice(&master.cluster().0),
         ca_certificate: Bytes::copy_from_slice(authority.certificate()),
@@ -214,10 +214,10 @@ pub(crate) fn device_record(
 async fn begin(
     config: &Config,
     folder: &DataFolder,
-    identity: NodeIdentity,
+    identity: StoredIdentity,
     credentials: &NodeCredentials,
     command: meta::InitCluster,
-) -> Result<Vec<DeviceId>, StartError> {
+) -> Result<Vec<DeviceId>, NodeStartError> {
     let leftover = folder.path().join(METADATA_FOLDER);
     if leftover.exists() {
         std::fs::remove_dir_all(&leftover)
@@ -230,7 +230,7 @@ async fn begin(
     let begun = metadata.init_cluster(command).await;
     metadata.close().await;
     let begun = begun.map_err(|error| {
-        StartError::Refused(format!("the cluster could not be created: {error}"))
+        NodeStartError::Refused(format!("the cluster could not be created: {error}"))
     })?;
     Ok(begun.done.numbers.into_iter().map(DeviceId).collect())
 }

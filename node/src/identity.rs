@@ -26,7 +26,7 @@ const FILE_BYTES_MAX: u64 = 64 * 1024;
 /// A node's progress towards cluster membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Membership {
+pub enum MembershipStage {
     /// `skep init` has started but not finished. Nothing has been acknowledged yet.
     Forming,
     /// The cluster has accepted the node, but it has never run and so has no log.
@@ -37,7 +37,7 @@ pub enum Membership {
 
 /// The contents of the identity file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NodeIdentity {
+pub struct StoredIdentity {
     /// The id of the cluster.
     pub cluster: ClusterId,
     /// The id of the node.
@@ -47,12 +47,12 @@ pub struct NodeIdentity {
     /// The generation of the system group when the node joined.
     pub system_generation: Generation,
     /// The node's progress towards membership.
-    pub membership: Membership,
+    pub membership: MembershipStage,
     /// The boot number of the last process; 0 if none ran.
     pub boot: BootNumber,
 }
 
-impl fmt::Display for NodeIdentity {
+impl fmt::Display for StoredIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {} of cluster {}", self.node, self.cluster)
     }
@@ -91,7 +91,7 @@ pub enum IdentityError {
         /// The folder.
         folder: PathBuf,
         /// The identity stored in the folder.
-        found: NodeIdentity,
+        found: StoredIdentity,
     },
     /// The folder and the master key belong to different clusters.
     #[error(
@@ -103,7 +103,7 @@ pub enum IdentityError {
         /// The folder.
         folder: PathBuf,
         /// The identity stored in the folder.
-        found: NodeIdentity,
+        found: StoredIdentity,
         /// The cluster of the master key.
         expected: ClusterId,
     },
@@ -166,7 +166,7 @@ struct IdentityFile {
     node: u64,
     system_raft_id: u64,
     system_generation: u64,
-    membership: Membership,
+    membership: MembershipStage,
     boot: u64,
     crc32c: String,
 }
@@ -238,7 +238,7 @@ impl DataFolder {
     ///
     /// # Errors
     /// [`IdentityError`] if the identity file is corrupt or has another format.
-    pub fn identity(&self) -> Result<Option<NodeIdentity>, IdentityError> {
+    pub fn identity(&self) -> Result<Option<StoredIdentity>, IdentityError> {
         read_identity(&self.path)
     }
 
@@ -249,7 +249,7 @@ impl DataFolder {
     /// [`IdentityError::Occupied`] or [`IdentityError::NotEmpty`].
     pub fn check_vacant(&self) -> Result<(), IdentityError> {
         match self.identity()? {
-            Some(NodeIdentity { membership: Membership::Forming, .. }) => return Ok(()),
+            Some(StoredIdentity { membership: MembershipStage::Forming, .. }) => return Ok(()),
             Some(found) => {
                 return Err(IdentityError::Occupied { folder: self.path.clone(), found });
             }
@@ -285,7 +285,7 @@ impl DataFolder {
     ///
     /// # Panics
     /// Never: plain numbers and strings always serialize.
-    pub fn write(&self, identity: NodeIdentity) -> Result<(), IdentityError> {
+    pub fn write(&self, identity: StoredIdentity) -> Result<(), IdentityError> {
         let mut stored = IdentityFile {
             format: FORMAT,
             cluster: identity.cluster.to_string(),
@@ -317,8 +317,8 @@ impl DataFolder {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn record_run(&self, identity: NodeIdentity) -> Result<NodeIdentity, IdentityError> {
-        let member = NodeIdentity { membership: Membership::Member, ..identity };
+    pub fn record_run(&self, identity: StoredIdentity) -> Result<StoredIdentity, IdentityError> {
+        let member = StoredIdentity { membership: MembershipStage::Member, ..identity };
         if member != identity {
             self.write(member)?;
         }
@@ -329,7 +329,7 @@ impl DataFolder {
     ///
     /// # Errors
     /// [`IdentityError`] if the folder does not belong to a member of `cluster`.
-    pub fn begin_boot(&self, cluster: ClusterId) -> Result<NodeIdentity, IdentityError> {
+    pub fn begin_boot(&self, cluster: ClusterId) -> Result<StoredIdentity, IdentityError> {
         let found = require_member(&self.path)?;
         if found.cluster != cluster {
             return Err(IdentityError::Foreign {
@@ -338,7 +338,7 @@ impl DataFolder {
                 expected: cluster,
             });
         }
-        let booted = NodeIdentity { boot: BootNumber(found.boot.0 + 1), ..found };
+        let booted = StoredIdentity { boot: BootNumber(found.boot.0 + 1), ..found };
         self.write(booted)?;
         Ok(booted)
     }
@@ -351,7 +351,7 @@ impl DataFolder {
     pub fn record_boot(&self, known: BootNumber) -> Result<(), IdentityError> {
         let found = require_member(&self.path)?;
         if found.boot < known {
-            self.write(NodeIdentity { boot: known, ..found })?;
+            self.write(StoredIdentity { boot: known, ..found })?;
         }
         Ok(())
     }
@@ -361,7 +361,7 @@ impl DataFolder {
 ///
 /// # Errors
 /// [`IdentityError::Format`], [`IdentityError::Damaged`] or an unreadable file.
-pub fn read_identity(folder: &Path) -> Result<Option<NodeIdentity>, IdentityError> {
+pub fn read_identity(folder: &Path) -> Result<Option<StoredIdentity>, IdentityError> {
     let path = folder.join(IDENTITY_FILE);
     let Some(text) = durable_file::read(&path, FILE_BYTES_MAX)? else {
         return Ok(None);
@@ -376,7 +376,7 @@ pub fn read_identity(folder: &Path) -> Result<Option<NodeIdentity>, IdentityErro
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }
-    Ok(Some(NodeIdentity {
+    Ok(Some(StoredIdentity {
         cluster: stored.cluster.parse().map_err(|_no_id| damaged())?,
         node: NodeId(stored.node),
         system_raft_id: RaftId(stored.system_raft_id),
@@ -390,9 +390,9 @@ pub fn read_identity(folder: &Path) -> Result<Option<NodeIdentity>, IdentityErro
 ///
 /// # Errors
 /// [`IdentityError::Vacant`], [`IdentityError::Forming`], or any error of [`read_identity`].
-pub fn require_member(folder: &Path) -> Result<NodeIdentity, IdentityError> {
+pub fn require_member(folder: &Path) -> Result<StoredIdentity, IdentityError> {
     match read_identity(folder)? {
-        Some(NodeIdentity { membership: Membership::Forming, .. }) => {
+        Some(StoredIdentity { membership: MembershipStage::Forming, .. }) => {
             Err(IdentityError::Forming { folder: folder.to_owned() })
         }
         Some(found) => Ok(found),
@@ -406,13 +406,13 @@ mod tests {
 
     const CLUSTER: ClusterId = ClusterId([1; 16]);
 
-    fn member() -> NodeIdentity {
-        NodeIdentity {
+    fn member() -> StoredIdentity {
+        StoredIdentity {
             cluster: CLUSTER,
             node: NodeId(3),
             system_raft_id: RaftId(9),
             system_generation: Generation(1),
-            membership: Membership::Member,
+            membership: MembershipStage::Member,
             boot: BootNumber(0),
         }
     }
@@ -432,7 +432,7 @@ mod tests {
         let again = DataFolder::lock(folder.path()).unwrap();
         assert_eq!(
             again.begin_boot(CLUSTER).unwrap(),
-            NodeIdentity { boot: BootNumber(3), ..member() }
+            StoredIdentity { boot: BootNumber(3), ..member() }
         );
     }
 
@@ -461,7 +461,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let data = DataFolder::lock(folder.path()).unwrap();
         assert!(message(data.begin_boot(CLUSTER)).contains("skep init"));
-        data.write(NodeIdentity { membership: Membership::Forming, ..member() }).unwrap();
+        data.write(StoredIdentity { membership: MembershipStage::Forming, ..member() }).unwrap();
         assert!(message(data.begin_boot(CLUSTER)).contains("interrupted"));
         data.check_vacant().unwrap();
         data.write(member()).unwrap();

@@ -20,6 +20,7 @@ pub mod chunk_io;
 pub mod chunk_rpc;
 pub mod cli;
 pub mod clock;
+pub mod cluster_actions;
 pub mod cluster_map;
 pub mod config;
 pub mod dev;

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::hmac;
 use skep_placement::ids::ClusterId;
 use zeroize::Zeroizing;
 
@@ -147,6 +148,14 @@ impl MasterKey {
     /// The cluster it belongs to.
     pub fn cluster(&self) -> ClusterId {
         self.cluster
+    }
+
+    /// Derives the key with which the API seals its secrets. It cannot open the CA's key.
+    pub fn derive_for_api(&self) -> Zeroizing<[u8; KEY_BYTES]> {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.expose());
+        let mut derived = Zeroizing::new([0; KEY_BYTES]);
+        derived.copy_from_slice(hmac::sign(&key, b"skep api sealing key 1").as_ref());
+        derived
     }
 
     /// Returns the raw key, for sending to a joining node.

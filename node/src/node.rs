@@ -20,43 +20,32 @@ mod errors;
 pub mod metadata;
 mod port;
 mod shards;
+mod starting;
 mod upkeep;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use skep_api::app::{App, AppOptions, AppParts};
-use skep_api::server::{Drained, ServerOptions};
-use skep_api::service::jobs::worker::Worker;
-use skep_placement::ids::BootNumber;
+use skep_api::server::Drained;
 use skep_raft::handle::Metadata;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::admin_rpc::wire::admin_server::AdminServer;
-use crate::admin_rpc::{AdminParts, AdminService};
-use crate::clock::System;
 use crate::config::Config;
-use crate::identity::{DataFolder, Membership, NodeIdentity, require_member};
-use crate::join::service::JoinService;
+use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
 use crate::known_nodes;
 use crate::master_key::MasterKey;
 use crate::peers::{AddressBook, NodePeers};
-use crate::rpc_server::{RpcRouter, RpcServer};
-use crate::status::StatusSource;
-use crate::storage::{Storage, StorageOptions};
+use crate::storage::Storage;
 use crate::tasks::Tasks;
 use crate::telemetry::{self, Metrics};
 use crate::tls::{NodeCredentials, NodeTls, PeerName};
-use certificate::Renewal;
-pub use errors::{RunError, StartError};
+pub use errors::{NodeStartError, RunError};
 use metadata::metadata_options;
-use port::{Port, Readiness};
-use shards::DeferredShardHandler;
-use upkeep::Registration;
+use port::ReadinessTracker;
+use starting::StartingNode;
 
 /// How long background tasks may take to stop.
 const TASKS_STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -69,10 +58,10 @@ const DRAIN_NOTICE: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub struct Node {
     config: Config,
-    identity: NodeIdentity,
+    identity: StoredIdentity,
     metadata: Metadata,
     storage: Storage,
-    readiness: Readiness,
+    readiness: ReadinessTracker,
     addresses: Addresses,
     /// The servers of both ports, each with its own cancellation token.
     serving: Servers,
@@ -110,7 +99,7 @@ struct RpcTask {
 /// The identity, keys and other state that a node loads before it serves anything.
 struct NodeBase {
     config: Config,
-    identity: NodeIdentity,
+    identity: StoredIdentity,
     folder: Arc<DataFolder>,
     master: MasterKey,
     credentials: NodeCredentials,
@@ -122,7 +111,7 @@ struct NodeBase {
 
 impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
-    fn of(config: Config) -> Result<Self, StartError> {
+    fn of(config: Config) -> Result<Self, NodeStartError> {
         // Check this first, so that an uninitialised node is not reported as missing its key.
         require_member(&config.node.data_dir)?;
         let master = MasterKey::load(&config.node.master_key_file)?;
@@ -137,7 +126,7 @@ impl NodeBase {
                 "the certificate in {} belongs to {name}, but the folder belongs to {expected}",
                 folder.path().display()
             );
-            return Err(StartError::Refused(message));
+            return Err(NodeStartError::Refused(message));
         }
         let tls = Arc::new(NodeTls::new(&credentials)?);
         let known = known_nodes::load(folder.path())?;
@@ -149,8 +138,8 @@ impl NodeBase {
         Ok(Self { config, identity, folder, master, credentials, tls, book, peers, metrics })
     }
 
-    async fn start_metadata(&mut self) -> Result<Metadata, StartError> {
-        let first_start = self.identity.membership == Membership::Joined;
+    async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {
+        let first_start = self.identity.membership == MembershipStage::Joined;
         let options = metadata_options(&self.config, self.identity, first_start)?;
         let metadata = Metadata::start(options, Arc::new(self.peers.clone())).await?;
         self.identity = self.folder.record_run(self.identity)?;
@@ -166,8 +155,12 @@ fn make_room(config: &Config) {
     }
 }
 
-async fn listen(key: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {
-    TcpListener::bind(address).await.map_err(|source| StartError::Listen { key, address, source })
+async fn listen(key: &'static str, address: SocketAddr) -> Result<TcpListener, NodeStartError> {
+    TcpListener::bind(address).await.map_err(|source| NodeStartError::Listen {
+        key,
+        address,
+        source,
+    })
 }
 
 impl Node {
@@ -175,8 +168,8 @@ impl Node {
     /// until the cluster has assigned ids to its devices.
     ///
     /// # Errors
-    /// [`StartError`]. Nothing is left running.
-    pub async fn start(config: Config) -> Result<Self, StartError> {
+    /// [`NodeStartError`]. Nothing is left running.
+    pub async fn start(config: Config) -> Result<Self, NodeStartError> {
         let mut base = NodeBase::of(config)?;
         let api_tls = base
             .config
@@ -188,7 +181,7 @@ impl Node {
         let rpc_listener = listen("rpc.listen", base.config.rpc.listen).await?;
         let api_listener = listen("api.listen", base.config.api.listen).await?;
         let bound = |listener: &TcpListener, key, address| {
-            listener.local_addr().map_err(|source| StartError::Listen { key, address, source })
+            listener.local_addr().map_err(|source| NodeStartError::Listen { key, address, source })
         };
         let addresses = Addresses {
             api: bound(&api_listener, "api.listen", base.config.api.listen)?,
@@ -205,8 +198,13 @@ impl Node {
         }
     }
 
+    /// Returns the node's configuration.
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
     /// Returns the node's identity.
-    pub fn identity(&self) -> NodeIdentity {
+    pub fn identity(&self) -> StoredIdentity {
         self.identity
     }
 
@@ -291,236 +289,5 @@ impl RpcTask {
                 tracing::error!(%error, "the RPC server failed");
             }
         }
-    }
-}
-
-/// A partly started node: its metadata groups are running and served on the RPC port.
-struct StartingNode {
-    metadata: Metadata,
-    tasks: Arc<Tasks>,
-    readiness: Readiness,
-    rpc: RpcTask,
-    shards: Arc<DeferredShardHandler>,
-    admin: AdminService,
-    /// The boot number, once the cluster has given it to this process.
-    registered: watch::Sender<Option<BootNumber>>,
-    superseded: CancellationToken,
-}
-
-/// The components that need open devices.
-struct NodeServices {
-    storage: Storage,
-    app: App,
-}
-
-impl StartingNode {
-    fn begin(
-        base: &NodeBase,
-        metadata: &Metadata,
-        addresses: Addresses,
-        listener: TcpListener,
-    ) -> Self {
-        let tasks = Arc::new(Tasks::new());
-        let readiness = Readiness::default();
-        let shards = Arc::new(DeferredShardHandler::default());
-        let admin = AdminService::new(metadata.clone());
-        let router = RpcRouter::new()
-            .with(metadata.raft_service())
-            .with(metadata.metadata_service())
-            .with(AdminServer::new(admin.clone()))
-            .with_open_to_joiners(
-                JoinService::new(metadata.clone(), base.master.clone()).into_server(),
-            );
-        let server = RpcServer {
-            tls: base.tls.clone(),
-            router,
-            shards: shards.clone(),
-            admission: upkeep::admission(metadata),
-        };
-        let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
-        let serving = server.serve(listener, stop.clone(), cut.clone());
-        let task = tokio::spawn(async move {
-            if let Err(error) = serving.await {
-                tracing::error!(%error, "the RPC server failed");
-            }
-        });
-        let starting = Self {
-            metadata: metadata.clone(),
-            tasks,
-            readiness,
-            rpc: RpcTask { task, stop, cut },
-            shards,
-            admin,
-            registered: watch::Sender::new(None),
-            superseded: CancellationToken::new(),
-        };
-        starting.spawn_upkeep(base, addresses);
-        starting
-    }
-
-    fn spawn_upkeep(&self, base: &NodeBase, addresses: Addresses) {
-        let (tasks, metadata) = (&self.tasks, &self.metadata);
-        let stop = tasks.stopping();
-        tasks.spawn(
-            "addresses",
-            upkeep::follow_addresses(metadata.clone(), base.book.clone(), stop.clone()),
-        );
-        let registration = Registration {
-            metadata: metadata.clone(),
-            readiness: self.readiness.clone(),
-            folder: Arc::clone(&base.folder),
-            registered: self.registered.clone(),
-            superseded: self.superseded.clone(),
-        };
-        let boot = upkeep::boot_registration(&base.config, base.identity, addresses);
-        tasks.spawn("boot registration", registration.run(boot, stop.clone()));
-        tasks.spawn(
-            "freshness",
-            upkeep::watch_freshness(metadata.clone(), self.readiness.clone(), stop.clone()),
-        );
-
-        let renewal = Renewal::new(
-            metadata.clone(),
-            base.master.clone(),
-            base.credentials.clone(),
-            base.tls.clone(),
-            base.folder.path().to_owned(),
-        );
-        tasks.spawn("certificate renewal", renewal.run(stop.clone()));
-        tasks
-            .spawn("metrics upkeep", upkeep::measure(base.metrics.clone(), base.tls.clone(), stop));
-    }
-
-    /// Opens the devices and starts the components that depend on them.
-    async fn finish(&self, base: &NodeBase) -> Result<NodeServices, StartError> {
-        let opened = devices::open(base, &self.metadata).await?;
-        let folders = opened.folders.clone();
-        let storage = self.start_storage(base, opened).await?;
-        self.shards.provide(storage.local.clone());
-        let status = StatusSource {
-            node: base.identity.node,
-            boot: base.identity.boot,
-            cluster: base.identity.cluster,
-            metadata: self.metadata.clone(),
-            maps: storage.maps.clone(),
-            health: storage.health.clone(),
-            peers: base.peers.clone(),
-        };
-        self.tasks
-            .spawn("replica comparison", status.clone().compare_replicas(self.tasks.stopping()));
-        let port = Arc::new(Port::new(self.readiness.clone(), base.metrics.clone(), status));
-        let parts = AppParts {
-            metadata: self.metadata.clone(),
-            chunks: Arc::new(storage.chunks.clone()),
-            node: port.clone(),
-            clock: Arc::new(System),
-            random: Arc::new(System),
-        };
-        let api = &base.config.api;
-        let options = AppOptions {
-            public_url: api.public_url.clone(),
-            metrics_public: api.metrics_public,
-            bodies_bytes: base.config.memory.requests_bytes(),
-            trusted_proxies: api.trusted_proxies.clone(),
-            ..AppOptions::default()
-        };
-        let app = App::new(parts, options);
-        self.tasks.spawn(
-            "jobs",
-            Worker::new(app.service().clone(), base.identity.node).run(self.tasks.stopping()),
-        );
-        self.admin.provide(AdminParts {
-            node: base.identity.node,
-            metadata: self.metadata.clone(),
-            app: app.clone(),
-            port,
-            master: base.master.clone(),
-            maps: storage.maps.clone(),
-            transport: storage.transport.clone(),
-            devices: folders,
-            log_folder: metadata::log_folder(&base.config),
-        });
-        Ok(NodeServices { storage, app })
-    }
-
-    async fn start_storage(
-        &self,
-        base: &NodeBase,
-        opened: devices::OpenedDevices,
-    ) -> Result<Storage, StartError> {
-        let options = StorageOptions {
-            node: base.identity.node,
-            boot: base.identity.boot,
-            registered: self.registered.subscribe(),
-            stores: opened.stores,
-            failed: opened.failed,
-            events: opened.events,
-            dialer: Arc::new(base.peers.clone()),
-            budget_bytes: base.config.memory.files_bytes(),
-            collection: base.config.collection,
-        };
-        let storage = Storage::start(options, &self.metadata, &self.tasks).await;
-        storage.map_err(|error| {
-            StartError::Refused(format!("the cluster map cannot be used: {error}"))
-        })
-    }
-
-    /// Starts serving the client port, which completes start-up.
-    fn serve(
-        self,
-        base: NodeBase,
-        services: NodeServices,
-        addresses: Addresses,
-        listener: TcpListener,
-        tls: Option<Arc<rustls::ServerConfig>>,
-    ) -> Node {
-        let api_stop = CancellationToken::new();
-        let options = ServerOptions {
-            connections: base.config.limits.connections_max,
-            drain_notice: DRAIN_NOTICE,
-            drain_wait: base.config.limits.drain,
-            ..ServerOptions::default()
-        };
-        let api = tokio::spawn(skep_api::server::serve(
-            options,
-            listener,
-            tls,
-            services.app,
-            api_stop.clone(),
-        ));
-        self.readiness.opened();
-        tracing::info!(
-            identity = %base.identity,
-            api = %addresses.api,
-            rpc = %addresses.rpc,
-            "the node is serving"
-        );
-        Node {
-            config: base.config,
-            identity: base.identity,
-            metadata: self.metadata,
-            storage: services.storage,
-            readiness: self.readiness,
-            addresses,
-            serving: Servers { api, api_stop, rpc: self.rpc },
-            tasks: self.tasks,
-            superseded: self.superseded,
-            folder: base.folder,
-        }
-    }
-
-    /// Stops everything that has been started so far.
-    async fn abort(self) {
-        self.tasks.join(TASKS_STOP_TIMEOUT).await;
-        self.metadata.end_lines();
-        self.rpc.end().await;
-        self.metadata.close().await;
-    }
-}
-
-impl Node {
-    /// Returns the node's configuration.
-    pub fn config(&self) -> &Config {
-        &self.config
     }
 }

@@ -143,7 +143,9 @@ impl StatusSource {
             if !is_alive {
                 status.warnings.push(format!("node {} ({}) does not answer", node.id, node.name));
             }
+            let silence = self.health.silent_for(NodeId(node.id)).filter(|_silence| !is_alive);
             let row = NodeStatus {
+                silent_seconds: silence.map(|silence| silence.as_secs()),
                 clock_offset_ms: self.clock_offset_ms(NodeId(node.id)),
                 ..node_row(node, is_alive)
             };
@@ -240,7 +242,11 @@ impl StatusSource {
         let what = meta::query::What::Totals(meta::TotalsQuery {});
         let answer = self
             .metadata
-            .query(group, meta::Query { what: Some(what) }, Instant::now() + RESPONSE_TIMEOUT)
+            .query(
+                group,
+                meta::Query { what: Some(what), reach: None },
+                Instant::now() + RESPONSE_TIMEOUT,
+            )
             .await
             .ok()?;
         let Some(meta::answer::What::Totals(totals)) = answer.what else { return None };
@@ -257,7 +263,11 @@ impl StatusSource {
             let what = meta::query::What::Repair(meta::RepairQuery { after, limit: PAGE });
             let answer = self
                 .metadata
-                .query(group, meta::Query { what: Some(what) }, Instant::now() + RESPONSE_TIMEOUT)
+                .query(
+                    group,
+                    meta::Query { what: Some(what), reach: None },
+                    Instant::now() + RESPONSE_TIMEOUT,
+                )
                 .await
                 .ok()?;
             let Some(meta::answer::What::Repair(page)) = answer.what else { return None };

@@ -81,6 +81,13 @@ impl Tasks {
         });
     }
 
+    /// Returns the names of the tasks that are running.
+    pub fn names(&self) -> Vec<String> {
+        let tasks = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let running = tasks.iter().filter(|task| !task.handle.is_finished());
+        running.map(|task| task.name.to_owned()).collect()
+    }
+
     /// Returns the token that is cancelled at shutdown.
     pub fn stopping(&self) -> CancellationToken {
         self.stop.clone()

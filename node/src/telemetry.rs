@@ -54,7 +54,7 @@ pub enum LogFormat {
 
 /// The logging options.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogOptions {
+pub struct LoggingOptions {
     /// Text or JSON.
     pub format: LogFormat,
     /// A level, or directives such as `info,skep_raft=debug`.
@@ -88,8 +88,8 @@ pub fn check_filter(filter: &str) -> Result<(), InvalidFilter> {
 ///
 /// # Errors
 /// [`InvalidFilter`] if the filter cannot be parsed.
-pub fn init_logging(options: &LogOptions) -> Result<(), InvalidFilter> {
-    let parsed = EnvFilter::try_new(quieted(&options.filter));
+pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
+    let parsed = EnvFilter::try_new(with_quiet_consensus(&options.filter));
     let filter = parsed.map_err(|error| InvalidFilter {
         filter: options.filter.clone(),
         why: error.to_string(),
@@ -114,7 +114,7 @@ pub fn init_logging(options: &LogOptions) -> Result<(), InvalidFilter> {
 }
 
 /// Limits the consensus library to warnings under a plain `info` filter, where it is too verbose.
-fn quieted(filter: &str) -> String {
+fn with_quiet_consensus(filter: &str) -> String {
     if filter == "info" { "info,openraft=warn".to_owned() } else { filter.to_owned() }
 }
 

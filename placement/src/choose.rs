@@ -28,7 +28,7 @@ use crate::profile::{Code, FailureDomain, Profile};
 
 /// The reason for skipping a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Failure {
+pub enum DeviceFailure {
     /// The device refused or dropped the connection, or is presumed dead.
     Down,
     /// The device is out of space.
@@ -55,7 +55,7 @@ pub struct PlacementRequest<'a> {
     /// All devices of the cluster.
     pub view: &'a ClusterView,
     /// Device failures that this node has observed, in addition to the states in `view`.
-    pub failures: &'a BTreeMap<DeviceId, Failure>,
+    pub failures: &'a BTreeMap<DeviceId, DeviceFailure>,
 }
 
 /// An input to a [`WritePlan`].
@@ -77,13 +77,13 @@ pub enum Event {
         /// The device that failed.
         device: DeviceId,
         /// The kind of failure.
-        failure: Failure,
+        failure: DeviceFailure,
     },
 }
 
 /// An action that the caller of a [`WritePlan`] must perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Decision {
+pub enum WriteDecision {
     /// Send a shard.
     Send {
         /// The instance that the shard belongs to.
@@ -204,7 +204,10 @@ pub struct WritePlan {
 
 impl WritePlan {
     /// Creates a plan to store a chunk as `instance`, and returns its first decisions.
-    pub fn begin(request: &PlacementRequest<'_>, instance: InstanceId) -> (Self, Vec<Decision>) {
+    pub fn begin(
+        request: &PlacementRequest<'_>,
+        instance: InstanceId,
+    ) -> (Self, Vec<WriteDecision>) {
         let wanted = Code::for_chunk(request.profile, request.length);
         let mut plan = Self {
             wanted,
@@ -226,8 +229,12 @@ impl WritePlan {
     }
 
     /// Handles an event. `fresh` must return an unused instance id, and is called only for a
-    /// [`Decision::Restart`].
-    pub fn handle(&mut self, event: Event, fresh: &mut dyn FnMut() -> InstanceId) -> Vec<Decision> {
+    /// [`WriteDecision::Restart`].
+    pub fn handle(
+        &mut self,
+        event: Event,
+        fresh: &mut dyn FnMut() -> InstanceId,
+    ) -> Vec<WriteDecision> {
         match event {
             Event::Durable { instance, index, device, epoch } if instance == self.instance => {
                 self.durable(index, device, epoch)
@@ -250,7 +257,7 @@ impl WritePlan {
         &mut self,
         request: &PlacementRequest<'_>,
         fresh: &mut dyn FnMut() -> InstanceId,
-    ) -> Vec<Decision> {
+    ) -> Vec<WriteDecision> {
         if self.phase != Phase::Writing || request.group.epoch <= self.epoch {
             return Vec::new();
         }
@@ -278,7 +285,7 @@ impl WritePlan {
             }
             *shard = Shard::on(device);
             self.sent.insert(device, index);
-            decisions.push(Decision::Send {
+            decisions.push(WriteDecision::Send {
                 instance: self.instance,
                 index,
                 device,
@@ -340,7 +347,7 @@ impl WritePlan {
         }
     }
 
-    fn durable(&mut self, index: u8, device: DeviceId, epoch: Epoch) -> Vec<Decision> {
+    fn durable(&mut self, index: u8, device: DeviceId, epoch: Epoch) -> Vec<WriteDecision> {
         let instance = self.instance;
         let accepted = epoch == self.epoch || self.candidates.is_home(index, device);
         match self.shards.get_mut(usize::from(index)) {
@@ -349,13 +356,13 @@ impl WritePlan {
             }
             Some(shard) if shard.device == device => shard.durable = true,
             Some(_) if self.sent.get(&device) == Some(&index) => {
-                return vec![Decision::Discard { instance, device }];
+                return vec![WriteDecision::Discard { instance, device }];
             }
             Some(_) | None => return Vec::new(),
         }
         match self.phase {
             Phase::Writing => self.acknowledgement().into_iter().collect(),
-            Phase::Acknowledged => vec![Decision::Late { instance, index }],
+            Phase::Acknowledged => vec![WriteDecision::Late { instance, index }],
             Phase::Refused => Vec::new(),
         }
     }
@@ -363,11 +370,11 @@ impl WritePlan {
     fn failed(
         &mut self,
         device: DeviceId,
-        failure: Failure,
+        failure: DeviceFailure,
         fresh: &mut dyn FnMut() -> InstanceId,
-    ) -> Vec<Decision> {
+    ) -> Vec<WriteDecision> {
         if self.phase != Phase::Writing {
-            let given_up = failure != Failure::Slow;
+            let given_up = failure != DeviceFailure::Slow;
             self.shards
                 .iter_mut()
                 .filter(|shard| shard.device == device)
@@ -376,7 +383,7 @@ impl WritePlan {
         }
         self.candidates.exclude(device, failure);
         let concerned = (0_u8..).zip(&self.shards).find(|(_, shard)| {
-            shard.device == device && !(shard.durable && failure == Failure::Slow)
+            shard.device == device && !(shard.durable && failure == DeviceFailure::Slow)
         });
         let Some((index, _)) = concerned else { return Vec::new() };
         // A durable shard no longer counts if its device dies before the acknowledgement, which
@@ -385,7 +392,7 @@ impl WritePlan {
             return vec![self.send(index, substitute)];
         }
         match (self.candidates.lay_out(self.wanted, self.degraded_to_devices), failure) {
-            (Some(layout), Failure::Down | Failure::Full)
+            (Some(layout), DeviceFailure::Down | DeviceFailure::Full)
                 if layout.code == self.code && layout.domain == self.domain =>
             {
                 match self.substitute(device, true) {
@@ -394,10 +401,10 @@ impl WritePlan {
                 }
             }
             // There is no better layout, so wait for the slow device.
-            (Some(layout), Failure::Slow) if layout.uses_slow => Vec::new(),
-            (None, Failure::Slow) => Vec::new(),
+            (Some(layout), DeviceFailure::Slow) if layout.uses_slow => Vec::new(),
+            (None, DeviceFailure::Slow) => Vec::new(),
             (Some(layout), _) => self.restart(layout, fresh),
-            (None, Failure::Down | Failure::Full) => vec![self.refuse()],
+            (None, DeviceFailure::Down | DeviceFailure::Full) => vec![self.refuse()],
         }
     }
 
@@ -409,15 +416,15 @@ impl WritePlan {
         self.candidates.substitute(self.domain, others, &self.sent, slow_too)
     }
 
-    fn send(&mut self, index: u8, device: DeviceId) -> Decision {
+    fn send(&mut self, index: u8, device: DeviceId) -> WriteDecision {
         let shard =
             self.shards.get_mut(usize::from(index)).expect("an index of this instance's shards");
         *shard = Shard::on(device);
         self.sent.insert(device, index);
-        Decision::Send { instance: self.instance, index, device, epoch: self.epoch }
+        WriteDecision::Send { instance: self.instance, index, device, epoch: self.epoch }
     }
 
-    fn adopt(&mut self, layout: Layout) -> Vec<Decision> {
+    fn adopt(&mut self, layout: Layout) -> Vec<WriteDecision> {
         self.code = layout.code;
         self.domain = layout.domain;
         self.shards = layout.devices.iter().map(|device| Shard::on(*device)).collect();
@@ -425,11 +432,15 @@ impl WritePlan {
         let (instance, epoch) = (self.instance, self.epoch);
         (0..)
             .zip(layout.devices)
-            .map(|(index, device)| Decision::Send { instance, index, device, epoch })
+            .map(|(index, device)| WriteDecision::Send { instance, index, device, epoch })
             .collect()
     }
 
-    fn restart(&mut self, layout: Layout, fresh: &mut dyn FnMut() -> InstanceId) -> Vec<Decision> {
+    fn restart(
+        &mut self,
+        layout: Layout,
+        fresh: &mut dyn FnMut() -> InstanceId,
+    ) -> Vec<WriteDecision> {
         let abandoned = self.instance;
         let delete_from = self.sent.keys().copied().collect();
         let instance = fresh();
@@ -440,23 +451,23 @@ impl WritePlan {
         self.instance = instance;
         let sends = self.adopt(layout);
         let mut decisions =
-            vec![Decision::Restart { abandoned, delete_from, instance, code: self.code }];
+            vec![WriteDecision::Restart { abandoned, delete_from, instance, code: self.code }];
         decisions.extend(sends);
         decisions
     }
 
-    fn refuse(&mut self) -> Decision {
+    fn refuse(&mut self) -> WriteDecision {
         self.phase = Phase::Refused;
         let sent: Vec<DeviceId> = std::mem::take(&mut self.sent).into_keys().collect();
         let abandoned = (!sent.is_empty()).then_some((self.instance, sent));
-        Decision::Unavailable(self.candidates.shortage(
+        WriteDecision::Unavailable(self.candidates.shortage(
             self.wanted,
             self.degraded_to_devices,
             abandoned,
         ))
     }
 
-    fn acknowledgement(&mut self) -> Option<Decision> {
+    fn acknowledgement(&mut self) -> Option<WriteDecision> {
         let durable: Vec<DeviceId> =
             self.shards.iter().filter(|shard| shard.durable).map(|shard| shard.device).collect();
         let domains: BTreeSet<u32> = durable
@@ -467,6 +478,6 @@ impl WritePlan {
             return None;
         }
         self.phase = Phase::Acknowledged;
-        Some(Decision::Acknowledge(self.placed()))
+        Some(WriteDecision::Acknowledge(self.placed()))
     }
 }

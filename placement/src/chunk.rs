@@ -6,6 +6,8 @@
 
 use std::fmt;
 
+use blake3::hazmat::{HasherExt, Mode, merge_subtrees_non_root, merge_subtrees_root};
+
 use crate::ids::{ChunkId, PgId, PoolId};
 use crate::limits::{PLACEMENT_GROUPS_PER_POOL, PLACEMENT_GROUPS_PER_POOL_MAX};
 
@@ -57,6 +59,54 @@ impl FileHasher {
 impl fmt::Debug for FileHasher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FileHasher").field("length_bytes", &self.length_bytes()).finish()
+    }
+}
+
+/// Hashes one part of a file, so that different processes can compute the file's hash together.
+///
+/// All parts but the last must have the same length, a power of two of at least 1 KiB, and no part
+/// may be empty. Each part is then a subtree of the file's hash tree.
+///
+/// Source: the BLAKE3 specification, section 5.1.2.
+#[derive(Clone, Debug)]
+pub struct PartHasher {
+    hasher: Box<blake3::Hasher>,
+    part: u64,
+}
+
+impl PartHasher {
+    /// Starts the part with this number, from 0.
+    pub fn new(part: u64, part_bytes: u32) -> Self {
+        let mut hasher = Box::new(blake3::Hasher::new());
+        hasher.set_input_offset(part * u64::from(part_bytes));
+        Self { hasher, part }
+    }
+
+    /// Appends bytes. The input must not become longer than a part.
+    pub fn update(&mut self, bytes: &[u8]) {
+        self.hasher.update(bytes);
+    }
+
+    /// Adds a part that is not the last to the complete subtrees of the parts before it.
+    pub fn push_onto(&self, subtrees: &mut Vec<[u8; 32]>) {
+        let merged = usize::try_from(self.part.trailing_ones()).unwrap_or(usize::MAX);
+        let siblings = subtrees.split_off(subtrees.len().saturating_sub(merged));
+        subtrees.push(self.merged_with(&siblings));
+    }
+
+    /// Returns the hash of the file whose last part this is.
+    pub fn file_hash(&self, subtrees: &[[u8; 32]]) -> [u8; 32] {
+        match subtrees.split_first() {
+            Some((left, rest)) => merge_subtrees_root(left, &self.merged_with(rest), Mode::Hash),
+            None => self.hasher.finalize(),
+        }
+        .into()
+    }
+
+    fn merged_with(&self, subtrees: &[[u8; 32]]) -> [u8; 32] {
+        subtrees.iter().rfold(self.hasher.finalize_non_root(), |right, left| {
+            merge_subtrees_non_root(left, &right, Mode::Hash)
+        })
     }
 }
 

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::choose::{Failure, PlacementRequest, Unavailable};
+use crate::choose::{DeviceFailure, PlacementRequest, Unavailable};
 use crate::cluster_view::DeviceState;
 use crate::ids::{DeviceId, InstanceId};
 use crate::profile::{Code, FailureDomain};
@@ -39,7 +39,7 @@ pub(crate) struct Candidates {
     home: Vec<DeviceId>,
     preferred: Vec<Candidate>,
     by_device: BTreeMap<DeviceId, Candidate>,
-    out: BTreeMap<DeviceId, Failure>,
+    out: BTreeMap<DeviceId, DeviceFailure>,
 }
 
 impl Candidates {
@@ -85,7 +85,7 @@ impl Candidates {
     }
 
     /// Excludes a device. The most severe failure wins, so `Slow` never replaces `Down`.
-    pub(crate) fn exclude(&mut self, device: DeviceId, failure: Failure) {
+    pub(crate) fn exclude(&mut self, device: DeviceId, failure: DeviceFailure) {
         let worst = self.out.entry(device).or_insert(failure);
         *worst = (*worst).min(failure);
     }
@@ -201,7 +201,7 @@ impl Candidates {
         // Slow devices come last. Both parts are in order of preference.
         let quick = self.preferred.iter().filter(|candidate| self.is_usable(candidate, false));
         let slow = self.preferred.iter().filter(move |candidate| {
-            slow_too && self.out.get(&candidate.device) == Some(&Failure::Slow)
+            slow_too && self.out.get(&candidate.device) == Some(&DeviceFailure::Slow)
         });
         quick.chain(slow)
     }
@@ -209,8 +209,8 @@ impl Candidates {
     fn is_usable(&self, candidate: &Candidate, slow_too: bool) -> bool {
         match self.out.get(&candidate.device) {
             None => true,
-            Some(Failure::Slow) => slow_too,
-            Some(Failure::Down | Failure::Full) => false,
+            Some(DeviceFailure::Slow) => slow_too,
+            Some(DeviceFailure::Down | DeviceFailure::Full) => false,
         }
     }
 

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::choose::{Failure, PlacementRequest};
+use crate::choose::{DeviceFailure, PlacementRequest};
 use crate::cluster_view::{DeviceState, Domain};
 use crate::ids::{DeviceId, Epoch, InstanceId};
 use crate::layout::Candidates;
@@ -184,7 +184,8 @@ impl<'a> Repair<'a> {
             devices.get(usize::from(index)).copied().filter(|_| !record.missing.contains(&index))
         };
         let answers = |device: DeviceId| {
-            state(device).is_readable() && request.failures.get(&device) != Some(&Failure::Down)
+            state(device).is_readable()
+                && request.failures.get(&device) != Some(&DeviceFailure::Down)
         };
         let sources: Sources = (0..record.code.total())
             .filter_map(|index| on(index).map(|device| (index, device)))

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 
 use skep_placement::checksum::{ShardAddress, block_checksums, verify_blocks};
-use skep_placement::choose::{Decision, Event, Failure, Placed, PlacementRequest, WritePlan};
+use skep_placement::choose::{
+    DeviceFailure, Event, Placed, PlacementRequest, WriteDecision, WritePlan,
+};
 use skep_placement::cluster_view::{ClusterView, DeviceState};
 use skep_placement::erasure::{decode, encode, reconstruct_shards, shard_length, shard_ranges};
 use skep_placement::ids::{BootNumber, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId};
@@ -156,7 +158,7 @@ proptest! {
     }
 
     #[test]
-    fn repairs_end_at_home(setup in setups(), steps in prop::collection::vec(steps(), 0..30)) {
+    fn repairs_converge(setup in setups(), steps in prop::collection::vec(steps(), 0..30)) {
         let mut world = World::begin(&setup);
         for step in steps {
             world.step(step);
@@ -222,13 +224,17 @@ enum Step {
     Deliver(prop::sample::Index),
     /// A device repeats an earlier response.
     Repeat(prop::sample::Index),
-    Fail(prop::sample::Index, Failure),
+    Fail(prop::sample::Index, DeviceFailure),
     /// The placement group moves to the devices that start at this offset in the preference list.
     Move(usize),
 }
 
 fn steps() -> impl Strategy<Value = Step> {
-    let failure = prop_oneof![Just(Failure::Down), Just(Failure::Full), Just(Failure::Slow)];
+    let failure = prop_oneof![
+        Just(DeviceFailure::Down),
+        Just(DeviceFailure::Full),
+        Just(DeviceFailure::Slow)
+    ];
     prop_oneof![
         6 => any::<prop::sample::Index>().prop_map(Step::Deliver),
         1 => any::<prop::sample::Index>().prop_map(Step::Repeat),
@@ -260,7 +266,7 @@ struct World {
     counter: u64,
     in_flight: Vec<Sent>,
     answered: Vec<Sent>,
-    failed: BTreeMap<DeviceId, Failure>,
+    failed: BTreeMap<DeviceId, DeviceFailure>,
     codes: BTreeMap<InstanceId, Code>,
     index_of: BTreeMap<(InstanceId, DeviceId), u8>,
     acknowledged: Option<Placed>,
@@ -355,24 +361,29 @@ impl World {
         self.decided(decisions);
     }
 
-    fn decided(&mut self, decisions: Vec<Decision>) {
+    fn decided(&mut self, decisions: Vec<WriteDecision>) {
         for decision in decisions {
             assert!(!self.refused, "{decision:?} after a refusal");
             match decision {
-                Decision::Send { instance, index, device, epoch } => {
+                WriteDecision::Send { instance, index, device, epoch } => {
                     self.sent(Sent { instance, index, device, epoch });
                 }
-                Decision::Acknowledge(placed) => self.acknowledge(placed),
-                Decision::Late { instance, index } => {
-                    let placed =
-                        self.acknowledged.as_ref().expect("late is after the acknowledgement");
-                    assert_eq!(placed.instance, instance, "a late shard of another instance");
+                WriteDecision::Acknowledge(placed) => self.acknowledge(placed),
+                WriteDecision::Late { instance, index } => {
+                    let placed = self
+                        .acknowledged
+                        .as_ref()
+                        .expect("a shard can only be late after the write was acknowledged");
+                    assert_eq!(
+                        placed.instance, instance,
+                        "the late shard belongs to another instance"
+                    );
                     assert!(
                         placed.missing.contains(&index),
-                        "a late shard that was not named missing"
+                        "the acknowledgement did not list the late shard as missing"
                     );
                 }
-                Decision::Restart { abandoned, delete_from, instance, code } => {
+                WriteDecision::Restart { abandoned, delete_from, instance, code } => {
                     assert!(self.acknowledged.is_none(), "a restart after the acknowledgement");
                     assert!(
                         self.codes.insert(instance, code).is_none(),
@@ -384,17 +395,21 @@ impl World {
                         .filter(|(instance, _)| *instance == abandoned)
                         .map(|(_, device)| *device)
                         .collect();
-                    assert_eq!(delete_from, sent_to, "what is deleted is not what was sent");
-                    assert_eq!(code.parity(), self.setup.profile.code.parity(), "m must stay");
+                    assert_eq!(delete_from, sent_to, "a restart cleans up the wrong devices");
+                    assert_eq!(
+                        code.parity(),
+                        self.setup.profile.code.parity(),
+                        "a restart changed the number of parity shards"
+                    );
                 }
-                Decision::Discard { instance, device } => {
+                WriteDecision::Discard { instance, device } => {
                     let placed = self.plan.placed();
                     assert!(
                         placed.instance != instance || !placed.devices.contains(&device),
                         "a shard in use is discarded"
                     );
                 }
-                Decision::Unavailable(reason) => {
+                WriteDecision::Unavailable(reason) => {
                     self.refused = true;
                     assert!(
                         reason.live < reason.needed,
@@ -419,7 +434,7 @@ impl World {
 
     fn live_domains(&self, domain: FailureDomain) -> usize {
         let dead = |device: &DeviceId| {
-            matches!(self.failed.get(device), Some(Failure::Down | Failure::Full))
+            matches!(self.failed.get(device), Some(DeviceFailure::Down | DeviceFailure::Full))
         };
         let live = self.view.devices().filter(|device| !dead(&device.id));
         live.map(|device| device.domain(domain)).collect::<BTreeSet<_>>().len()
@@ -430,7 +445,7 @@ impl World {
         assert_eq!(sent.epoch, self.group.epoch, "sent with an old epoch");
         let failure = self.failed.get(&sent.device);
         assert!(
-            !matches!(failure, Some(Failure::Down | Failure::Full)),
+            !matches!(failure, Some(DeviceFailure::Down | DeviceFailure::Full)),
             "{sent:?} to a device that is {failure:?}"
         );
         let index = self.index_of.entry((sent.instance, sent.device)).or_insert(sent.index);
@@ -443,9 +458,10 @@ impl World {
         assert_eq!(
             self.codes.get(&placed.instance),
             Some(&placed.code),
-            "an instance has one code"
+            "the erasure code of an instance changed"
         );
-        check_placed(&self.view, self.plan.domain(), &placed).expect("may be acknowledged");
+        check_placed(&self.view, self.plan.domain(), &placed)
+            .expect("the acknowledged placement is valid");
         if self.plan.domain() != self.setup.profile.domain {
             assert!(self.setup.degraded, "degraded write although it is not allowed");
             let slow_or_dead = self.live_domains(self.setup.profile.domain);
@@ -470,7 +486,7 @@ impl World {
                 .any(|sent| in_place || sent.epoch == self.group.epoch);
             assert!(answer, "shard {index} was counted but is not durable there");
             assert!(
-                !matches!(self.failed.get(device), Some(Failure::Down | Failure::Full)),
+                !matches!(self.failed.get(device), Some(DeviceFailure::Down | DeviceFailure::Full)),
                 "shard {index} is on a failed device"
             );
         }
@@ -487,8 +503,10 @@ impl World {
     fn end(&mut self) {
         while let Some(sent) = self.in_flight.pop() {
             // Fenced devices reject stale epochs.
-            if !matches!(self.failed.get(&sent.device), Some(Failure::Down | Failure::Full))
-                && sent.epoch == self.group.epoch
+            if !matches!(
+                self.failed.get(&sent.device),
+                Some(DeviceFailure::Down | DeviceFailure::Full)
+            ) && sent.epoch == self.group.epoch
             {
                 self.deliver(sent);
             }
@@ -496,7 +514,8 @@ impl World {
         assert!(self.refused || self.acknowledged.is_some(), "neither acknowledged nor refused");
     }
 
-    /// Checks that a few rounds of repair bring the chunk home once all devices are back.
+    /// Checks that a few rounds of repair move the chunk to its placement group's devices once all
+    /// devices are back.
     fn repair(&mut self, placed: &Placed) {
         self.group = self.group.finish_move();
         let preference = preference_list(&self.view, self.group_id, self.setup.profile.domain);
@@ -523,7 +542,10 @@ impl World {
                     record = record
                         .repaired(&ShardsRepaired { instance, shards }, self.group.write_set())
                         .expect("the instance matches");
-                    assert_eq!(record.devices, None, "a chunk at home needs no device list");
+                    assert_eq!(
+                        record.devices, None,
+                        "a chunk on its placement group's devices needs no device list"
+                    );
                 }
                 RepairPlan::ReEncode { code, devices, .. } => {
                     check_domains(&self.view, self.setup.profile.domain, &devices)
@@ -564,7 +586,7 @@ fn request<'a>(
     group: &'a PlacementGroup,
     preference: &'a [DeviceId],
     view: &'a ClusterView,
-    failures: &'a BTreeMap<DeviceId, Failure>,
+    failures: &'a BTreeMap<DeviceId, DeviceFailure>,
 ) -> PlacementRequest<'a> {
     let Setup { profile, length, degraded, .. } = setup;
     PlacementRequest {

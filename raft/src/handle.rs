@@ -222,6 +222,12 @@ impl Metadata {
         self.context.system_stale()
     }
 
+    /// Returns the id of this node.
+    #[must_use]
+    pub fn node(&self) -> NodeId {
+        self.context.options.node
+    }
+
     /// Watches the applied index of the local system replica.
     #[must_use]
     pub fn watch_system(&self) -> watch::Receiver<u64> {

@@ -44,7 +44,7 @@ pub use disk::DiskFiles;
 pub use error::LogError;
 pub use files::{LogFile, LogFiles};
 pub use group::GroupLog;
-use header::SegmentHeader;
+use header::LogSegmentHeader;
 pub use memory::OnDurable;
 use memory::{GroupMemory, LogMemory};
 use record::Record;
@@ -54,7 +54,7 @@ pub use set_aside::make_room;
 use shared::LogShared;
 pub use shared::{OnLogFailure, Pressure};
 pub(crate) use storage::decode;
-use writer::Writer;
+use writer::LogWriter;
 
 /// The log's crash failpoints. A crash at any of them loses no acknowledged write.
 pub const FAILPOINTS: &[&str] = &[
@@ -161,7 +161,7 @@ impl Log {
     fn prepare(
         mut options: LogOptions,
         files: Arc<dyn LogFiles>,
-    ) -> Result<(Self, Writer), LogError> {
+    ) -> Result<(Self, LogWriter), LogError> {
         let lock = files.lock().map_err(|error| match error.kind() {
             std::io::ErrorKind::WouldBlock => LogError::Locked { folder: files.folder() },
             _ => LogError::io("lock", files.folder(), error),
@@ -169,7 +169,7 @@ impl Log {
         let identity = LogOwner { cluster: options.cluster, node: options.node };
         let mut recovery = recovery::recover(files.as_ref(), identity)?;
         recovery::check_present(files.as_ref(), &recovery, options.allow_empty)?;
-        let header = SegmentHeader {
+        let header = LogSegmentHeader {
             cluster: options.cluster,
             node: options.node,
             segment: recovery.next_segment,
@@ -198,7 +198,7 @@ impl Log {
             options.kept_bytes_max,
             options.on_fatal,
         ));
-        let mut writer = Writer {
+        let mut writer = LogWriter {
             shared: Arc::clone(&shared),
             files: Arc::clone(&files),
             identity,

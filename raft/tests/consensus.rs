@@ -57,7 +57,7 @@ async fn a_single_node_initialises_serves_and_restarts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_nodes_lose_a_leader_and_no_command() {
+async fn no_command_is_lost_when_the_leader_dies() {
     let mut cluster = Cluster::grown(3, Settings::default()).await;
     let leader = cluster.leader(DATA).await;
     let other = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();
@@ -100,8 +100,11 @@ async fn three_nodes_lose_a_leader_and_no_command() {
     }
     cluster.restart(dead).await;
     let back = cluster.node(leader.0);
-    assert!(has_folder(back, "f399", later()).await.unwrap(), "also the node that was away");
-    make_folder(back, "back", 1000, later()).await.expect("and it proposes again");
+    assert!(
+        has_folder(back, "f399", later()).await.unwrap(),
+        "the restarted node reads acknowledged writes"
+    );
+    make_folder(back, "back", 1000, later()).await.expect("the restarted node accepts writes");
     cluster.close().await;
 }
 
@@ -162,8 +165,13 @@ async fn a_node_without_a_replica_reads_and_writes() {
         }
     }
     assert_eq!(outside.len(), 2, "three of five have a replica");
-    make_folder(outside[0], "here", 1, later()).await.expect("it is carried to the leader");
-    assert!(has_folder(outside[1], "here", later()).await.unwrap(), "and read elsewhere");
+    make_folder(outside[0], "here", 1, later())
+        .await
+        .expect("the write is forwarded to the leader");
+    assert!(
+        has_folder(outside[1], "here", later()).await.unwrap(),
+        "another node without a replica reads the write"
+    );
     let missing = outside[0].metadata.propose(GroupId(99), create_folder("x", 9), later()).await;
     assert_eq!(missing, Err(ProposeError::NoSuchGroup(GroupId(99))), "a group that is not there");
     cluster.close().await;
@@ -183,7 +191,10 @@ async fn a_late_joiner_gets_a_snapshot() {
     let id = cluster.join().await;
     cluster.settle(2, 2).await;
     let joined = cluster.node(id.0);
-    assert!(joined.replica(DATA).await.unwrap().snapshot_index >= 50, "it came by a snapshot");
+    assert!(
+        joined.replica(DATA).await.unwrap().snapshot_index >= 50,
+        "the new node installed a snapshot"
+    );
     until("it has caught up", || async {
         joined.replica(DATA).await.unwrap().applied_index >= 120
     })
@@ -258,7 +269,7 @@ async fn requests_fail_promptly_without_a_quorum() {
         match result {
             // Until the leader notices that it is alone, it appends entries with unknown outcomes.
             Err(ProposeError::Unknown { .. }) => {
-                assert!(Instant::now() < limit, "it never learns that it is alone");
+                assert!(Instant::now() < limit, "the node never noticed the lost quorum");
             }
             Err(ProposeError::Unavailable { .. }) => break,
             other => panic!("without a quorum: {other:?}"),
@@ -266,9 +277,12 @@ async fn requests_fail_promptly_without_a_quorum() {
     }
     let asked = Instant::now();
     let read = has_folder(alone, "before", soon()).await;
-    assert!(matches!(read, Err(QueryError::Unavailable { .. })), "never an old answer: {read:?}");
+    assert!(
+        matches!(read, Err(QueryError::Unavailable { .. })),
+        "a read must fail instead of returning stale data: {read:?}"
+    );
     assert!(asked.elapsed() < Duration::from_secs(5), "an answer within five seconds");
-    assert!(alone.metadata.system(soon()).await.is_err(), "neither of the system group");
+    assert!(alone.metadata.system(soon()).await.is_err(), "reads of the system group fail too");
     cluster.close().await;
 }
 
@@ -324,8 +338,13 @@ async fn a_draining_leader_hands_over() {
     let cluster = Cluster::grown(3, Settings::default()).await;
     let leader = cluster.leader(DATA).await;
     cluster.node(leader.0).metadata.drain().await;
-    assert!(!cluster.node(leader.0).metadata.is_leader(DATA).await, "another leads");
-    make_folder(cluster.node(leader.0), "after", 1, later()).await.expect("and takes commands");
+    assert!(
+        !cluster.node(leader.0).metadata.is_leader(DATA).await,
+        "the drained node is no longer the leader"
+    );
+    make_folder(cluster.node(leader.0), "after", 1, later())
+        .await
+        .expect("the new leader accepts writes");
     cluster.close().await;
 }
 

@@ -3,13 +3,15 @@
 
 use std::sync::Arc;
 
+use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::WorkspaceRecord;
 use skep_placement::ids::RecordId;
 
 use super::App;
 use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::rights::{
-    Account, Action, Administer, Authorized, Cluster, Job, ReadTree, Subject,
+    Account, Action, Administer, Authorized, Cluster, Job, ReadTree, Subject, if_allowed,
 };
 use crate::error_code::Failure;
 use crate::request_conditions::RequestConditions;
@@ -17,6 +19,7 @@ use crate::request_context::RequestContext;
 use crate::service::metadata::{Namespace, VisibleNotes};
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
+use crate::service::workspaces::{SeenWorkspace, seen_by};
 use crate::service::{Service, instant};
 
 /// An authenticated user, with the system view and the context of their request.
@@ -75,6 +78,18 @@ impl Caller {
         SignInContext { view: &self.view, remote: self.context.remote }
     }
 
+    pub(crate) fn who(&self) -> &Arc<SignedIn> {
+        &self.who
+    }
+
+    pub(crate) fn identity(&self) -> &Identity {
+        self.who.identity()
+    }
+
+    pub(crate) fn facts(&self) -> &Facts {
+        self.who.facts()
+    }
+
     pub(crate) fn login(&self) -> &str {
         &self.who.identity().login
     }
@@ -85,6 +100,32 @@ impl Caller {
 
     pub(crate) fn is_admin(&self) -> bool {
         self.who.identity().admin
+    }
+
+    /// Returns the workspaces in which the caller has any right, sorted by slug.
+    pub(crate) fn workspaces(&self) -> Result<Vec<WorkspaceRecord>, Failure> {
+        let mut workspaces = rights::workspaces_of(&self.view, self.identity(), self.facts())?;
+        workspaces.sort_by(|a, b| a.slug.cmp(&b.slug));
+        Ok(workspaces)
+    }
+
+    /// Returns the workspaces to list for the caller. A scoped token cannot list them.
+    pub(crate) fn seen_workspaces(&self) -> Result<Vec<SeenWorkspace>, Failure> {
+        if self.identity().link {
+            return seen_by(&self.view, &self.who);
+        }
+        self.service().workspaces_of(self.own()?, &self.view)
+    }
+
+    /// Authorizes an action at every workspace root that allows it, in the order of the slugs.
+    pub(crate) fn roots<A: Action>(&self) -> Result<Vec<Authorized<A, Place>>, Failure> {
+        let mut proofs = Vec::new();
+        for workspace in self.workspaces()? {
+            for root in Place::roots_of(&self.view, &self.who, workspace)? {
+                proofs.extend(if_allowed(self.authorize(root))?);
+            }
+        }
+        Ok(proofs)
     }
 
     /// Resolves a path that starts with a workspace slug.
@@ -137,12 +178,13 @@ impl Caller {
         path: &UserPath,
         at: &str,
     ) -> Result<Authorized<A, Place>, Failure> {
-        let place = self.place(path.clone())?;
         if at.is_empty() {
-            return self.authorize(place);
+            return self.at(path);
         }
+        // The instant is checked first, so that an error about it cannot reveal a hidden workspace.
         let at = instant::parse(at).map_err(|failure| failure.at("at"))?;
-        self.authorize(place.at(instant::check_past(at, self.service().now_micros())?))
+        let at = instant::check_past(at, self.service().now_micros())?;
+        self.authorize(self.place(path.clone())?.at(at))
     }
 
     /// Authorizes an action on the caller's own account.
@@ -161,7 +203,7 @@ impl Caller {
     }
 }
 
-/// Authorizes many paths, reusing one decision for consecutive paths in the same workspace.
+/// Authorizes many paths, reusing one decision for consecutive paths below the same root.
 pub(crate) struct Proofs<'a, A> {
     caller: &'a Caller,
     last: Option<Authorized<A, Place>>,

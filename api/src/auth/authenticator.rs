@@ -3,10 +3,16 @@
 //! Invariant: a disabled account, a deleted or expired token, and a session that predates the
 //! account's last change are all rejected as soon as the change is acknowledged.
 
+mod link;
+
+pub(crate) use link::LinkSession;
+
+mod tickets;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use skep_metadata::state::rights::Identity;
+use skep_metadata::state::rights::{Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, TokenRecord, UserRecord};
 use skep_placement::ids::{RecordId, Stamp};
@@ -29,11 +35,27 @@ enum SignInMethod {
     Password,
     Token {
         hash: [u8; 32],
+        /// Set for an access token.
+        session: Option<AccessSession>,
     },
-    /// A job runs on behalf of the user who started it.
-    Job,
+    /// A job runs on behalf of the user who started it. It ends with the token that has this
+    /// hash.
+    Job {
+        token: Option<[u8; 32]>,
+    },
     /// An operator runs the CLI on a node.
     Operator,
+    /// A stranger visits a public link.
+    Link(LinkSession),
+}
+
+/// The session behind an access token. A download can take longer than the token lasts, so a
+/// request that has already started continues for as long as the session does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct AccessSession {
+    family: RecordId,
+    token_expires_at: u64,
+    user_revision: u64,
 }
 
 /// An authenticated user.
@@ -41,6 +63,8 @@ enum SignInMethod {
 pub struct SignedIn {
     identity: Identity,
     method: SignInMethod,
+    /// The circumstances of the request, which every later decision uses again.
+    facts: Arc<Facts>,
     /// The byte and entry limits for each of the user's home folders. 0 means unlimited.
     quota: (u64, u64),
 }
@@ -58,11 +82,22 @@ impl SignedIn {
         &self.identity
     }
 
+    /// Returns the circumstances of the request, with the time of the latest validation.
+    #[must_use]
+    pub fn facts(&self) -> &Facts {
+        &self.facts
+    }
+
+    /// Attaches the circumstances of the request.
+    pub(crate) fn with_facts(self, facts: Facts) -> Self {
+        Self { facts: Arc::new(facts), ..self }
+    }
+
     /// Returns the stored hash of the token, if the user authenticated with one.
     #[must_use]
     pub fn token_hash(&self) -> Option<[u8; 32]> {
         match self.method {
-            SignInMethod::Token { hash } => Some(hash),
+            SignInMethod::Token { hash, .. } => Some(hash),
             _ => None,
         }
     }
@@ -72,18 +107,21 @@ impl SignedIn {
         self.method == SignInMethod::Operator
     }
 
-    /// Returns the user on whose behalf a job runs.
+    /// Returns the user on whose behalf a job runs, with the scopes and facts of its request.
     ///
     /// # Errors
-    /// [`ErrorCode::Unauthorized`] if the account was deleted or disabled.
+    /// [`ErrorCode::Unauthorized`] if the account or the job's token is no longer valid.
     pub fn of_job(view: &SystemView, job: &JobRecord) -> Result<Self, Failure> {
         let id = RecordId::try_from(job.user.as_ref()).map_err(|_bad_id| gone())?;
         let user = view.user(id)?.ok_or_else(gone)?;
-        Ok(Self {
-            identity: identity_of(&user, IdentityBinding::ToUser, Vec::new())?,
-            method: SignInMethod::Job,
+        let request = Arc::new(job.facts.clone().unwrap_or_default());
+        let who = Self {
+            identity: identity_of(&user, IdentityBinding::ToUser, job.scopes.clone())?,
+            method: SignInMethod::Job { token: job.token.as_ref().try_into().ok() },
+            facts: Arc::new(Facts { request, now_micros: job.created_at }),
             quota: quota_of(&user),
-        })
+        };
+        who.still_valid(view, job.created_at)
     }
 
     /// Looks up the user on whose behalf an operator acts.
@@ -93,7 +131,8 @@ impl SignedIn {
         let user = view.user_by_login(login)?.ok_or_else(unknown)?;
         Ok(Self {
             identity: identity_of(&user, IdentityBinding::ToUser, Vec::new())?,
-            method: SignInMethod::Job,
+            method: SignInMethod::Job { token: None },
+            facts: Arc::new(Facts { now_micros: view.stamp()?, ..Facts::default() }),
             quota: quota_of(&user),
         })
     }
@@ -106,8 +145,9 @@ impl SignedIn {
             admin: true,
             revision: 0,
             scopes: Vec::new(),
+            link: false,
         };
-        Self { identity, method: SignInMethod::Operator, quota: (0, 0) }
+        Self { identity, method: SignInMethod::Operator, facts: Arc::default(), quota: (0, 0) }
     }
 
     /// Revalidates the sign-in against a newer view.
@@ -115,10 +155,43 @@ impl SignedIn {
     /// # Errors
     /// [`ErrorCode::Unauthorized`] if the account or the token is no longer valid.
     pub(crate) fn still_valid(&self, view: &SystemView, now_micros: u64) -> Result<Self, Failure> {
+        let now_micros = now_micros.max(view.stamp()?);
+        let valid = self.revalidated(view, now_micros)?;
+        // A job that was allowed to begin does not break off at the end of office hours.
+        let is_job = matches!(self.method, SignInMethod::Job { .. });
+        let now_micros = if is_job { self.facts.now_micros } else { now_micros };
+        let valid =
+            valid.with_facts(Facts { request: Arc::clone(&self.facts.request), now_micros });
+        if !is_job {
+            super::gate::admit(view, &valid)?;
+        }
+        Ok(valid)
+    }
+
+    fn revalidated(&self, view: &SystemView, now_micros: u64) -> Result<Self, Failure> {
         match &self.method {
-            SignInMethod::Token { hash } => by_token_hash(view, *hash, now_micros),
+            SignInMethod::Token { session: Some(session), .. }
+                if session.token_expires_at <= now_micros =>
+            {
+                let is_open = view.tokens_of(self.identity.user)?.iter().any(|token| {
+                    token.family == session.family.0.as_slice()
+                        && matches!(token.kind(), TokenKind::Session | TokenKind::Refresh)
+                        && now_micros < token.expires_at
+                });
+                let account = view.user(self.identity.user)?;
+                let is_unchanged =
+                    account.is_some_and(|user| user.revision == session.user_revision);
+                if is_open && is_unchanged { Ok(self.clone()) } else { Err(bad_token()) }
+            }
+            SignInMethod::Token { hash, .. } => by_token_hash(view, *hash, now_micros),
+            SignInMethod::Job { token: Some(hash) } => {
+                by_token_hash(view, *hash, now_micros).map(|_valid| self.clone())
+            }
             // The authorization decision rereads the account itself.
-            SignInMethod::Password | SignInMethod::Job | SignInMethod::Operator => Ok(self.clone()),
+            SignInMethod::Password
+            | SignInMethod::Link(_)
+            | SignInMethod::Job { token: None }
+            | SignInMethod::Operator => Ok(self.clone()),
         }
     }
 }
@@ -186,7 +259,9 @@ impl Authenticator {
                 if looks_like_token(password) {
                     self.by_token(password, Some(login), context)
                 } else {
-                    self.by_password(login, password, context).await
+                    let who = self.by_password(login, password, context).await?;
+                    super::steps::check_password_suffices(context.view, who.identity.user)?;
+                    Ok(who)
                 }
             }
         }
@@ -232,13 +307,14 @@ impl Authenticator {
         };
         self.attempts.succeeded(login, context.remote);
         self.remembered.remember(
-            AccountRevision { login, revision: user.revision },
+            AccountRevision { phc: &user.password_phc, revision: user.revision },
             password,
             Instant::now(),
         );
         Ok(SignedIn {
             identity: identity_of(&user, IdentityBinding::ToRevision, Vec::new())?,
             method: SignInMethod::Password,
+            facts: Arc::default(),
             quota: quota_of(&user),
         })
     }
@@ -250,12 +326,17 @@ impl Authenticator {
         password: &Secret,
     ) -> Result<Option<SignedIn>, Failure> {
         let Some(user) = user.filter(|user| !user.disabled) else { return Ok(None) };
-        let account = AccountRevision { login: &user.login, revision: user.revision };
+        let account = AccountRevision { phc: &user.password_phc, revision: user.revision };
         if !self.remembered.knows(account, password, Instant::now()) {
             return Ok(None);
         }
         let identity = identity_of(user, IdentityBinding::ToRevision, Vec::new())?;
-        Ok(Some(SignedIn { identity, method: SignInMethod::Password, quota: quota_of(user) }))
+        Ok(Some(SignedIn {
+            identity,
+            method: SignInMethod::Password,
+            facts: Arc::default(),
+            quota: quota_of(user),
+        }))
     }
 
     fn by_token(
@@ -291,12 +372,12 @@ impl Authenticator {
 /// Authenticates a token by its hash.
 fn by_token_hash(view: &SystemView, hash: [u8; 32], now_micros: u64) -> Result<SignedIn, Failure> {
     let record = view.token_by_hash(&hash)?.ok_or_else(bad_token)?;
-    if record.expires_at != 0 && record.expires_at <= now_micros {
+    if !record.kind().signs_in() || (record.expires_at != 0 && record.expires_at <= now_micros) {
         return Err(bad_token());
     }
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
     let user = view.user(id)?.ok_or_else(bad_token)?;
-    let bound = if record.kind() == TokenKind::Session {
+    let bound = if record.kind() != TokenKind::Personal {
         IdentityBinding::ToRevision
     } else {
         IdentityBinding::ToUser
@@ -308,9 +389,14 @@ fn by_token_hash(view: &SystemView, hash: [u8; 32], now_micros: u64) -> Result<S
         ));
     }
     let quota = quota_of(&user);
+    let family = RecordId::try_from(record.family.as_ref()).ok();
+    let session = family.filter(|_| record.kind() == TokenKind::Access).map(|family| {
+        AccessSession { family, token_expires_at: record.expires_at, user_revision: user.revision }
+    });
     Ok(SignedIn {
         identity: identity_of(&user, bound, record.scopes)?,
-        method: SignInMethod::Token { hash },
+        method: SignInMethod::Token { hash, session },
+        facts: Arc::default(),
         quota,
     })
 }
@@ -338,7 +424,14 @@ fn identity_of(
     }
     let id = RecordId::try_from(user.id.as_ref()).map_err(|_bad_id| gone())?;
     let revision = if bound == IdentityBinding::ToRevision { user.revision } else { 0 };
-    Ok(Identity { user: id, login: user.login.clone(), admin: user.admin, revision, scopes })
+    Ok(Identity {
+        user: id,
+        login: user.login.clone(),
+        admin: user.admin,
+        revision,
+        scopes,
+        link: false,
+    })
 }
 
 /// Returns true if the password has a token's form: two parts of 43 characters. People do not

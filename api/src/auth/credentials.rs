@@ -11,6 +11,8 @@ use crate::limits;
 
 /// The cookie that holds a browser's session token.
 pub const SESSION_COOKIE: &str = "skep_session";
+/// The prefix of that cookie's name over HTTPS. Browsers let no other host set such a cookie.
+pub(crate) const HOST_COOKIE_PREFIX: &str = "__Host-";
 
 /// The unverified credentials of a request.
 #[derive(Clone, Debug)]
@@ -72,7 +74,8 @@ impl Credentials {
             .filter_map(|value| value.to_str().ok())
             .flat_map(|text| text.split(';'))
             .filter_map(|pair| pair.trim().split_once('='))
-            .find(|(name, _)| *name == SESSION_COOKIE)
+            .filter(|(name, _)| name.trim_start_matches(HOST_COOKIE_PREFIX) == SESSION_COOKIE)
+            .min_by_key(|(name, _)| !name.starts_with(HOST_COOKIE_PREFIX))
             .and_then(|(_, value)| token(value))
             .map_or(Self::None, Self::Bearer)
     }

@@ -18,8 +18,8 @@ use crate::ports::Random;
 /// An account at a specific revision.
 #[derive(Clone, Copy, Debug)]
 pub struct AccountRevision<'a> {
-    /// The login.
-    pub login: &'a str,
+    /// The salted hash of the password. A login would not do, because a new account can reuse it.
+    pub phc: &'a str,
     /// The user's revision as read for this request.
     pub revision: u64,
 }
@@ -79,10 +79,10 @@ impl RememberedPasswords {
 
     fn tag(&self, account: AccountRevision<'_>, password: &Secret) -> [u8; 32] {
         let mut context = hmac::Context::with_key(&self.key);
-        let login_length = u64::try_from(account.login.len()).expect("a length fits 64 bits");
+        let phc_length = u64::try_from(account.phc.len()).expect("a length fits 64 bits");
         context.update(&account.revision.to_be_bytes());
-        context.update(&login_length.to_be_bytes());
-        context.update(account.login.as_bytes());
+        context.update(&phc_length.to_be_bytes());
+        context.update(account.phc.as_bytes());
         context.update(password.expose().as_bytes());
         context.sign().as_ref().try_into().expect("HMAC-SHA-256 has 32 bytes")
     }
@@ -111,28 +111,28 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_known_for_one_login_revision_and_time() {
+    fn a_password_is_known_for_one_hash_revision_and_time() {
         let (memory, now) = (memory(10), Instant::now());
         let (right, wrong) = (Secret::new("right".to_owned()), Secret::new("wrong".to_owned()));
-        let alice = AccountRevision { login: "alice", revision: 4 };
+        let alice = AccountRevision { phc: "alice", revision: 4 };
         memory.remember(alice, &right, now);
         assert!(memory.knows(alice, &right, now));
         assert!(!memory.knows(alice, &wrong, now));
-        assert!(!memory.knows(AccountRevision { login: "bob", ..alice }, &right, now));
+        assert!(!memory.knows(AccountRevision { phc: "bob", ..alice }, &right, now));
         assert!(!memory.knows(AccountRevision { revision: 5, ..alice }, &right, now));
         assert!(!memory.knows(alice, &right, now + Duration::from_secs(600)));
     }
 
     #[test]
-    fn the_boundary_between_login_and_password_is_unambiguous() {
+    fn the_boundary_between_hash_and_password_is_unambiguous() {
         let (memory, now) = (memory(10), Instant::now());
         memory.remember(
-            AccountRevision { login: "ab", revision: 1 },
+            AccountRevision { phc: "ab", revision: 1 },
             &Secret::new("c".to_owned()),
             now,
         );
         assert!(!memory.knows(
-            AccountRevision { login: "a", revision: 1 },
+            AccountRevision { phc: "a", revision: 1 },
             &Secret::new("bc".to_owned()),
             now
         ));
@@ -143,7 +143,7 @@ mod tests {
         let (memory, now) = (memory(3), Instant::now());
         for revision in 0..100 {
             memory.remember(
-                AccountRevision { login: "alice", revision },
+                AccountRevision { phc: "alice", revision },
                 &Secret::new("right".to_owned()),
                 now,
             );

@@ -4,6 +4,9 @@
 //! [`Authorized`] has private fields and is not `Clone`. It records the user, the subject, and the
 //! system index of the decision. Use cases take it by value, so each use needs its own decision. If
 //! no decision can be made, access is denied.
+//!
+//! A proof for a place does not vouch for single entries. It holds the reach, which the service
+//! attaches to each query and command, and which the datasource's group enforces.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -11,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skep_metadata::state::rights::{self, Decision, Denial};
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{Actor, QuotaLimit};
+use skep_metadata::wire::meta::v1::{Actor, Command, Query, QuotaLimit, Reach, query};
 use skep_placement::ids::RecordId;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
@@ -42,6 +45,18 @@ pub trait Subject: Send + Sync {
     fn quotas(&self) -> Vec<QuotaLimit> {
         Vec::new()
     }
+    /// Applies the subject's own rules, each time that an action on its resource was allowed.
+    ///
+    /// # Errors
+    /// Any failure refuses the action.
+    fn check(
+        &self,
+        _view: &SystemView,
+        _who: &SignedIn,
+        _action: rights::Action,
+    ) -> Result<(), Failure> {
+        Ok(())
+    }
 }
 
 /// Defines an action's type.
@@ -66,8 +81,12 @@ action!(
     WriteTree
 );
 action!(
-    /// Read the bytes of files.
+    /// Download or copy the bytes of files.
     ReadContent
+);
+action!(
+    /// View the bytes of files in the web page.
+    PreviewContent
 );
 action!(
     /// Write the bytes of files.
@@ -101,6 +120,12 @@ action!(
     /// Write notes in a namespace.
     WriteNamespace
 );
+
+/// An action that allows reading the bytes of files.
+pub trait ContentAction: Action {}
+
+impl ContentAction for ReadContent {}
+impl ContentAction for PreviewContent {}
 
 /// The cluster as a whole.
 #[derive(Clone, Copy, Debug)]
@@ -150,9 +175,32 @@ impl Subject for Job {
 pub struct Authorized<A, S> {
     who: Arc<SignedIn>,
     subject: S,
+    /// The action that was decided. It includes `A`.
+    action: rights::Action,
+    clearance: Clearance,
+    proves: PhantomData<fn() -> A>,
+}
+
+/// The result of one decision in the caller's favour.
+#[derive(Clone, Debug)]
+struct Clearance {
+    /// The system index of the view.
     index: u64,
+    /// The system index of the latest change of rights in the view.
+    revision: u64,
+    reach: Option<Arc<Reach>>,
     decided_at: Instant,
-    action: PhantomData<fn() -> A>,
+}
+
+impl Clearance {
+    fn new(view: &SystemView, reach: Option<Arc<Reach>>) -> Result<Self, Failure> {
+        Ok(Self {
+            index: view.index()?,
+            revision: view.rights_revision()?,
+            reach,
+            decided_at: Instant::now(),
+        })
+    }
 }
 
 impl<A: Action, S: Subject> Authorized<A, S> {
@@ -163,9 +211,13 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     /// [`ErrorCode::NotFound`] if the user may not even see the subject, otherwise
     /// [`ErrorCode::Forbidden`].
     pub fn decide(view: &SystemView, who: Arc<SignedIn>, subject: S) -> Result<Self, Failure> {
-        decide_value(view, &who, A::ACTION, &subject)?;
-        let index = view.index()?;
-        Ok(Self { who, subject, index, decided_at: Instant::now(), action: PhantomData })
+        let clearance = decide_value(view, &who, A::ACTION, &subject)?;
+        Ok(Self { who, subject, action: A::ACTION, clearance, proves: PhantomData })
+    }
+
+    fn of_operator(view: &SystemView, subject: S) -> Result<Self, Failure> {
+        let (who, clearance) = (Arc::new(SignedIn::operator()), Clearance::new(view, None)?);
+        Ok(Self { who, subject, action: A::ACTION, clearance, proves: PhantomData })
     }
 
     /// Repeats the decision against a fresh view. This is needed after a long upload, during long
@@ -175,14 +227,13 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     /// As [`Authorized::decide`], and [`ErrorCode::Unauthorized`] if the account or token no longer
     /// exists.
     pub async fn renew(
-        self,
+        mut self,
         metadata: &Metadata,
         now_micros: u64,
         deadline: Instant,
     ) -> Result<Self, Failure> {
-        let view = metadata.system(deadline).await?;
-        let who = Arc::new(self.who.still_valid(&view, now_micros)?);
-        Self::decide(&view, who, self.subject)
+        self.renew_in_place(metadata, now_micros, deadline).await?;
+        Ok(self)
     }
 
     /// Like [`Authorized::renew`], but in place. After an error the proof is unchanged and must not
@@ -197,32 +248,45 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         deadline: Instant,
     ) -> Result<(), Failure> {
         let view = metadata.system(deadline).await?;
-        let who = Arc::new(self.who.still_valid(&view, now_micros)?);
-        decide_value(&view, &who, A::ACTION, &self.subject)?;
-        self.who = who;
-        self.index = view.index()?;
-        self.decided_at = Instant::now();
+        self.clearance = self.decide_again(&view, now_micros)?;
         Ok(())
     }
 
-    /// Repeats the decision and returns the system index to put into a command. Any revocation
-    /// acknowledged before this call stops the command, however recent the proof is.
-    ///
-    /// # Errors
-    /// As [`Authorized::renew`].
-    pub async fn index_for_proposal(
+    /// Repeats the decision against `view` and puts its result into a command. Any revocation in
+    /// the view stops the command, however recent the proof is.
+    pub(crate) fn authorize_command(
         &self,
-        metadata: &Metadata,
+        view: &SystemView,
         now_micros: u64,
-        deadline: Instant,
-    ) -> Result<u64, Failure> {
+        command: &mut Command,
+    ) -> Result<(), Failure> {
+        let clearance = self.decide_again(view, now_micros)?;
+        command.rights_index = clearance.index;
+        command.rights_revision = if self.who.is_operator() { 0 } else { clearance.revision };
+        command.reach = clearance.reach.map(Arc::unwrap_or_clone);
+        Ok(())
+    }
+
+    /// Repeats the decision against `view` and returns its reach, for a command with several
+    /// proofs.
+    pub(crate) fn reach_in(
+        &self,
+        view: &SystemView,
+        now_micros: u64,
+    ) -> Result<Option<Reach>, Failure> {
+        Ok(self.decide_again(view, now_micros)?.reach.map(Arc::unwrap_or_clone))
+    }
+
+    fn decide_again(&self, view: &SystemView, now_micros: u64) -> Result<Clearance, Failure> {
         if self.who.is_operator() {
-            return Ok(self.index);
+            return Ok(self.clearance.clone());
         }
-        let view = metadata.system(deadline).await?;
-        let who = self.who.still_valid(&view, now_micros)?;
-        decide_value(&view, &who, A::ACTION, &self.subject)?;
-        Ok(view.index()?)
+        decide_value(view, &self.who.still_valid(view, now_micros)?, self.action, &self.subject)
+    }
+
+    /// Returns true if the proof allows only viewing the content in the page.
+    pub(crate) fn is_preview(&self) -> bool {
+        self.action == rights::Action::PreviewContent
     }
 
     /// Returns the subject of the proof.
@@ -232,12 +296,22 @@ impl<A: Action, S: Subject> Authorized<A, S> {
 
     /// Returns the system index at which the decision was made.
     pub fn index(&self) -> u64 {
-        self.index
+        self.clearance.index
+    }
+
+    /// Returns the revision of rights at which the decision was made.
+    pub(crate) fn revision(&self) -> u64 {
+        self.clearance.revision
+    }
+
+    /// Returns the rights by entry, or `None` if the action is allowed on every entry.
+    pub fn reach(&self) -> Option<&Arc<Reach>> {
+        self.clearance.reach.as_ref()
     }
 
     /// Returns true if an open stream should renew the proof.
     pub fn is_old(&self) -> bool {
-        self.decided_at.elapsed() >= limits::STREAM_RIGHTS_CHECK
+        self.clearance.decided_at.elapsed() >= limits::STREAM_RIGHTS_CHECK
     }
 
     /// Returns the authorized user.
@@ -257,16 +331,28 @@ impl<A: Action, S: Subject> Authorized<A, S> {
 }
 
 impl<A: Action> Authorized<A, Place> {
-    /// Extends the proof to another path in the same workspace, since rights apply to a whole
-    /// workspace. Returns `None` for a path in another workspace.
+    /// Extends the proof to another path below the same root, which has the same reach. Returns
+    /// `None` for any other path.
     pub(crate) fn also_at(&self, path: &UserPath) -> Option<Self> {
-        (path.slug() == self.subject.path().slug()).then(|| Self {
+        self.subject.has_same_root(path).then(|| Self {
             who: Arc::clone(&self.who),
             subject: self.subject.with_path(path.clone()),
-            index: self.index,
-            decided_at: self.decided_at,
-            action: PhantomData,
+            clearance: self.clearance.clone(),
+            ..*self
         })
+    }
+
+    /// Builds a query that is answered as far as the proof reaches.
+    pub(crate) fn query(&self, what: query::What) -> Query {
+        Query { what: Some(what), reach: self.clearance.reach.as_deref().cloned() }
+    }
+}
+
+impl<A: ContentAction> Authorized<A, Place> {
+    /// Forgets in the type how the bytes may be read. Renewals still decide the original action.
+    pub(crate) fn into_reading(self) -> Authorized<PreviewContent, Place> {
+        let Self { who, subject, action, clearance, proves: _ } = self;
+        Authorized { who, subject, action, clearance, proves: PhantomData }
     }
 }
 
@@ -277,14 +363,7 @@ impl Authorized<Administer, Cluster> {
     /// # Errors
     /// [`ErrorCode::Internal`] if the view cannot be read.
     pub fn operator(view: &SystemView) -> Result<Self, Failure> {
-        let who = Arc::new(SignedIn::operator());
-        Ok(Self {
-            who,
-            subject: Cluster,
-            index: view.index()?,
-            decided_at: Instant::now(),
-            action: PhantomData,
-        })
+        Self::of_operator(view, Cluster)
     }
 }
 
@@ -297,18 +376,11 @@ impl Authorized<WriteTree, Place> {
     /// user lacks the right.
     pub fn operator_at(view: &SystemView, path: UserPath, login: &str) -> Result<Self, Failure> {
         if login.is_empty() {
-            let who = Arc::new(SignedIn::operator());
-            let subject = Place::find(view, &who, path)?;
+            let subject = Place::find(view, &SignedIn::operator(), path)?;
             if subject.is_past() {
                 return Err(Failure::new(ErrorCode::Forbidden, "past versions are read-only"));
             }
-            return Ok(Self {
-                who,
-                subject,
-                index: view.index()?,
-                decided_at: Instant::now(),
-                action: PhantomData,
-            });
+            return Self::of_operator(view, subject);
         }
         let who = Arc::new(SignedIn::named(view, login)?);
         let subject = Place::find(view, &who, path)?;
@@ -316,15 +388,28 @@ impl Authorized<WriteTree, Place> {
     }
 }
 
+/// Turns a refused decision into `None`, and keeps all other failures.
+pub(crate) fn if_allowed<T>(decided: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match decided {
+        Err(failure) if matches!(failure.code, ErrorCode::NotFound | ErrorCode::Forbidden) => {
+            Ok(None)
+        }
+        other => other.map(Some),
+    }
+}
+
+/// Returns true for the actions that change entries.
+pub(crate) fn is_write(action: rights::Action) -> bool {
+    matches!(action, rights::Action::WriteTree | rights::Action::WriteContent)
+}
+
 fn decide_value(
     view: &SystemView,
     who: &SignedIn,
     action: rights::Action,
     subject: &impl Subject,
-) -> Result<(), Failure> {
-    if subject.is_past()
-        && matches!(action, rights::Action::WriteTree | rights::Action::WriteContent)
-    {
+) -> Result<Clearance, Failure> {
+    if subject.is_past() && is_write(action) {
         let why = format!(
             "{}: past versions are read-only; restore or copy them instead",
             subject.shown()
@@ -332,22 +417,29 @@ fn decide_value(
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
     let resource = subject.resource();
-    let Decision::Denied { reason } = rights::decide(view, who.identity(), action, &resource)?
-    else {
-        return Ok(());
+    let decide = |action| rights::decide(view, who.identity(), who.facts(), action, &resource);
+    let reason = match decide(action)? {
+        Decision::Allowed { reach } => {
+            subject.check(view, who, action)?;
+            return Clearance::new(view, reach);
+        }
+        Decision::Denied { reason } => reason,
     };
     if matches!(reason, Denial::NoUser | Denial::Disabled | Denial::Revised) {
         return Err(Failure::new(ErrorCode::Unauthorized, format!("{reason}; sign in again")));
     }
     let hidden = match &resource {
-        rights::Resource::Workspace(_) => {
-            !rights::decide(view, who.identity(), rights::Action::ReadTree, &resource)?.is_allowed()
+        rights::Resource::Workspace(_) | rights::Resource::Root { .. } => {
+            // A caller who may only upload finds nothing to read.
+            let visible = if is_write(action) {
+                rights::Action::SeeWorkspace
+            } else {
+                rights::Action::ReadTree
+            };
+            !decide(visible)?.is_allowed()
         }
         rights::Resource::Job(_) => true,
-        rights::Resource::Namespace(_) => {
-            !rights::decide(view, who.identity(), rights::Action::ReadNamespace, &resource)?
-                .is_allowed()
-        }
+        rights::Resource::Namespace(_) => !decide(rights::Action::ReadNamespace)?.is_allowed(),
         _ => false,
     };
     if hidden {
@@ -360,11 +452,10 @@ impl SignedIn {
     /// Returns the user as recorded in versions and in the audit log.
     #[must_use]
     pub fn actor(&self) -> Actor {
-        let user = if self.is_operator() {
-            Bytes::new()
-        } else {
-            Bytes::copy_from_slice(&self.identity().user.0)
-        };
+        if self.is_operator() {
+            return Actor { user: Bytes::new(), login: "operator".to_owned() };
+        }
+        let user = Bytes::copy_from_slice(&self.identity().user.0);
         Actor { user, login: self.identity().login.clone() }
     }
 }

@@ -96,7 +96,7 @@ impl IfHeader {
                 .at::<ReadTree>(&about)
                 .ok()
                 .map(|proof| proof.subject().clone())
-                .filter(|place| place.instant() == 0)
+                .filter(|place| place.instant() == 0 && !place.is_top_level())
         };
         self.lists
             .iter()

@@ -5,6 +5,8 @@
 //!
 //! Source: RFC 4918, section 9.1.
 
+pub(super) mod on_link;
+
 use std::collections::BTreeSet;
 use std::vec::IntoIter;
 
@@ -224,7 +226,7 @@ async fn locks(
 }
 
 fn workspaces(caller: &Caller) -> Result<Vec<ListedEntry>, Failure> {
-    let seen = caller.service().workspaces_of(caller.own()?, caller.view())?;
+    let seen = caller.seen_workspaces()?;
     let items = seen.into_iter().map(|workspace| {
         let (slug, changed_at) = (workspace.record.slug, workspace.record.changed_at);
         let entry = Entry {
@@ -342,6 +344,8 @@ struct MultistatusStream {
     /// The reader and the path of the folder whose members are still to be written.
     folder: Option<(FolderReader, UserPath)>,
     is_ended: bool,
+    /// The hash of the public link below whose address the entries are shown.
+    link_hash: Option<String>,
 }
 
 impl MultistatusStream {
@@ -350,7 +354,8 @@ impl MultistatusStream {
         items: Vec<ListedEntry>,
         folder: Option<(FolderReader, UserPath)>,
     ) -> Self {
-        Self { writer, text: BEGIN.to_owned(), items: items.into_iter(), folder, is_ended: false }
+        let (text, items) = (BEGIN.to_owned(), items.into_iter());
+        Self { writer, text, items, folder, is_ended: false, link_hash: None }
     }
 
     fn into_response(self) -> Response {
@@ -373,6 +378,7 @@ impl MultistatusStream {
     async fn next_piece(&mut self) -> Result<Option<Bytes>, Failure> {
         while !self.is_ended {
             for item in self.items.by_ref() {
+                let item = on_link::mounted(item, self.link_hash.as_deref());
                 self.writer.write(&mut self.text, &item);
                 if self.text.len() >= PIECE_BYTES {
                     return Ok(Some(std::mem::take(&mut self.text).into()));

@@ -57,7 +57,7 @@ pub(super) async fn put(
     Ok(response)
 }
 
-fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
+pub(crate) fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
     if headers.contains_key(CONTENT_RANGE) {
         return Err(Failure::new(
             ErrorCode::BadRequest,

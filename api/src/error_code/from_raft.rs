@@ -126,10 +126,11 @@ fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
             (ErrorCode::Internal, "the stored size does not match the content; nothing was changed")
         }
         R::Stale => (ErrorCode::Conflict, "it was changed concurrently; reload it and try again"),
-        R::RightsStale => (
+        R::RightsStale | R::TooFrequent => (
             ErrorCode::TooBusy,
             "permissions kept changing during the request; nothing was changed, try again",
         ),
+        R::InUse => (ErrorCode::NotEmpty, "it is still in use"),
         R::Overlap => (ErrorCode::AlreadyExists, WORKSPACES_OVERLAP),
         R::TokenUsed => (ErrorCode::Conflict, "the token was used already"),
         R::TokenExpired => (ErrorCode::Conflict, "the token has expired"),
@@ -161,6 +162,7 @@ impl From<BodyError> for Failure {
             BodyError::Broken(_) => ErrorCode::BodyIncomplete,
             BodyError::TooSlow(_) => ErrorCode::BodyTooSlow,
             BodyError::TooLong { .. } => ErrorCode::TooLarge,
+            BodyError::OverQuota => ErrorCode::QuotaExceeded,
             BodyError::Unreadable(_) => ErrorCode::Unavailable,
         };
         Self::new(code, format!("nothing was stored: {error}"))

@@ -223,7 +223,7 @@ impl BulkResults {
     }
 
     fn workspaces(&mut self, caller: &Caller, page: &PageOptions) -> Result<(), Failure> {
-        let all = caller.service().workspaces_of(caller.own()?, caller.view())?;
+        let all = caller.seen_workspaces()?;
         self.count(all.len());
         let all = if page.kind == Some(EntryKind::File) { Vec::new() } else { all };
         self.collect(page.cut(all).iter().map(workspace_node))
@@ -236,7 +236,9 @@ impl BulkResults {
         page: &PageOptions,
     ) -> Result<(), Failure> {
         let proof = caller.at_instant::<ReadTree>(path, &page.at)?;
-        let writable = is_writable(caller, proof.subject());
+        // A top level cannot be changed, but the roots that it lists can.
+        let folders = proof.subject().roots(caller.view(), caller.who())?;
+        let writable = folders.iter().any(|folder| is_writable(caller, folder));
         let sorted = page.order;
         let request = ListRequest {
             skip: if sorted.is_some() { 0 } else { u32::try_from(page.offset).unwrap_or(u32::MAX) },
@@ -261,7 +263,7 @@ impl BulkResults {
                 let mut all = folder.rest(limits::SORTED_ENTRIES, &mut self.size).await?;
                 all.sort_by(|a, b| order.compare(a, b));
                 for mut entry in page.cut(all) {
-                    self.visible.only(&mut entry)?;
+                    self.visible.of_member(&folder, &mut entry)?;
                     self.nodes.push(nodes.member(&entry)?);
                 }
             }
@@ -353,7 +355,7 @@ impl BulkResults {
             match reader.folder.next_page().await? {
                 Some(mut entries) => {
                     for entry in &mut entries {
-                        self.visible.only(entry)?;
+                        self.visible.of_member(&reader.folder, entry)?;
                         nodes.push(reader.nodes.member(entry)?);
                     }
                     if !nodes.is_empty() {

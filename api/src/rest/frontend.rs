@@ -54,6 +54,7 @@ pub(crate) async fn discovery(
     let endpoints = BTreeMap::from([
         ("rest", format!("{url}/a")),
         ("openapi", format!("{url}/openapi.json")),
+        ("oidc", format!("{url}/oidc")),
         ("webdav", format!("{url}/dav")),
         ("frontend", url),
     ]);
@@ -65,6 +66,25 @@ pub(crate) async fn discovery(
         build_revision: app.options().version.clone(),
         endpoints,
     }))
+}
+
+/// Returns the settings that Cells' apps read before they sign in. Needs no authentication.
+#[utoipa::path(
+    get, path = "/a/frontend/bootconf", tag = "session", responses((status = 200, body = Object))
+)]
+pub(crate) async fn boot_configuration(State(app): State<App>) -> RestResult {
+    let mail = app.service().metadata().system_stale().mail_settings().map_err(Failure::from)?;
+    let version = &app.options().version;
+    Ok(answer(serde_json::json!({
+        "ENDPOINT_REST_API": "/a",
+        "ENDPOINT_WEBSOCKET": "/ws/event",
+        "PUBLIC_BASEURI": "/public",
+        "ajxpVersion": version,
+        "backend": {"PackageType": "PydioHome", "PackageLabel": "Skep", "Version": version},
+        "customWording": {"title": "Skep"},
+        "usersEnabled": true,
+        "validMailer": mail.is_some(),
+    })))
 }
 
 /// Returns the XML registry. It includes the user only if the request is authenticated.
@@ -93,7 +113,7 @@ pub(crate) async fn state(
 }
 
 fn user_element(caller: &Caller) -> Result<String, Failure> {
-    let workspaces = caller.service().workspaces_of(caller.own()?, caller.view())?;
+    let workspaces = caller.seen_workspaces()?;
     Ok(user_xml(caller.login(), caller.is_admin(), &workspaces))
 }
 
@@ -146,7 +166,7 @@ pub(crate) fn escaped(text: &str) -> String {
 }
 
 /// Reconstructs the server's base URL from the `Host` header.
-fn url_of(headers: &HeaderMap, secure: bool) -> String {
+pub(crate) fn url_of(headers: &HeaderMap, secure: bool) -> String {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     format!("{}://{host}", if secure { "https" } else { "http" })
 }

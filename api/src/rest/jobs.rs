@@ -184,7 +184,7 @@ pub(crate) async fn control(State(_app): State<App>, request: RestRequest) -> Re
     }
 }
 
-fn job_message(job: &JobRecord) -> JobMessage {
+pub(crate) fn job_message(job: &JobRecord) -> JobMessage {
     let id = job_name(job);
     let ended = has_ended(job);
     let task = TaskMessage {

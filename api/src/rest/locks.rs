@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use super::messages::RestError;
 use super::wire::{Context, RestResult, answer, seconds};
 use crate::app::App;
-use crate::auth::rights::{ReadTree, WriteTree};
+use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
 use crate::request_conditions::shown;
 use crate::service::locks::SeenLock;
 use crate::service::user_path::UserPath;
@@ -92,7 +92,8 @@ pub(crate) async fn list(
     Ok(answer(LocksResponse { locks: seen.iter().map(message_of).collect() }))
 }
 
-/// Breaks all locks on an entry, regardless of their holder. For administrators only.
+/// Breaks the locks on an entry. Administrators break all of them, and other users those whose
+/// holder may no longer change the entry.
 #[utoipa::path(
     delete,
     path = "/a/skep/locks/{path}",
@@ -117,12 +118,11 @@ pub(crate) async fn delete(
     Path(path): Path<String>,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
-    let breaking = caller.administer()?;
-    let path: UserPath = path.parse()?;
-    let broken = caller
-        .service()
-        .break_locks(caller.at::<WriteTree>(&path)?, breaking, caller.context())
-        .await?;
+    let proof = caller.at::<WriteTree>(&path.parse()?)?;
+    let broken = match if_allowed(caller.administer())? {
+        Some(breaking) => caller.service().break_locks(proof, breaking, caller.context()).await?,
+        None => caller.service().break_abandoned_locks(proof, caller.context()).await?,
+    };
     Ok(answer(BrokenResponse { broken: broken.to_string() }))
 }
 

@@ -18,8 +18,7 @@ mod user_meta;
 
 pub(crate) use accounts::{
     AuthToken, DoneResponse, GrantRequest, PersonalTokenRequest, PersonalTokenResponse,
-    PutUserRequest, SearchUserRequest, SessionRequest, SessionResponse, TokenMessage,
-    TokensRequest, TokensResponse, UserMessage, UsersCollection,
+    SessionRequest, SessionResponse, TokenMessage, TokensRequest, TokensResponse,
 };
 pub(crate) use changes::{ChangeMessage, ChangedNode, ChangesResponse};
 pub(crate) use jobs::{

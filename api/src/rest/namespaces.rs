@@ -4,17 +4,19 @@
 use axum::extract::{Path, State};
 use http::HeaderMap;
 use skep_metadata::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
+use skep_placement::ids::RecordId;
 
 use super::messages::{
     NamespaceCollection, NamespaceMessage, PolicyMessage, PutTagRequest, RestError,
     TagsChangedResponse, TagsResponse, UpdateNamespacesRequest,
 };
 use super::wire::{Context, RestRequest, RestResult, answer};
-use crate::app::App;
+use crate::app::{App, Caller};
 use crate::auth::rights::{ReadNamespace, WriteNamespace};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::metadata::SeenNamespace;
+use crate::service::people::Viewer;
 
 /// Lists the namespaces that the caller may read.
 #[utoipa::path(
@@ -59,8 +61,10 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
         let (proof, context) = (caller.administer()?, caller.context().continued());
         match message.operation.as_str() {
             "" | "PUT" => {
-                let record =
-                    caller.service().put_namespace(proof, record_of(&sent)?, &context).await?;
+                let record = caller
+                    .service()
+                    .put_namespace(proof, record_of(&caller, &sent)?, &context)
+                    .await?;
                 done.push(message_of(&SeenNamespace { record, editable: true }));
             }
             "DELETE" => {
@@ -154,6 +158,7 @@ fn message_of(seen: &SeenNamespace) -> NamespaceMessage {
         action: policy.action.clone(),
         subject: policy.subject.clone(),
         effect: if policy.allow { "allow" } else { "deny" }.to_owned(),
+        ..PolicyMessage::default()
     };
     NamespaceMessage {
         namespace: record.name.clone(),
@@ -166,7 +171,15 @@ fn message_of(seen: &SeenNamespace) -> NamespaceMessage {
     }
 }
 
-fn record_of(sent: &NamespaceMessage) -> Result<NamespaceRecord, Failure> {
+/// Replaces a login by the user's id, so that a later user with that login inherits nothing.
+fn with_user_id(caller: &Caller, mut row: ResourcePolicy) -> Result<ResourcePolicy, Failure> {
+    if row.subject.strip_prefix("user:").is_some_and(|name| name.parse::<RecordId>().is_err()) {
+        row.subject = Viewer::calling(caller)?.stored_subject(&row.subject)?;
+    }
+    Ok(row)
+}
+
+fn record_of(caller: &Caller, sent: &NamespaceMessage) -> Result<NamespaceRecord, Failure> {
     let policies = sent
         .policies
         .iter()
@@ -179,21 +192,24 @@ fn record_of(sent: &NamespaceMessage) -> Result<NamespaceRecord, Failure> {
         })?,
         indexable: sent.indexable,
         json_definition: sent.json_definition.clone(),
-        policies: policies.collect::<Result<_, Failure>>()?,
+        policies: policies.map(|row| with_user_id(caller, row?)).collect::<Result<_, Failure>>()?,
         ..NamespaceRecord::default()
     })
 }
 
-fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure> {
+pub(super) fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure> {
     let bad = |why: String| Failure::new(ErrorCode::BadRequest, format!("Policies: {why}"));
+    if !sent.json_conditions.is_empty() {
+        return Err(bad("JsonConditions are not supported".to_owned()));
+    }
     let allow = match sent.effect.as_str() {
         "" | "allow" => true,
         "deny" => false,
         other => return Err(bad(format!("the Effect {other:?} is neither allow nor deny"))),
     };
-    if !matches!(sent.action.as_str(), "READ" | "WRITE" | "OWNER" | "ANY") {
+    if !matches!(sent.action.as_str(), "READ" | "WRITE" | "EDIT_RULES" | "OWNER" | "ANY") {
         return Err(bad(format!(
-            "the Action {:?} is not one of READ, WRITE, OWNER and ANY",
+            "the Action {:?} is not one of READ, WRITE, EDIT_RULES, OWNER and ANY",
             sent.action
         )));
     }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use serde_json::Value;
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, VersionRecord};
 use skep_placement::ids::{EntryId, VersionId};
 
@@ -10,7 +11,7 @@ use super::messages::{AppearsIn, MetaStore, Text, TreeNode};
 use super::wire::seconds;
 use crate::error_code::Failure;
 use crate::service::name::check_name;
-use crate::service::place::Place;
+use crate::service::place::{Place, has_named_roots};
 use crate::service::tree::is_folder;
 use crate::service::user_path::UserPath;
 use crate::service::workspaces::SeenWorkspace;
@@ -90,7 +91,7 @@ fn node_in(
 ) -> TreeNode {
     let name = place.path().last().unwrap_or_default();
     let mut node = fields.node(entry, name, place.path().to_string(), below(place.path()));
-    if place.is_workspace_root() {
+    if place.is_whole_workspace() {
         write_workspace(seen, fields, &mut node.meta_store);
         if let Some(sums) = &entry.sums {
             node.meta_store.insert("ws_quota_usage", sums.bytes.to_string());
@@ -205,6 +206,12 @@ impl WorkspaceFields {
             meta.insert(Cow::Owned(noted.namespace.clone()), noted.json.clone());
         }
         self.write(&mut meta);
+        if let Some(rights) = entry.rights {
+            meta.insert("skep:rights", Value::from(bits::names(rights)).to_string());
+            if rights & bits::WRITING == 0 {
+                meta.insert("ws_permissions", "\"r\"");
+            }
+        }
         let folder = is_folder(entry);
         meta.insert("name", text(name));
         if folder {
@@ -244,6 +251,9 @@ fn write_workspace(seen: &SeenWorkspace, fields: &WorkspaceFields, meta: &mut Me
     meta.insert("ws_description", text(&seen.record.description));
     meta.insert("ws_scope", quoted(seen.scope()));
     meta.insert("ws_root", "true");
+    if has_named_roots(&seen.record) {
+        meta.insert("virtual_root", "true");
+    }
     if seen.record.quota_bytes != 0 {
         meta.insert("ws_quota", seen.record.quota_bytes.to_string());
     }

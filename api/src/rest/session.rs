@@ -1,60 +1,117 @@
-//! `POST /a/frontend/session`: signs in with a login and password, or signs out.
+//! `POST /a/frontend/session`: signs in, renews the web page's token, or signs out.
+
+use std::time::Duration;
 
 use axum::extract::State;
+use axum::response::IntoResponse;
+use http::header::SET_COOKIE;
+use skep_metadata::wire::meta::v1::TokenKind;
 
 use super::messages::{AuthToken, RestError, SessionRequest, SessionResponse};
 use super::wire::{RestRequest, RestResult, answer, seconds};
 use crate::app::App;
+use crate::auth::credentials::Credentials;
+use crate::auth::oauth::Authorization;
 use crate::auth::secret::Secret;
+use crate::auth::steps::SignInStep;
+use crate::auth::totp::Seed;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::sessions::NewToken;
+use crate::service::sign_in::{SignInFor, SignInProgress, StepInput};
+use crate::sign_in::site::Site;
+use crate::web::same_site;
 
 /// Opens or closes a session. The token in `JWT` is opaque. Send it as `Authorization: Bearer`.
 #[utoipa::path(
     post, path = "/a/frontend/session", tag = "session", request_body = SessionRequest,
     responses((status = 200, body = SessionResponse), (status = 401, body = RestError))
 )]
-pub(crate) async fn session(State(app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn session(
+    State(app): State<App>,
+    site: Site,
+    request: RestRequest,
+) -> RestResult {
+    if request.headers.contains_key(super::sharing::links::MINISITE_HEADER) {
+        return super::sharing::links::visitor_session(&request).await;
+    }
     let message: SessionRequest = request.json()?;
     if message.logout {
         let caller = request.caller().await?;
         caller.service().close_session(caller.own()?, caller.view(), caller.context()).await?;
-        return Ok(answer(SessionResponse::default()));
+        let cookie = [(SET_COOKIE, site.cookie(None))];
+        return Ok((cookie, answer(SessionResponse::default())).into_response());
     }
     let info = |key: &str| message.auth_info.get(key).cloned().unwrap_or_default();
-    let kind = info("type");
-    if kind != "credentials" {
-        let why = format!("AuthInfo.type: {kind} is not supported; use credentials");
-        return Err(Failure::new(ErrorCode::Unsupported, why).into());
-    }
-    if !info("challenge").is_empty() {
-        return Err(Failure::new(
-            ErrorCode::Unsupported,
-            "AuthInfo.challenge: signing in on behalf of another client is not supported",
-        )
-        .into());
-    }
-    let (login, password) = (info("login"), Secret::new(info("password")));
-    if login.is_empty()
-        || login.len() > limits::NAME_BYTES
-        || password.expose().len() > limits::PASSWORD_BYTES
-    {
-        return Err(Failure::new(
-            ErrorCode::Unauthorized,
-            "AuthInfo: a login and a password are needed",
-        )
-        .into());
-    }
-    let caller = app.caller_by_password(&login, &password, &request.context).await?;
-    let token = caller
-        .service()
-        .open_session(caller.own()?, limits::SESSION_LIFETIME, caller.context())
-        .await?;
+    let party = match info("challenge").as_str() {
+        "" => SignInFor::Script,
+        challenge => SignInFor::Client(Authorization::of_challenge(challenge, &site.url)?),
+    };
+    let (password, context) = (Secret::new(info("password")), &request.context);
+    let (progress, login) = match info("type").as_str() {
+        "refresh" => return Ok(answer(refresh(&request).await?)),
+        "credentials" => {
+            let login = info("login");
+            (app.sign_in_by_password(&login, &password, &party, context).await?, login)
+        }
+        "step" => {
+            let (secret, kinds) = (Secret::new(info("ticket")), [TokenKind::SignInStep]);
+            let (caller, ticket) = app.caller_by_ticket(secret, &kinds, context).await?;
+            let code = Secret::new(info("code"));
+            let input = StepInput { ticket: &ticket, code, new_password: password };
+            let (proof, passwords) = (caller.own()?, app.authenticator().passwords());
+            let progress =
+                app.service().continue_sign_in(proof, passwords, input, &party, context).await?;
+            (progress, caller.login().to_owned())
+        }
+        other => {
+            let why = format!("AuthInfo.type: {other} is not supported; use credentials");
+            return Err(Failure::new(ErrorCode::Unsupported, why).into());
+        }
+    };
+    Ok(answer(match (progress.step, party) {
+        (Some(step), _) => step_response(step, &progress),
+        (None, SignInFor::Client(client)) => SessionResponse {
+            redirect_to: client.redirect(&progress.token.secret),
+            ..SessionResponse::default()
+        },
+        (None, _) => token_response(&progress.token, limits::SESSION_LIFETIME, login),
+    }))
+}
+
+/// Issues an access token for the session in the browser's cookie.
+async fn refresh(request: &RestRequest) -> Result<SessionResponse, Failure> {
+    same_site::check(&request.headers)?;
+    let cookie = Credentials::from_cookie(&request.headers);
+    let caller = request.app.caller_by(&cookie, &request.context).await?;
+    let token =
+        caller.service().renew_access(caller.own()?, caller.view(), caller.context()).await?;
+    Ok(token_response(&token, limits::ACCESS_LIFETIME, caller.login().to_owned()))
+}
+
+fn token_response(token: &NewToken, lifetime: Duration, login: String) -> SessionResponse {
     let ends = seconds(token.expires_at.map_or(0, |stamp| stamp.0));
     let access_token = token.secret.expose().to_owned();
-    Ok(answer(SessionResponse {
+    SessionResponse {
         jwt: access_token.clone(),
         expire_time: i32::try_from(ends).unwrap_or(i32::MAX),
         token: Some(AuthToken { access_token, expires_at: ends.to_string() }),
-    }))
+        expires_in: Some(lifetime.as_secs()),
+        login,
+        ..SessionResponse::default()
+    }
+}
+
+fn step_response(step: SignInStep, progress: &SignInProgress) -> SessionResponse {
+    let ticket = &progress.token.secret;
+    let (trigger, shown) = match step {
+        SignInStep::Code => ("code", None),
+        SignInStep::NewPassword => ("new_password", None),
+        SignInStep::Enrol => ("enrol", Some(("secret", Seed::derive(ticket).base32()))),
+        SignInStep::RecoveryCodes => {
+            ("recovery_codes", Some(("recovery_codes", progress.recovery_codes.join(" "))))
+        }
+    };
+    let trigger_info = shown.into_iter().chain([("ticket", ticket.expose().to_owned())]).collect();
+    SessionResponse { trigger: Some(trigger), trigger_info, ..SessionResponse::default() }
 }

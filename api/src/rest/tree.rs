@@ -98,6 +98,9 @@ pub(crate) async fn stat_node(
     let place = proof.subject().clone();
     let mut entry = caller.service().stat(proof, request, caller.context()).await?;
     caller.visible_notes().only(&mut entry)?;
+    if request.with_meta {
+        crate::service::sharing::icons::mark(caller.view(), caller.identity(), &place, &mut entry)?;
+    }
     Ok(entry_node(&entry, &place, is_writable(caller, &place)))
 }
 
@@ -150,7 +153,8 @@ async fn create_in_one_batch(
     caller: &Caller,
     message: &CreateNodesRequest,
 ) -> Result<Option<Vec<TreeNode>>, Failure> {
-    if message.nodes.len() < 2 {
+    // The rules for link visitors apply to single creations.
+    if message.nodes.len() < 2 || caller.identity().link {
         return Ok(None);
     }
     let mut steps = Vec::with_capacity(message.nodes.len());
@@ -321,9 +325,9 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
     let caller = request.caller().await?;
     check_count(message.nodes.len())?;
     let mut restored = Vec::new();
-    for sent in &message.nodes {
+    for (item, sent) in message.nodes.iter().enumerate() {
         let path: UserPath = sent.path.parse()?;
-        let context = caller.context().continued();
+        let context = caller.context().continued().for_item(item);
         let (from, came_from) =
             caller.service().recycled_from(caller.at::<WriteTree>(&path)?, &context).await?;
         let to = caller.at::<WriteTree>(&came_from)?;

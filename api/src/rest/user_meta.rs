@@ -223,7 +223,7 @@ pub(crate) async fn delete(
 }
 
 async fn change_node(caller: &Caller, path: &str, values: Vec<(String, String)>) -> RestResult {
-    let place = caller.place(path.parse::<UserPath>()?)?;
+    let place = caller.at::<ReadTree>(&path.parse()?)?.subject().clone();
     let changes = values
         .into_iter()
         .map(|(namespace, json)| NoteUpdate { place: place.clone(), namespace, json })

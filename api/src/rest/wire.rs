@@ -11,6 +11,7 @@ use http::{HeaderMap, HeaderValue};
 use http_body::Body as _;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use skep_placement::ids::RecordId;
 
 use crate::app::{App, Caller};
@@ -84,6 +85,15 @@ impl RestRequest {
         self.app.caller(&self.headers, &self.context).await
     }
 
+    /// Like [`Self::json`], for a body that is expensive to process and so must be small.
+    pub(crate) fn small_json<T: DeserializeOwned>(&self, bytes_max: usize) -> Result<T, Failure> {
+        if self.body.len() > bytes_max {
+            let why = format!("the request body may have at most {bytes_max} bytes");
+            return Err(Failure::new(ErrorCode::TooLarge, why));
+        }
+        self.json()
+    }
+
     /// Parses the body as JSON, treating an empty body as `{}`. Unknown fields are ignored, because
     /// newer clients send them.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
@@ -91,9 +101,31 @@ impl RestRequest {
         check_value_count(body)?;
         match Json::<T>::from_bytes(body) {
             Ok(Json(message)) => Ok(message),
-            Err(rejection) => Err(Failure::new(ErrorCode::BadRequest, rejection.body_text())),
+            Err(rejection) => without_nulls(body)
+                .ok_or_else(|| Failure::new(ErrorCode::BadRequest, rejection.body_text())),
         }
     }
+}
+
+/// Parses a small body as if its `null` fields were absent, as proto3's JSON mapping demands.
+/// Clients that are written in Go send `null` for every empty list.
+fn without_nulls<T: DeserializeOwned>(body: &[u8]) -> Option<T> {
+    fn strip(value: &mut Value) {
+        match value {
+            Value::Object(fields) => {
+                fields.retain(|_, field| !field.is_null());
+                fields.values_mut().for_each(strip);
+            }
+            Value::Array(items) => items.iter_mut().for_each(strip),
+            _ => {}
+        }
+    }
+    if body.len() > limits::JSON_TREE_BYTES {
+        return None;
+    }
+    let mut value = serde_json::from_slice(body).ok()?;
+    strip(&mut value);
+    serde_json::from_slice(value.to_string().as_bytes()).ok()
 }
 
 /// Rejects JSON that consists of very many tiny values. The budget charges a body by its length,

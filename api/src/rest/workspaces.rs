@@ -18,16 +18,16 @@ use super::messages::{DoneResponse, RestError, SentNode};
 use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::service::access::acl_rows::DATASOURCE_ROOT;
 use crate::service::lookup::workspace_named;
+use crate::service::place::has_named_roots;
 use crate::service::user_path::UserPath;
-use crate::service::workspaces::{WorkspaceChange, WorkspaceRequest};
+use crate::service::workspaces::{RootFolder, RootsChange, WorkspaceChange, WorkspaceRequest};
 
 const SKIP_RECYCLE: &str = "SKIP_RECYCLE";
 const QUOTA: &str = "QUOTA";
 const QUOTA_ENTRIES: &str = "QUOTA_ENTRIES";
 const DEFAULT_RIGHTS: &str = "DEFAULT_RIGHTS";
-/// The prefix with which clients refer to the root of a datasource.
-const DATASOURCE_ROOT: &str = "DATASOURCE:";
 
 /// A workspace and its settings.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
@@ -61,6 +61,9 @@ pub(crate) struct WorkspaceMessage {
     /// True if the caller may change the workspace.
     #[serde(rename = "PoliciesContextEditable")]
     pub policies_context_editable: bool,
+    /// A warning in the answer to a change that has altered the paths in the workspace.
+    #[serde(rename = "Notice", skip_serializing_if = "Option::is_none")]
+    pub notice: Option<&'static str>,
 }
 
 /// A list of workspaces.
@@ -88,10 +91,11 @@ pub(crate) struct PutWorkspaceRequest {
     /// A JSON-encoded object. Omitted keys are left unchanged.
     #[serde(rename = "Attributes")]
     pub attributes: String,
-    /// The root of a new workspace, as `DATASOURCE:name`.
+    /// Roots, as `DATASOURCE:name` or as the id of a present root.
     #[serde(rename = "RootUUIDs")]
     pub root_uuids: Vec<String>,
-    /// The root of a new workspace, as a node with the path `datasource/folder`.
+    /// Roots, as nodes with the path `datasource/folder`. If there are any, they and `RootUUIDs`
+    /// replace the roots of an existing workspace.
     #[serde(rename = "RootNodes")]
     pub root_nodes: BTreeMap<String, SentNode>,
     /// Allows a new workspace to overlap an existing one. Users with rights on either workspace can
@@ -100,7 +104,7 @@ pub(crate) struct PutWorkspaceRequest {
     pub allow_overlap: bool,
 }
 
-/// Lists the workspaces that the caller can access. Administrators get all workspaces.
+/// Lists the workspaces that the caller can access. Administrators get all admin workspaces.
 #[utoipa::path(
     post, path = "/a/workspace", tag = "workspaces",
     responses((status = 200, body = WorkspacesResponse), (status = 401, body = RestError))
@@ -149,15 +153,28 @@ pub(crate) async fn put(
         ..attributes(&sent.attributes)?
     };
     let proof = caller.administer()?;
-    if caller.view().workspace_by_slug(&slug).map_err(Failure::from)?.is_some() {
+    let (mut folders, may_overlap) = (root_folders(&sent)?, sent.allow_overlap);
+    let was = caller.view().workspace_by_slug(&slug).map_err(Failure::from)?;
+    if was.is_some() {
+        if sent.root_nodes.values().any(|node| !node.path.is_empty()) {
+            let kept = sent.root_uuids.iter().filter_map(|uuid| uuid.parse().ok()).collect();
+            let roots = RootsChange { kept, folders, may_overlap };
+            service
+                .change_roots(caller.administer()?, caller.view(), &slug, roots, &context.once())
+                .await?;
+        }
         service.change_workspace(proof, &slug, change, context).await?;
+    } else if folders.is_empty() {
+        let why = "a new workspace needs a root: RootUUIDs [\"DATASOURCE:name\"], or RootNodes \
+                   with a Path of the form datasource/folder";
+        return Err(Failure::new(ErrorCode::BadRequest, why).into());
     } else {
-        let (datasource, folder) = root(&sent)?;
-        let may_overlap = sent.allow_overlap;
+        let RootFolder { datasource, folder } = folders.remove(0);
         let wanted = WorkspaceRequest {
             slug: slug.clone(),
             datasource,
             folder,
+            more_roots: folders,
             folder_per_user: false,
             may_overlap,
             set: change,
@@ -166,7 +183,10 @@ pub(crate) async fn put(
     }
     let view =
         service.metadata().system(context.continued().deadline()).await.map_err(Failure::from)?;
-    Ok(answer(message(&view, &workspace_named(&view, &slug)?, true)?))
+    let is = workspace_named(&view, &slug)?;
+    let has_new_paths = was.is_some_and(|was| has_named_roots(&was) != has_named_roots(&is));
+    let notice = has_new_paths.then_some("all paths in this workspace have changed; list it again");
+    Ok(answer(WorkspaceMessage { notice, ..message(&view, &is, true)? }))
 }
 
 /// Deletes a workspace and the rights on it. Its files remain in the datasource.
@@ -194,29 +214,17 @@ pub(crate) async fn delete(
     }))
 }
 
-/// Returns the datasource and root folder of a new workspace. `/` means the whole datasource.
-fn root(sent: &PutWorkspaceRequest) -> Result<(String, String), Failure> {
-    let bad = |why: &str| Failure::new(ErrorCode::BadRequest, format!("a new workspace {why}"));
-    let by_name = sent
-        .root_uuids
-        .iter()
-        .filter_map(|uuid| uuid.strip_prefix(DATASOURCE_ROOT))
-        .map(|name| (name.to_owned(), "/".to_owned()));
-    let mut by_path = Vec::new();
-    for node in sent.root_nodes.values() {
-        let path: UserPath = node.path.parse()?;
-        let Some(datasource) = path.slug() else { continue };
-        by_path.push((datasource.to_owned(), format!("/{}", path.below().join("/"))));
+/// Returns the roots that a request names by path or by datasource.
+fn root_folders(sent: &PutWorkspaceRequest) -> Result<Vec<RootFolder>, Failure> {
+    let by_path = sent.root_nodes.values().map(|node| node.path.as_str());
+    let by_name = sent.root_uuids.iter().filter_map(|uuid| uuid.strip_prefix(DATASOURCE_ROOT));
+    let mut folders = Vec::new();
+    for path in by_path.chain(by_name) {
+        let path: UserPath = path.parse()?;
+        let folder = format!("/{}", path.below().join("/"));
+        folders.extend(path.slug().map(|name| RootFolder { datasource: name.to_owned(), folder }));
     }
-    let mut roots = by_path.into_iter().chain(by_name);
-    let first = roots.next().ok_or_else(|| {
-        bad("needs a root: RootUUIDs [\"DATASOURCE:name\"], or RootNodes with a Path of the form \
-            datasource/folder")
-    })?;
-    if roots.next().is_some() {
-        return Err(bad("must have exactly one root"));
-    }
-    Ok(first)
+    Ok(folders)
 }
 
 /// Parses the JSON-encoded `Attributes` field.
@@ -308,6 +316,7 @@ fn message(
         attributes: attributes_text(record),
         root_uuids,
         policies_context_editable: editable,
+        notice: None,
     })
 }
 
@@ -336,7 +345,7 @@ fn attributes_text(record: &WorkspaceRecord) -> String {
 mod tests {
     use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord};
 
-    use super::{PutWorkspaceRequest, attributes, attributes_text, root};
+    use super::{PutWorkspaceRequest, attributes, attributes_text, root_folders};
     use crate::error_code::ErrorCode;
 
     #[test]
@@ -379,17 +388,11 @@ mod tests {
     }
 
     #[test]
-    fn a_new_workspace_names_its_root() {
-        let of =
-            |json: &str| root(&serde_json::from_str::<PutWorkspaceRequest>(json).expect("read"));
-        assert_eq!(
-            of(r#"{"RootUUIDs":["DATASOURCE:pydiods1"]}"#),
-            Ok(("pydiods1".to_owned(), "/".to_owned()))
-        );
-        assert_eq!(
-            of(r#"{"RootNodes":{"x":{"Path":"archive/a/b"}}}"#),
-            Ok(("archive".to_owned(), "/a/b".to_owned()))
-        );
-        assert_eq!(of("{}").expect_err("refused").code, ErrorCode::BadRequest);
+    fn roots_are_named_by_path_or_by_datasource() {
+        let json = r#"{"RootUUIDs":["DATASOURCE:one"],"RootNodes":{"x":{"Path":"two/a/b"}}}"#;
+        let sent: PutWorkspaceRequest = serde_json::from_str(json).expect("read");
+        let folders = root_folders(&sent).expect("valid paths").into_iter();
+        let paths: Vec<String> = folders.map(|root| root.datasource + &root.folder).collect();
+        assert_eq!(paths, ["two/a/b", "one/"]);
     }
 }

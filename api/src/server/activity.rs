@@ -33,7 +33,7 @@ pub(super) struct Activity {
 
 /// A guard for an in-flight request, held by its body, its handler and its response.
 #[derive(Debug)]
-pub(super) struct OpenRequest(Arc<Activity>);
+pub(super) struct RequestInFlight(Arc<Activity>);
 
 impl Activity {
     pub(super) fn new(timeouts: ProgressTimeouts) -> Self {
@@ -46,10 +46,10 @@ impl Activity {
     }
 
     /// Counts a request as in flight until the last clone of the returned guard is dropped.
-    pub(super) fn begin(self: &Arc<Self>) -> Arc<OpenRequest> {
+    pub(super) fn begin(self: &Arc<Self>) -> Arc<RequestInFlight> {
         self.open.fetch_add(1, Ordering::AcqRel);
         self.record_progress();
-        Arc::new(OpenRequest(Arc::clone(self)))
+        Arc::new(RequestInFlight(Arc::clone(self)))
     }
 
     /// Records that the connection has made progress.
@@ -90,7 +90,7 @@ impl Activity {
     }
 }
 
-impl Drop for OpenRequest {
+impl Drop for RequestInFlight {
     fn drop(&mut self) {
         self.0.record_progress();
         self.0.open.fetch_sub(1, Ordering::AcqRel);
@@ -100,11 +100,11 @@ impl Drop for OpenRequest {
 /// A body that records each of its frames as progress.
 pub(super) struct CountedBody<B> {
     body: B,
-    request: Arc<OpenRequest>,
+    request: Arc<RequestInFlight>,
 }
 
 impl<B> CountedBody<B> {
-    pub(super) fn new(body: B, request: Arc<OpenRequest>) -> Self {
+    pub(super) fn new(body: B, request: Arc<RequestInFlight>) -> Self {
         Self { body, request }
     }
 }

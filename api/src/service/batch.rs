@@ -3,19 +3,23 @@
 //! Invariant: every step has its own proof, and all steps are in the same datasource. If any step
 //! is not authorized, nothing is proposed.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     BatchStep, Command, CreateFolder, Done, Entry, MoveEntry, NewContent, Precondition, PutFile,
-    QuotaLimit, SetMeta, TreeBatch, TreeCommand, UseVersion, batch_step, command, new_content,
-    tree_command,
+    QuotaLimit, SetMeta, StepReach, TreeBatch, UseVersion, batch_step, new_content, tree_command,
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{DatasourceId, VersionId};
+use skep_raft::handle::Proposed;
 
+use super::proposal::{FurtherDecisions, source_reach};
 use super::recycle::{bin_root, note_of_place};
-use super::{Service, command_of, id_bytes, required};
+use super::transfer::check_move;
+use super::user_path::UserPath;
+use super::{Service, id_bytes, required};
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteContent, WriteNamespace, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -139,30 +143,28 @@ impl Step {
         }
     }
 
-    /// Rechecks the step's proofs and returns the system index to propose it under.
-    async fn index(&self, service: &Service, context: &RequestContext) -> Result<u64, Failure> {
-        let (metadata, now, deadline) =
-            (service.metadata(), service.now_micros(), context.deadline());
-        match self {
-            Step::CreateFolder { at, .. } | Step::Delete { at, .. } => {
-                at.index_for_proposal(metadata, now, deadline).await
+    /// Repeats the step's decisions against `view`, and returns its reaches.
+    fn reaches(&self, view: &SystemView, now_micros: u64) -> Result<StepReach, Failure> {
+        let reach = match self {
+            Step::CreateFolder { at, .. } | Step::Delete { at, .. } | Step::SetMeta { at, .. } => {
+                at.reach_in(view, now_micros)?
             }
             Step::PutFile { at, .. } | Step::UseVersion { at, .. } => {
-                at.index_for_proposal(metadata, now, deadline).await
+                at.reach_in(view, now_micros)?
             }
-            Step::Move { from, to, .. } => {
-                let index = from.index_for_proposal(metadata, now, deadline).await?;
-                Ok(index.min(to.index_for_proposal(metadata, now, deadline).await?))
-            }
-            Step::SetMeta { at, namespace, .. } => {
-                let index = at.index_for_proposal(metadata, now, deadline).await?;
-                Ok(index.min(namespace.index_for_proposal(metadata, now, deadline).await?))
-            }
-            Step::SetOwnMeta { at, namespace, .. } => {
-                let index = at.index_for_proposal(metadata, now, deadline).await?;
-                Ok(index.min(namespace.index_for_proposal(metadata, now, deadline).await?))
-            }
+            Step::Move { to, .. } => to.reach_in(view, now_micros)?,
+            Step::SetOwnMeta { at, .. } => at.reach_in(view, now_micros)?,
+        };
+        if let Step::SetMeta { namespace, .. } | Step::SetOwnMeta { namespace, .. } = self {
+            namespace.reach_in(view, now_micros)?;
         }
+        let source_reach = match self {
+            Step::Move { from, .. } => {
+                source_reach(from.reach_in(view, now_micros)?, reach.as_ref())
+            }
+            _ => None,
+        };
+        Ok(StepReach { steps: Vec::new(), reach, source_reach })
     }
 
     /// Creates the home folders that the step needs, unless they are known to exist.
@@ -187,8 +189,7 @@ impl Step {
     }
 
     /// Returns a key for grouping: steps with the same key share one authorization check.
-    fn authorization_key(&self) -> (String, String, RequiredRight) {
-        let slug = |place: &Place| place.workspace().slug.clone();
+    fn authorization_key(&self) -> (UserPath, Option<UserPath>, RequiredRight) {
         let decided = match self {
             Step::CreateFolder { .. } | Step::Move { .. } | Step::Delete { .. } => {
                 RequiredRight::Tree
@@ -201,17 +202,26 @@ impl Step {
                 RequiredRight::OwnNote(namespace.subject().name().to_owned())
             }
         };
-        (slug(self.place()), self.target().map(slug).unwrap_or_default(), decided)
+        (self.place().root_path(), self.target().map(Place::root_path), decided)
     }
 
-    fn actor(&self) -> skep_metadata::wire::meta::v1::Actor {
+    /// Proposes the whole batch in the name of this step's caller.
+    async fn propose(
+        &self,
+        service: &Service,
+        what: tree_command::What,
+        context: &RequestContext,
+        others: &FurtherDecisions<'_>,
+    ) -> Result<Proposed, Failure> {
         match self {
             Step::CreateFolder { at, .. } | Step::Delete { at, .. } | Step::SetMeta { at, .. } => {
-                at.actor()
+                service.propose_jointly(at, what, context, others).await
             }
-            Step::PutFile { at, .. } | Step::UseVersion { at, .. } => at.actor(),
-            Step::Move { from, .. } => from.actor(),
-            Step::SetOwnMeta { at, .. } => at.actor(),
+            Step::PutFile { at, .. } | Step::UseVersion { at, .. } => {
+                service.propose_jointly(at, what, context, others).await
+            }
+            Step::Move { to, .. } => service.propose_jointly(to, what, context, others).await,
+            Step::SetOwnMeta { at, .. } => service.propose_jointly(at, what, context, others).await,
         }
     }
 
@@ -244,17 +254,17 @@ impl Service {
         context: &RequestContext,
     ) -> Result<Vec<Entry>, Failure> {
         let datasource = check(&steps)?;
-        let first = steps
-            .first()
-            .ok_or_else(|| Failure::new(ErrorCode::BadRequest, "the batch is empty"))?;
-        let actor = first.actor();
-        let mut index = u64::MAX;
-        let mut decided = BTreeSet::new();
-        for step in &mut steps {
-            if decided.insert(step.authorization_key()) {
-                step.ensure_homes(self, context).await?;
-                index = index.min(step.index(self, context).await?);
-            }
+        // The first step of each group stands for all that need the same decisions.
+        let mut groups: BTreeMap<_, (usize, Vec<u32>)> = BTreeMap::new();
+        for (number, (index, step)) in (0..).zip(steps.iter().enumerate()) {
+            groups
+                .entry(step.authorization_key())
+                .or_insert_with(|| (index, Vec::new()))
+                .1
+                .push(number);
+        }
+        for (first, _) in groups.values() {
+            steps[*first].ensure_homes(self, context).await?;
         }
         let mut quotas: Vec<QuotaLimit> = Vec::new();
         for quota in steps.iter().flat_map(Step::quotas) {
@@ -262,16 +272,21 @@ impl Service {
                 quotas.push(quota);
             }
         }
-        let steps: Vec<BatchStep> =
-            steps.into_iter().map(|step| BatchStep { what: Some(self.step(step)) }).collect();
-        let what = command::What::Tree(TreeCommand { what: Some(tree_command_for(steps)) });
-        let command = Command { quotas, ..command_of(actor, index, what, context) };
-        let done = match self
-            .metadata()
-            .propose(datasource.into(), command, context.deadline())
-            .await
-            .map_err(Failure::from)
-        {
+        let others = |view: &SystemView, command: &mut Command| {
+            command.quotas.clone_from(&quotas);
+            command.step_reaches.clear();
+            for (first, numbers) in groups.values() {
+                let own = steps[*first].reaches(view, self.now_micros())?;
+                if own.reach != command.reach || own.source_reach.is_some() {
+                    command.step_reaches.push(StepReach { steps: numbers.clone(), ..own });
+                }
+            }
+            Ok(())
+        };
+        let what = tree_command_for(
+            steps.iter().map(|step| BatchStep { what: Some(self.step(step)) }).collect(),
+        );
+        let done = match steps[0].propose(self, what, context, &others).await {
             Ok(proposed) => proposed.done,
             Err(mut failure) if failure.code == ErrorCode::Gone => {
                 let policy = self.policy_of(datasource).unwrap_or_default();
@@ -284,38 +299,37 @@ impl Service {
         all.into_iter().map(|done: Done| required(done.entry, "entry")).collect()
     }
 
-    fn step(&self, step: Step) -> batch_step::What {
+    fn step(&self, step: &Step) -> batch_step::What {
         match step {
             Step::CreateFolder { at, recursive, mtime } => {
                 let place = at.subject();
                 batch_step::What::CreateFolder(CreateFolder {
                     path: Some(place.entry()),
                     entry: id_bytes(self.draw_entry().0),
-                    recursive,
-                    parents: self.parent_ids(place, recursive),
-                    existing_ok: recursive,
-                    mtime,
+                    recursive: *recursive,
+                    parents: self.parent_ids(place, *recursive),
+                    existing_ok: *recursive,
+                    mtime: *mtime,
                     root_of: None,
                 })
             }
             Step::PutFile { at, bytes, mtime, recursive, condition } => {
-                let place = at.subject();
-                let mut hasher = FileHasher::new();
-                hasher.update(&bytes);
+                let (place, mut hasher) = (at.subject(), FileHasher::new());
+                hasher.update(bytes);
                 batch_step::What::PutFile(PutFile {
                     path: Some(place.entry()),
                     entry: id_bytes(self.draw_entry().0),
                     version: id_bytes(self.draw_version().0),
                     size: u64::try_from(bytes.len()).unwrap_or(u64::MAX),
                     blake3: Bytes::copy_from_slice(&hasher.hash()),
-                    mtime,
-                    condition,
+                    mtime: *mtime,
+                    condition: condition.clone(),
                     content: Some(NewContent {
-                        from: Some(new_content::From::Inlined(bytes)),
+                        from: Some(new_content::From::Inlined(bytes.clone())),
                         key_version: 0,
                     }),
-                    recursive,
-                    parents: self.parent_ids(place, recursive),
+                    recursive: *recursive,
+                    parents: self.parent_ids(place, *recursive),
                     ..PutFile::default()
                 })
             }
@@ -323,20 +337,22 @@ impl Service {
                 batch_step::What::MoveEntry(MoveEntry {
                     from: Some(from.subject().entry()),
                     to: Some(to.subject().entry()),
-                    overwrite,
-                    condition,
-                    recycle_root: bin_root(to.subject()).filter(|_| overwrite),
+                    overwrite: *overwrite,
+                    condition: condition.clone(),
+                    recycle_root: bin_root(to.subject()).filter(|_| *overwrite),
                     recycle_note_json: note_of_place(to.subject()),
                     bin: id_bytes(self.draw_entry().0),
                     ..MoveEntry::default()
                 })
             }
             Step::Delete { at, permanently, condition } => {
-                let request = DeleteRequest { permanently, condition };
+                let request =
+                    DeleteRequest { permanently: *permanently, condition: condition.clone() };
                 batch_step::What::DeleteEntry(self.delete_command(at.subject(), request))
             }
             Step::UseVersion { at, version, condition } => {
-                let condition = Precondition { must_exist: true, ..condition.unwrap_or_default() };
+                let condition =
+                    Precondition { must_exist: true, ..condition.clone().unwrap_or_default() };
                 batch_step::What::UseVersion(UseVersion {
                     path: Some(at.subject().entry()),
                     version: id_bytes(self.draw_version().0),
@@ -347,11 +363,11 @@ impl Service {
             }
             Step::SetMeta { at, namespace, json } => {
                 let searchable = namespace.subject().is_indexable();
-                batch_step::What::SetMeta(SetMeta { searchable, ..note(&at, &namespace, json) })
+                batch_step::What::SetMeta(SetMeta { searchable, ..note(at, namespace, json) })
             }
             Step::SetOwnMeta { at, namespace, json } => {
                 let user = at.actor().user;
-                batch_step::What::SetMeta(SetMeta { user, ..note(&at, &namespace, json) })
+                batch_step::What::SetMeta(SetMeta { user, ..note(at, namespace, json) })
             }
         }
     }
@@ -372,12 +388,12 @@ fn tree_command_for(mut steps: Vec<BatchStep>) -> tree_command::What {
 fn note<A: Action>(
     at: &Authorized<A, Place>,
     namespace: &Authorized<WriteNamespace, Namespace>,
-    json: String,
+    json: &str,
 ) -> SetMeta {
     SetMeta {
         path: Some(at.subject().entry()),
         namespace: namespace.subject().name().to_owned(),
-        json,
+        json: json.to_owned(),
         ..SetMeta::default()
     }
 }
@@ -396,7 +412,8 @@ fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
     for (place, step) in steps.iter().enumerate() {
         let number = place + 1;
         for at in std::iter::once(step.place()).chain(step.target()) {
-            if at.is_workspace_root() {
+            let is_removed = matches!(step, Step::Delete { .. } | Step::Move { .. });
+            if at.is_root_folder() || (is_removed && at.is_workspace_root()) {
                 let why = format!(
                     "step {number}: {}: a workspace root cannot be changed with this request",
                     at.path()
@@ -423,6 +440,10 @@ fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
             namespace
                 .subject()
                 .check(json, matches!(step, Step::SetOwnMeta { .. }))
+                .map_err(|failure| failure.at(&format!("step {number}")))?;
+        }
+        if let Some(target) = step.target() {
+            check_move(step.place(), target)
                 .map_err(|failure| failure.at(&format!("step {number}")))?;
         }
         if let Step::PutFile { bytes, .. } = step

@@ -3,24 +3,24 @@
 //! Invariant: an id outside the caller's workspaces is indistinguishable from one that does not
 //! exist.
 
+pub(crate) mod entry_finder;
+
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
-use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_metadata::state::rights::bits;
 use skep_placement::ids::{DatasourceId, EntryId};
 
 use crate::app::Caller;
-use crate::auth::rights::{ReadTree, WriteTree};
+use crate::auth::rights::{Authorized, ReadTree, WriteTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::place::Place;
-use crate::service::user_path::UserPath;
 
 /// A workspace root as the caller sees it.
 struct VisibleRoot {
     place: Place,
     base: EntryId,
-    writable: bool,
 }
 
 /// Finds an entry in a workspace that the caller may read, preferring a writable one. A workspace's
@@ -31,10 +31,8 @@ struct VisibleRoot {
 /// [`ErrorCode::Unavailable`] if a datasource that might contain it does not respond.
 pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
     let roots = roots(caller)?;
-    if let Some(root) =
-        roots.iter().find(|root| root.place.workspace().id.as_ref() == uuid.0.as_slice())
-    {
-        return Ok(root.place.clone());
+    if let Some(root) = roots.iter().find(|root| root.place.id().0 == uuid.0) {
+        return caller.place(root.place.path().prefix(1));
     }
     let mut by_datasource: BTreeMap<DatasourceId, Vec<VisibleRoot>> = BTreeMap::new();
     for root in roots {
@@ -50,7 +48,7 @@ pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Plac
     while let Some((located, roots)) = answers.next().await {
         match located {
             Ok(Some((names, ancestors))) => {
-                if let Some(place) = best(&roots, uuid, &names, &ancestors)? {
+                if let Some(place) = best(caller, &roots, uuid, &names, &ancestors).await? {
                     return Ok(place);
                 }
             }
@@ -72,7 +70,7 @@ pub(crate) async fn place_of_text(caller: &Caller, uuid: &str) -> Result<Place, 
     place_of_uuid(caller, EntryId(id.into_bytes())).await
 }
 
-/// Returns the roots of all workspaces that the caller may read, sorted by slug.
+/// Returns the roots of all workspaces that the caller may read.
 ///
 /// # Errors
 /// [`ErrorCode::Unauthorized`], [`ErrorCode::Internal`].
@@ -80,40 +78,21 @@ pub(crate) fn readable_roots(caller: &Caller) -> Result<Vec<Place>, Failure> {
     Ok(roots(caller)?.into_iter().map(|root| root.place).collect())
 }
 
-/// Returns the caller's readable roots, sorted by slug. Skips workspaces that this version cannot
-/// open.
+/// Returns the caller's readable roots. Admin workspaces come first, because they show more of the
+/// past than shares.
 fn roots(caller: &Caller) -> Result<Vec<VisibleRoot>, Failure> {
-    let mut workspaces: Vec<WorkspaceRecord> = caller.view().workspaces()?;
-    workspaces.sort_by(|a, b| a.slug.cmp(&b.slug));
-    let mut roots = Vec::new();
-    for workspace in workspaces {
-        let path = UserPath::default().child(&workspace.slug)?;
-        let proof = match caller.at::<ReadTree>(&path) {
-            Ok(proof) => proof,
-            Err(failure)
-                if failure.code == ErrorCode::Unauthorized
-                    || failure.code == ErrorCode::Internal =>
-            {
-                return Err(failure);
-            }
-            Err(_not_for_the_caller) => continue,
-        };
-        let place = proof.subject().clone();
-        let base = EntryId::try_from(place.root().base.as_ref()).map_err(|_no_id| {
-            Failure::new(
-                ErrorCode::Internal,
-                format!("{}: the workspace's record is malformed", workspace.slug),
-            )
-        })?;
-        let writable = caller.authorize::<WriteTree, Place>(place.clone()).is_ok();
-        roots.push(VisibleRoot { place, base, writable });
-    }
+    let visible = |proof: &Authorized<ReadTree, Place>| {
+        Some(VisibleRoot { base: proof.subject().root_id()?, place: proof.subject().clone() })
+    };
+    let mut roots: Vec<VisibleRoot> = caller.roots()?.iter().filter_map(visible).collect();
+    roots.sort_by_key(|root| root.place.is_share());
     Ok(roots)
 }
 
 /// Returns the entry's place under the first writable root that contains it, or else under the
 /// first readable one.
-fn best(
+async fn best(
+    caller: &Caller,
     roots: &[VisibleRoot],
     entry: EntryId,
     names: &[String],
@@ -126,7 +105,15 @@ fn best(
         };
         let path = root.place.path().descendant(below)?;
         let place = root.place.with_path(path);
-        if root.writable {
+        let mut proof = caller.authorize::<ReadTree, _>(place.clone())?;
+        let is_writable = if proof.reach().is_some() {
+            let rights = caller.service().rights_on(&mut proof, caller.context()).await;
+            let Some(rights) = if_allowed(rights)? else { continue };
+            rights & bits::WRITING != 0
+        } else {
+            caller.authorize::<WriteTree, _>(place.clone()).is_ok()
+        };
+        if is_writable {
             return Ok(Some(place));
         }
         found = found.or(Some(place));

@@ -4,21 +4,20 @@
 //! rights, then reference the bytes in one command. Until then [`Written`] owns the bytes, so an
 //! early return deletes them.
 
-use std::pin::Pin;
-
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{StreamExt, stream};
 use skep_metadata::wire::meta::v1::{
-    Command, ContentAnswer, ContentQuery, Entry, Precondition, PutFile, TreeCommand, VersionRecord,
-    answer, command, query, tree_command,
+    ContentAnswer, ContentQuery, Entry, Precondition, PutFile, VersionRecord, answer, query,
 };
 use skep_placement::ids::{DatasourceId, VersionId};
 
+use super::audit::reads::AuditedRead;
+use super::checked_download::with_rights_checks;
 use super::tree::{StatRequest, absent_or_fault, is_folder, parent_fault};
-use super::{Service, command_of, id_bytes, required};
-use crate::auth::rights::{Action, Authorized, ReadContent, WriteContent};
+use super::{Service, id_bytes, required};
+use crate::auth::rights::{Action, Authorized, ContentAction, PreviewContent, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
-use crate::ports::{BodyError, ByteStream, ContentWriteRequest, ReadRequest, Written};
+use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 use crate::service::quota::Growth;
@@ -68,7 +67,7 @@ pub struct OpenRequest {
 #[derive(Debug)]
 pub struct OpenFile {
     service: Service,
-    proof: Authorized<ReadContent, Place>,
+    proof: Authorized<PreviewContent, Place>,
     first: ContentAnswer,
     asked: OpenRequest,
     /// The file's entry.
@@ -83,12 +82,13 @@ impl Service {
     /// # Errors
     /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::Gone`] for a version that
     /// was pruned; [`ErrorCode::Unavailable`].
-    pub async fn open_file(
+    pub async fn open_file<A: ContentAction>(
         &self,
-        mut proof: Authorized<ReadContent, Place>,
+        proof: Authorized<A, Place>,
         request: OpenRequest,
         context: &RequestContext,
     ) -> Result<OpenFile, Failure> {
+        let mut proof = proof.into_reading();
         let first = self.query_content(&mut proof, request, context).await?;
         let entry = required(first.entry.clone(), "entry")?;
         if is_folder(&entry) {
@@ -111,41 +111,52 @@ impl Service {
         &self,
         mut proof: Authorized<WriteContent, Place>,
         request: PutRequest,
-        body: ByteStream,
+        mut body: ByteStream,
         context: &RequestContext,
     ) -> Result<PutResult, Failure> {
-        if proof.subject().is_workspace_root() {
+        if proof.subject().is_root_folder() {
             return Err(Failure::new(
                 ErrorCode::IsAFolder,
                 format!("{}: a workspace is a folder, not a file", proof.subject().path()),
             ));
         }
+        super::sharing::uploads::check_file(proof.subject())?;
         self.ensure_home(&mut proof, context).await?;
         // Inline bodies are so small that an early check would save nothing. The commit checks
         // them.
         if request.expected_length.is_none_or(|length| length > INLINE_LENGTH_BYTES_MAX) {
-            let growth = self
-                .refuse_early(&mut proof, request.condition.as_ref(), request.recursive, context)
-                .await?;
+            let growth = if proof.who().identity().link {
+                Growth { entries: 1, ..Growth::default() }
+            } else {
+                self.refuse_early(
+                    &mut proof,
+                    request.condition.as_ref(),
+                    request.recursive,
+                    context,
+                )
+                .await?
+            };
             self.refuse_over_quota(
                 &mut proof,
                 Growth { bytes: request.expected_length, ..growth },
                 context,
             )
             .await?;
+            if request.expected_length.is_none() {
+                body = self.within_quota(&proof, growth, body)?;
+            }
         }
         let written = self.write_body(&proof, &request, body, context).await?;
         let context = context.continued();
         if let Some(fault) = self.checksum_fault(&request, &written) {
             return Err(fault);
         }
-        let proof = proof.renew(self.metadata(), self.now_micros(), context.deadline()).await?;
         self.commit(proof, request, written, &context).await
     }
 
     /// Refuses a write that cannot succeed before its body is read. Otherwise returns how much it
     /// would add. The commit repeats these checks.
-    async fn refuse_early(
+    pub(super) async fn refuse_early(
         &self,
         proof: &mut Authorized<WriteContent, Place>,
         condition: Option<&Precondition>,
@@ -166,6 +177,8 @@ impl Service {
                 )),
                 None => Ok(Growth { replaced: entry.size, ..Growth::default() }),
             },
+            // The caller may be allowed to add to a folder without seeing it.
+            Err(_) if proof.reach().is_some() => Ok(Growth::default()),
             Err(absence) => {
                 let fault = parent_fault(&place, &absence)
                     .filter(|fault| !recursive || fault.code != ErrorCode::ParentNotFound);
@@ -199,6 +212,7 @@ impl Service {
             actor: proof.actor(),
             expected_length: request.expected_length,
             want_md5: request.expected_md5.is_some(),
+            is_part: false,
             request_id: context.request_id.to_string(),
             from: context.remote.to_string(),
             rights_index: proof.index(),
@@ -234,17 +248,15 @@ impl Service {
         context: &RequestContext,
     ) -> Result<PutResult, Failure> {
         let place = proof.subject().clone();
-        let what = tree_command::What::PutFile(self.put_command(&place, &request, &written));
-        let what = command::What::Tree(TreeCommand { what: Some(what) });
-        let command = Command {
-            quotas: proof.quotas(),
-            ..command_of(proof.actor(), proof.index(), what, context)
-        };
-        let proposed = written.commit(command, context.deadline()).await;
-        let proposed =
-            proposed.map_err(|error| Failure::from(error).at(&place.path().to_string()))?;
+        let put = self.put_command(&place, &request, &written);
+        let proposed = self.commit_content(proof, put, written, context).await;
+        let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
         let created = proposed.done.created;
-        Ok(PutResult { entry: super::tree::entry_of(proposed, &place)?, created })
+        let mut entry = super::tree::entry_of(proposed, &place)?;
+        if place.workspace().link.is_some() {
+            Box::pin(self.after_visitor_upload(&place, &mut entry)).await;
+        }
+        Ok(PutResult { entry, created })
     }
 
     fn put_command(&self, place: &Place, request: &PutRequest, written: &Written) -> PutFile {
@@ -260,6 +272,7 @@ impl Service {
             condition: request.condition.clone(),
             recursive: request.recursive,
             parents: self.parent_ids(place, request.recursive),
+            keep_both: place.workspace().link.is_some(),
             ..PutFile::default()
         }
     }
@@ -288,7 +301,7 @@ impl Service {
 
     async fn query_content(
         &self,
-        proof: &mut Authorized<ReadContent, Place>,
+        proof: &mut Authorized<PreviewContent, Place>,
         request: OpenRequest,
         context: &RequestContext,
     ) -> Result<ContentAnswer, Failure> {
@@ -329,7 +342,7 @@ pub(super) fn may_hold(condition: &Precondition, entry: &Entry) -> bool {
 
 /// Returns the number of path components that do not exist yet.
 fn names_missing(place: &Place, found: u64) -> u64 {
-    let names = u64::try_from(place.root_depth() + place.path().below().len()).unwrap_or(u64::MAX);
+    let names = u64::try_from(place.root_depth() + place.below().len()).unwrap_or(u64::MAX);
     names.saturating_sub(found)
 }
 
@@ -360,8 +373,23 @@ impl OpenFile {
     }
 
     /// Streams a range of the opened version. The caller must have checked the range against
-    /// [`OpenFile::size`]. The stream fails if the user loses read access.
+    /// [`OpenFile::size`]. The stream fails if the user loses read access. For a link visitor,
+    /// this counts as a download.
     pub(crate) async fn read(
+        self,
+        offset: u64,
+        length: u64,
+        context: &RequestContext,
+    ) -> Result<ByteStream, Failure> {
+        if self.proof.who().identity().link {
+            let content = [&self.entry.entry[..], &self.version.version].concat();
+            Box::pin(self.service.take_download(&self.proof, &content, context)).await?;
+        }
+        self.read_uncounted(offset, length, context).await
+    }
+
+    /// Like [`OpenFile::read`], for bytes that are not sent, or that are part of a counted archive.
+    pub(crate) async fn read_uncounted(
         mut self,
         offset: u64,
         length: u64,
@@ -373,6 +401,8 @@ impl OpenFile {
             let request = OpenRequest { version: pinned, offset, length };
             self.first = self.service.query_content(&mut self.proof, request, context).await?;
         }
+        let read = AuditedRead::Content(&self.version);
+        self.service.audit_read(&self.proof, &self.entry, read, context);
         if length == 0 {
             return Ok(Box::pin(stream::empty()));
         }
@@ -384,7 +414,7 @@ impl OpenFile {
             offset,
             length,
         });
-        Ok(with_rights_checks(bytes, self.service, self.proof, context.clone()))
+        Ok(with_rights_checks(bytes, self.service, self.proof, &self.entry, context.clone()))
     }
 
     /// Returns true if the manifest page that was already fetched can be used for this range.
@@ -397,49 +427,6 @@ impl OpenFile {
         self.first.is_inlined
             || (offset == self.asked.offset && offset.saturating_add(length) <= end_asked)
     }
-}
-
-/// Wraps a stream so that it periodically rechecks the right to read.
-fn with_rights_checks(
-    bytes: ByteStream,
-    service: Service,
-    proof: Authorized<ReadContent, Place>,
-    context: RequestContext,
-) -> ByteStream {
-    struct CheckedDownload {
-        bytes: Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>> + Send>>,
-        service: Service,
-        proof: Authorized<ReadContent, Place>,
-        context: RequestContext,
-    }
-    let open = CheckedDownload { bytes, service, proof, context };
-    Box::pin(stream::try_unfold(open, |mut open| async move {
-        if open.proof.is_old() {
-            let deadline = open.context.continued().deadline();
-            let checked = open
-                .proof
-                .renew_in_place(open.service.metadata(), open.service.now_micros(), deadline)
-                .await;
-            if let Err(failure) = checked {
-                tracing::info!(
-                    request_id = %open.context.request_id,
-                    code = failure.code.name(),
-                    "aborted a download that could not be reauthorized"
-                );
-                return Err(BodyError::Broken(
-                    "read access was revoked or could not be checked".to_owned(),
-                ));
-            }
-        }
-        match open.bytes.next().await {
-            Some(Ok(piece)) => {
-                metrics::sent(u64::try_from(piece.len()).unwrap_or(u64::MAX));
-                Ok(Some((piece, open)))
-            }
-            Some(Err(error)) => Err(error),
-            None => Ok(None),
-        }
-    }))
 }
 
 #[cfg(test)]

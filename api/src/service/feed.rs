@@ -170,6 +170,8 @@ pub struct Follower {
     proof: Authorized<ReadTree, Place>,
     context: RequestContext,
     position: FeedPosition,
+    /// The system index at which the place was last compared with the workspace's record.
+    checked_at: u64,
 }
 
 impl Service {
@@ -191,10 +193,22 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
+        if proof.subject().is_top_level() {
+            let why = format!(
+                "{0}: each of its roots has a feed of its own; follow {0}/<name of the root>",
+                proof.subject().path()
+            );
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
         let begin =
             position.unwrap_or(FeedPosition { generation: 0, index: u64::MAX, sub: u32::MAX });
-        let mut follower =
-            Follower { service: self.clone(), proof, context: context.clone(), position: begin };
+        let mut follower = Follower {
+            service: self.clone(),
+            checked_at: proof.index(),
+            proof,
+            context: context.clone(),
+            position: begin,
+        };
         if position.is_none() {
             let page = follower.query_page(begin, 1).await?;
             follower.position = FeedPosition::after(page.generation, page.end_index);
@@ -225,13 +239,7 @@ impl Follower {
         let until = Instant::now() + wait;
         let mut applied = self.service.metadata().watch_applied(self.group());
         loop {
-            if self.proof.is_old() {
-                let deadline = self.context.continued().deadline();
-                self.proof
-                    .renew_in_place(self.service.metadata(), self.service.now_micros(), deadline)
-                    .await?;
-                self.check_place()?;
-            }
+            self.service.renew_if_due(&mut self.proof, &self.context).await?;
             if let Some(applied) = &mut applied {
                 applied.borrow_and_update();
             }
@@ -308,6 +316,10 @@ impl Follower {
                 &self.context.continued(),
             )
             .await?;
+        if self.checked_at != self.proof.index() {
+            self.check_place()?;
+            self.checked_at = self.proof.index();
+        }
         match answer.what {
             Some(answer::What::Changes(page)) => Ok(page),
             other => Err(absent_or_fault(self.place(), other)),
@@ -382,12 +394,14 @@ async fn pause(applied: &mut Option<watch::Receiver<u64>>, looked_at: Instant, u
 fn event_of(place: &Place, generation: u64, shown: FeedChange) -> Option<FeedEvent> {
     let change = shown.change?;
     let is_folder = change.entry_kind == i32::from(EntryKind::Folder);
-    // The root has no name inside its workspace, so changes to its notes, time and locks are
-    // reported under the bare slug.
+    // Changes to the root itself are reported under the root's path.
     let is_root = shown.is_within && !shown.to_inside;
     let is_there = shown.to_inside
         || (is_root
-            && matches!(change.kind(), ChangeKind::Meta | ChangeKind::Times | ChangeKind::Lock));
+            && matches!(
+                change.kind(),
+                ChangeKind::Meta | ChangeKind::Times | ChangeKind::Lock | ChangeKind::NewVersion
+            ));
     let kind = match (change.kind(), is_there, shown.from_inside) {
         (ChangeKind::Moved, true, true) => FeedEventKind::UpdatePath,
         (ChangeKind::Created, true, _) | (ChangeKind::Moved, true, false) => FeedEventKind::Create,
@@ -405,9 +419,9 @@ fn event_of(place: &Place, generation: u64, shown: FeedChange) -> Option<FeedEve
     let is_move = change.kind() == ChangeKind::Moved;
     let folder =
         |place: &Option<EntryPlace>| EntryId::try_from(place.as_ref()?.parent.as_ref()).ok();
-    let slug = place.path().slug().unwrap_or_default();
+    let root = place.root_path();
     let shown_path = |names: &[String]| {
-        if is_root { slug.to_owned() } else { format!("{slug}/{}", names.join("/")) }
+        if is_root { root.to_string() } else { format!("{root}/{}", names.join("/")) }
     };
     Some(FeedEvent {
         position: FeedPosition { generation, index: shown.index, sub: shown.sub },

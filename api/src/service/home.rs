@@ -4,7 +4,8 @@
 //! whose result depends on the folder existing uses [`Service::query_creating_home`]. All other
 //! reads use [`Service::query`], which never writes.
 
-use skep_metadata::wire::meta::v1::{Answer, CreateFolder, answer, query, tree_command};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{Answer, Command, CreateFolder, answer, query, tree_command};
 use skep_placement::ids::RecordId;
 
 use super::place::Place;
@@ -24,11 +25,20 @@ impl Service {
         what: query::What,
         context: &RequestContext,
     ) -> Result<Answer, Failure> {
+        if proof.subject().is_top_level() {
+            let what = self.query_top_level(proof, what, context).await?;
+            return Ok(Answer { what: Some(what), ..Answer::default() });
+        }
         let answer = self.query(proof, what.clone(), context).await?;
         if proof.subject().instant() != 0 || !home_is_missing(proof.subject(), &answer) {
             return Ok(answer);
         }
-        self.create_home(proof, context).await?;
+        if proof.reach().is_some() {
+            // A hidden home folder looks like a missing one, and must not cost a write each time.
+            self.ensure_home(proof, context).await?;
+        } else {
+            self.create_home(proof, context).await?;
+        }
         self.query(proof, what, context).await
     }
 
@@ -55,8 +65,13 @@ impl Service {
             existing_ok: true,
             ..CreateFolder::default()
         };
-        self.propose_tree(proof, tree_command::What::CreateFolder(command), &context.aside())
-            .await?;
+        // The user has no rights on the folder that contains all home folders.
+        let unrestricted = |_view: &SystemView, command: &mut Command| {
+            command.reach = None;
+            Ok(())
+        };
+        let what = tree_command::What::CreateFolder(command);
+        self.propose_jointly(proof, what, &context.aside(), &unrestricted).await?;
         if let Some(home) = proof.subject().home() {
             self.remember_home(home);
         }

@@ -9,10 +9,8 @@ use skep_placement::ids::{GroupId, RecordId};
 
 use super::name::check_login;
 use super::{Service, id_bytes, is_outdated};
-use crate::auth::authenticator::{Authenticator, SignInContext};
-use crate::auth::rights::{
-    Account, Action, Administer, Authorized, ChangeAccount, Cluster, ReadAccount, Subject,
-};
+use crate::auth::authenticator::Authenticator;
+use crate::auth::rights::{Action, Administer, Authorized, Cluster, Subject};
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -60,6 +58,8 @@ impl UserChange {
     fn of(&self, was: UserRecord) -> UserRecord {
         UserRecord {
             admin: self.admin.unwrap_or(was.admin),
+            // The former owner of an external user must not control an administrator.
+            owner: if self.admin == Some(true) { bytes::Bytes::new() } else { was.owner },
             disabled: self.disabled.unwrap_or(was.disabled),
             display_name: self.display_name.clone().unwrap_or(was.display_name),
             email: self.email.clone().unwrap_or(was.email),
@@ -79,15 +79,6 @@ pub struct PasswordReset<'a> {
     pub password: Secret,
 }
 
-/// A user's request to change their own password.
-#[derive(Clone, Debug)]
-pub struct PasswordChange {
-    /// The current password, which is checked first.
-    pub old: Secret,
-    /// The new password.
-    pub new: Secret,
-}
-
 /// A user's permission on a workspace.
 #[derive(Clone, Copy, Debug)]
 pub struct WorkspaceGrant<'a> {
@@ -100,19 +91,6 @@ pub struct WorkspaceGrant<'a> {
 }
 
 impl Service {
-    /// Returns the caller's own account.
-    ///
-    /// # Errors
-    /// [`ErrorCode::NotFound`].
-    pub fn account(
-        &self,
-        proof: Authorized<ReadAccount, Account>,
-        view: &SystemView,
-    ) -> Result<UserRecord, Failure> {
-        let id = proof.subject().0;
-        view.user(id)?.ok_or_else(|| Failure::not_found(&id.to_string()))
-    }
-
     /// Lists users sorted by login, starting after `after`.
     ///
     /// # Errors
@@ -223,33 +201,6 @@ impl Service {
         let user = by_login(view, reset.login)?;
         let password_phc = authenticator.passwords().hash(reset.password, self.random()).await?;
         let set = SetPassword { user: user.id, password_phc, revision_was: 0, end_tokens: true };
-        self.propose_identity(&proof, identity_command::What::SetPassword(set), context).await
-    }
-
-    /// Changes one's own password after checking the old one. Ends all sessions of the account.
-    ///
-    /// # Errors
-    /// [`ErrorCode::Unauthorized`] for a wrong old password, [`ErrorCode::BadRequest`] for a weak
-    /// new one; [`ErrorCode::Conflict`] if the account was changed meanwhile;
-    /// [`ErrorCode::Unknown`].
-    pub async fn change_own_password(
-        &self,
-        proof: Authorized<ChangeAccount, Account>,
-        authenticator: &Authenticator,
-        asking: SignInContext<'_>,
-        change: PasswordChange,
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        let login = proof.who().identity().login.clone();
-        let checked = authenticator.by_password(&login, &change.old, asking).await?;
-        let password_phc = authenticator.passwords().hash(change.new, self.random()).await?;
-        let revision_was = checked.identity().revision;
-        let set = SetPassword {
-            user: id_bytes(proof.subject().0.0),
-            password_phc,
-            revision_was,
-            end_tokens: false,
-        };
         self.propose_identity(&proof, identity_command::What::SetPassword(set), context).await
     }
 

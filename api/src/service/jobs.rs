@@ -4,12 +4,15 @@
 use bytes::Bytes;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{
-    CancelJob, CreateJob, JobCommand, JobRecord, JobState, command, job_command,
+    CancelJob, CreateJob, JobCommand, JobRecord, JobState, RequestFacts, TokenKind, command,
+    job_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
 use tokio::time::Instant;
 
+use super::transfer::check_move;
 use super::{Service, id_bytes};
+use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeJob, Cluster, Job, ReadAccount, ReadContent,
     ReadJob, WriteTree,
@@ -137,6 +140,13 @@ impl Service {
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
         let kind = sources.kind();
+        if kind == JobKind::Move {
+            sources
+                .places()
+                .into_iter()
+                .filter(|from| from.is_share())
+                .try_for_each(|from| check_move(from, target.subject()))?;
+        }
         let verb = if kind == JobKind::Copy { "Copying" } else { "Moving" };
         let label = if nodes.len() == 1 {
             format!("{verb} 1 item")
@@ -299,8 +309,14 @@ impl Service {
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
         let identity = proof.who().identity();
+        if identity.link {
+            return Err(Failure::new(ErrorCode::Forbidden, "visitors of a link cannot start jobs"));
+        }
+        let mut token = Bytes::new();
         if kind.has_work() {
-            check_backlog(&self.metadata().system(context.deadline()).await?, identity.user)?;
+            let view = self.metadata().system(context.deadline()).await?;
+            check_backlog(&view, identity.user)?;
+            token = binding_token(&view, proof.who())?;
         }
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
@@ -311,6 +327,9 @@ impl Service {
             parameters_json,
             state: JobState::Queued.into(),
             rights_index: proof.index(),
+            scopes: identity.scopes.clone(),
+            facts: Some(RequestFacts::clone(&proof.who().facts().request)),
+            token,
             ..JobRecord::default()
         };
         let what = command::What::Job(JobCommand {
@@ -334,6 +353,16 @@ pub(crate) fn failure_of(job: &JobRecord) -> Failure {
         AuditRule::Already
     };
     Failure::new(code, detail).audit(audit)
+}
+
+/// Returns the hash of the token with which a new job ends, if any. A job outlives the session that
+/// started it, so that people need not stay signed in.
+fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
+    let Some(hash) = who.token_hash() else { return Ok(Bytes::new()) };
+    let token = view.token_by_hash(&hash)?;
+    let is_session =
+        token.is_some_and(|token| matches!(token.kind(), TokenKind::Session | TokenKind::Access));
+    Ok(if is_session { Bytes::new() } else { Bytes::copy_from_slice(&hash) })
 }
 
 /// Fails if a user has too many unfinished jobs. Concurrent requests may exceed the limit.

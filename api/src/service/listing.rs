@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{Entry, EntryKind, EntryPage, ListQuery, answer, query};
 
+use super::audit::reads::AuditedRead;
 use super::tree::absent_or_fault;
 use super::{Service, required};
 use crate::auth::rights::{Authorized, ReadTree};
@@ -70,6 +71,7 @@ impl Service {
         };
         let first = reader.first().await?;
         reader.folder = required(first.folder, "folder")?;
+        self.audit_read(&reader.proof, &reader.folder, AuditedRead::List, context);
         reader.page = Some(first.entries);
         Ok(reader)
     }
@@ -82,6 +84,11 @@ impl FolderReader {
         self.proof.subject()
     }
 
+    /// Returns true if the members are read with their notes.
+    pub(crate) fn has_notes(&self) -> bool {
+        self.request.with_meta
+    }
+
     /// Returns the next members in byte order of their names, or `None` at the end.
     pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<Entry>>, Failure> {
         if let Some(page) = self.page.take() {
@@ -91,15 +98,7 @@ impl FolderReader {
             return Ok(None);
         }
         self.context = self.context.continued();
-        if self.proof.is_old() {
-            self.proof
-                .renew_in_place(
-                    self.service.metadata(),
-                    self.service.now_micros(),
-                    self.context.deadline(),
-                )
-                .await?;
-        }
+        self.service.renew_if_due(&mut self.proof, &self.context).await?;
         let page = self.query_page(0, false).await?;
         self.remember(&page);
         Ok(Some(page.entries))
@@ -109,6 +108,9 @@ impl FolderReader {
     /// skips members from the start of the folder.
     async fn first(&mut self) -> Result<EntryPage, Failure> {
         let request = self.request;
+        if !self.sees_everything() {
+            return self.first_without_hints().await;
+        }
         let key = PageKey::of(self.place(), self.kind(), request.skip.into());
         let is_past = self.place().instant() != 0;
         let service = self.service.clone();
@@ -146,6 +148,10 @@ impl FolderReader {
                 (0, self.query_page(request.skip, request.count_total && total.is_none()).await?)
             }
         };
+        if !self.sees_everything() {
+            // The rights were narrowed during the query.
+            return self.first_without_hints().await;
+        }
         self.total = total.unwrap_or(page.total);
         if request.count_total && self.is_settled(&page) {
             let is_counted = is_past && page.as_now == 0;
@@ -163,11 +169,26 @@ impl FolderReader {
         Ok(page)
     }
 
+    async fn first_without_hints(&mut self) -> Result<EntryPage, Failure> {
+        self.left = self.request.limit;
+        self.after.clear();
+        let page = self.query_page(self.request.skip, self.request.count_total).await?;
+        self.total = page.total;
+        Ok(page)
+    }
+
+    /// Returns true if offsets and counts are those of the stored folder. Only then do hints apply.
+    fn sees_everything(&self) -> bool {
+        self.proof.reach().is_none() && !self.place().is_top_level()
+    }
+
     /// Caches where this request ended, so that the next request can start there.
     fn remember(&self, page: &EntryPage) {
         let is_end =
             self.left == Some(0) && page.more && self.request.count_total && self.is_settled(page);
-        let Some(limit) = self.request.limit.filter(|_| is_end) else { return };
+        let Some(limit) = self.request.limit.filter(|_| is_end && self.sees_everything()) else {
+            return;
+        };
         if let Some(next) = PageHint::after(page, self.total) {
             let offset = u64::from(self.request.skip) + u64::from(limit);
             self.service.page_hints().put(PageKey::of(self.place(), self.kind(), offset), next);

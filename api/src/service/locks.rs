@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Entry, HoldsStill, LocateQuery, LockKind, LockRecord, LocksQuery, Precondition,
-    Query, RefreshLock, RemoveLock, SetLock, TreeBatch, answer, batch_step, query, tree_command,
+    BatchStep, Entry, HoldsStill, LockKind, LockRecord, LocksQuery, Precondition, RefreshLock,
+    RemoveLock, SetLock, TreeBatch, answer, batch_step, query, tree_command,
 };
 use skep_raft::handle::Proposed;
 
@@ -221,11 +221,7 @@ impl Service {
         let place = proof.subject();
         seen.into_iter()
             .map(|(names, lock, own)| {
-                let mut path =
-                    UserPath::default().child(place.path().slug().unwrap_or_default())?;
-                for name in names.get(depth..).unwrap_or_default() {
-                    path = path.child(name)?;
-                }
+                let path = place.root_path().descendant(names.get(depth..).unwrap_or_default())?;
                 Ok(SeenLock { lock, path, own })
             })
             .collect()
@@ -238,13 +234,10 @@ impl Service {
         context: &RequestContext,
     ) -> Result<usize, Failure> {
         let place = proof.subject();
-        let entry = place.root().base;
-        let question = Query { what: Some(query::What::Locate(LocateQuery { entry })) };
-        let answer = self.metadata().query(place.group(), question, context.deadline()).await?;
-        match answer.what {
-            Some(answer::What::Locate(located)) => Ok(located.names.len() + place.root_depth()),
-            other => Err(absent_or_fault(place, other)),
-        }
+        let root = place.root_id().unwrap_or_default();
+        let located = self.locate(place.datasource(), root, context).await?;
+        let (names, _) = located.ok_or_else(|| Failure::not_found(&place.path().to_string()))?;
+        Ok(names.len() + place.root_depth())
     }
 
     /// Checks the request's state lists and the given conditions, without changing anything. This
@@ -323,7 +316,7 @@ impl Service {
 }
 
 fn refuse_workspace(place: &Place) -> Result<(), Failure> {
-    if place.is_workspace_root() {
+    if place.is_root_folder() {
         return Err(Failure::new(
             ErrorCode::Forbidden,
             format!("{}: a workspace root cannot be locked; lock a folder in it", place.path()),

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_metadata::state::namespace::CONTENT_LOCK;
-use skep_metadata::state::rights::{self, Action as ActionValue, Identity};
+use skep_metadata::state::rights::{self, Action as ActionValue, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DeleteNamespace, Entry, EntryMeta, FoundMeta, MetaQuery, NamespaceRecord, PutNamespace,
@@ -168,14 +168,33 @@ impl VisibleNotes {
         Ok(())
     }
 
+    /// Like [`VisibleNotes::only`] for a member of a listing, which also gets its share icon.
+    pub(crate) fn of_member(
+        &mut self,
+        folder: &super::listing::FolderReader,
+        entry: &mut Entry,
+    ) -> Result<(), Failure> {
+        self.only(entry)?;
+        if folder.has_notes() {
+            super::sharing::icons::mark(&self.view, &self.who, folder.place(), entry)?;
+        }
+        Ok(())
+    }
+
     /// Returns true if the user may read notes in this namespace.
     pub(crate) fn may_read(&mut self, namespace: &str) -> Result<bool, Failure> {
         if let Some(decided) = self.decided.get(namespace) {
             return Ok(*decided);
         }
         let resource = rights::Resource::Namespace(namespace.to_owned());
-        let may = rights::decide(&self.view, &self.who, ActionValue::ReadNamespace, &resource)?
-            .is_allowed();
+        let may = rights::decide(
+            &self.view,
+            &self.who,
+            &Facts::default(),
+            ActionValue::ReadNamespace,
+            &resource,
+        )?
+        .is_allowed();
         self.decided.insert(namespace.to_owned(), may);
         Ok(may)
     }
@@ -195,7 +214,15 @@ impl Service {
         let mut seen = Vec::new();
         for record in view.namespaces()? {
             let resource = rights::Resource::Namespace(record.name.clone());
-            if rights::decide(view, who, ActionValue::ReadNamespace, &resource)?.is_allowed() {
+            if rights::decide(
+                view,
+                who,
+                proof.who().facts(),
+                ActionValue::ReadNamespace,
+                &resource,
+            )?
+            .is_allowed()
+            {
                 seen.push(SeenNamespace { editable: who.admin && !record.built_in, record });
             }
         }
@@ -403,9 +430,7 @@ impl Service {
 /// Resolves a search result relative to the workspace root. Returns `None` if it is in the recycle
 /// bin.
 fn noted(root: &Place, found: FoundMeta) -> Result<Option<FoundNote>, Failure> {
-    let top = crate::service::user_path::UserPath::default()
-        .child(root.path().slug().unwrap_or_default())?;
-    let path = top.descendant(&found.names)?;
+    let path = root.root_path().descendant(&found.names)?;
     let place = root.with_path(path);
     if place.is_in_recycle_bin() {
         return Ok(None);

@@ -66,9 +66,13 @@ impl Service {
                 request.target_condition.as_ref(),
             );
             let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
-            from.index_for_proposal(self.metadata(), self.now_micros(), context.deadline()).await?;
             match self
-                .propose_tree(&to, tree_command::What::Batch(TreeBatch { steps }), &context)
+                .propose_transfer(
+                    &from,
+                    &to,
+                    tree_command::What::Batch(TreeBatch { steps }),
+                    &context,
+                )
                 .await
             {
                 Ok(proposed) => {

@@ -1,15 +1,21 @@
 //! Resolves a user's path to a workspace, a datasource and a path in that datasource's tree. This
 //! needs only a system view and does not query the tree.
+//!
+//! If a workspace's only root is a folder, `slug/…` is the path below it. Otherwise the roots have
+//! names: `slug` is the top level that lists them, and `slug/name/…` is the path below one.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{EntryPath, QuotaLimit, WorkspaceRecord};
-use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use skep_metadata::wire::meta::v1::{
+    EntryPath, QuotaLimit, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+};
+use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
 
 use crate::auth::authenticator::SignedIn;
-use crate::auth::rights::Subject;
+use crate::auth::rights::{Subject, is_write};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::instant;
 use crate::service::user_path::UserPath;
@@ -31,13 +37,14 @@ pub fn home_name(user: RecordId) -> String {
 pub struct Place {
     workspace: Arc<WorkspaceRecord>,
     workspace_id: RecordId,
-    datasource: DatasourceId,
-    /// The workspace's root for this user.
+    /// The index of the root in the workspace's record, or `None` for the top level.
+    root_index: Option<usize>,
+    /// The root for this user. At the top level it is empty, and names no entry.
     root: EntryPath,
     /// The owner of the root, if the root is a home folder.
     home_of: Option<RecordId>,
-    /// The quota of the home folder, if the user has one.
-    user_quota: Option<QuotaLimit>,
+    /// The quotas of the home folder and, for a share, of the parent workspace.
+    outer_quotas: Vec<QuotaLimit>,
     /// The stamp of the past instant being viewed, or `None` for the present.
     at: Option<u64>,
     path: UserPath,
@@ -45,7 +52,30 @@ pub struct Place {
 
 impl Subject for Place {
     fn resource(&self) -> rights::Resource {
-        rights::Resource::Workspace(self.workspace_id)
+        match self.root_id() {
+            Some(root) => rights::Resource::Root {
+                workspace: self.workspace_id,
+                datasource: self.datasource(),
+                root,
+            },
+            None => rights::Resource::Workspace(self.workspace_id),
+        }
+    }
+
+    fn check(
+        &self,
+        view: &SystemView,
+        _who: &SignedIn,
+        action: rights::Action,
+    ) -> Result<(), Failure> {
+        // A job is decided as of its start, but must not outlast the share that it reads from.
+        if self.is_share() {
+            let end = view.workspace(self.workspace_id)?.map_or(0, |share| share.access_end);
+            if end != 0 && view.stamp()? >= end {
+                return Err(Failure::not_found(&self.shown()));
+            }
+        }
+        if is_write(action) { self.refuse_top_level() } else { Ok(()) }
     }
 
     fn shown(&self) -> String {
@@ -65,7 +95,7 @@ impl Subject for Place {
             let name = format!("the workspace {}", self.workspace.slug);
             quotas.push(QuotaLimit { root: Some(self.root()), bytes_max, entries_max, name });
         }
-        quotas.extend(self.user_quota.clone());
+        quotas.extend(self.outer_quotas.iter().cloned());
         quotas
     }
 }
@@ -78,7 +108,7 @@ impl Place {
             Failure::new(ErrorCode::BadRequest, "name a workspace: the path is empty")
         })?;
         if let Some(workspace) = view.workspace_by_slug(slug)? {
-            return Self::in_workspace(workspace, who, path);
+            return Self::in_workspace(workspace, who, path)?.with_parent_quotas(view);
         }
         // `slug@time` refers to the workspace at a past instant.
         let (plain, time) =
@@ -87,6 +117,28 @@ impl Place {
         let workspace =
             view.workspace_by_slug(plain)?.ok_or_else(|| Failure::not_found(&path.to_string()))?;
         Ok(Self::in_workspace(workspace, who, path)?.at(at))
+    }
+
+    /// Returns the place of each root of a workspace.
+    pub(crate) fn roots_of(
+        view: &SystemView,
+        who: &SignedIn,
+        workspace: WorkspaceRecord,
+    ) -> Result<Vec<Self>, Failure> {
+        let path = UserPath::default().child(&workspace.slug)?;
+        Self::in_workspace(workspace, who, path)?.roots(view, who)
+    }
+
+    /// Returns the roots that a top level lists, or else the place itself.
+    pub(crate) fn roots(&self, view: &SystemView, who: &SignedIn) -> Result<Vec<Self>, Failure> {
+        if !self.is_top_level() {
+            return Ok(vec![self.clone().with_parent_quotas(view)?]);
+        }
+        let roots = self.workspace.roots.iter().enumerate().map(|(index, root)| {
+            let place = Self { path: self.path.child(&root.name)?, ..self.clone() };
+            place.in_root(index, who).with_parent_quotas(view)
+        });
+        roots.collect()
     }
 
     /// Returns a read-only view of this place at the stamp `at`.
@@ -105,42 +157,70 @@ impl Place {
         who: &SignedIn,
         path: UserPath,
     ) -> Result<Self, Failure> {
-        let [root] = workspace.roots.as_slice() else {
-            let why = format!(
-                "{}: a workspace with {} roots cannot be opened by this version",
-                workspace.slug,
-                workspace.roots.len()
-            );
-            return Err(Failure::new(ErrorCode::Unsupported, why));
+        let workspace_id = RecordId::try_from(workspace.id.as_ref()).ok();
+        let Some(workspace_id) = workspace_id.filter(|_| !workspace.roots.is_empty()) else {
+            let why = format!("{}: the workspace's record is malformed", workspace.slug);
+            return Err(Failure::new(ErrorCode::Internal, why));
         };
-        let workspace_id = RecordId::try_from(workspace.id.as_ref()).map_err(|_bad_id| {
-            Failure::new(
-                ErrorCode::Internal,
-                format!("{}: the workspace's record is malformed", workspace.slug),
-            )
-        })?;
-        let datasource = DatasourceId(root.datasource);
-        let mut entry = EntryPath { base: root.entry.clone(), names: Vec::new() };
-        let mut home_of = None;
-        if root.folder_per_user {
-            entry.names.push(home_name(who.identity().user));
-            home_of = Some(who.identity().user);
-        }
-        let (bytes_max, entries_max) = who.quota();
-        let user_quota = (home_of.is_some() && (bytes_max != 0 || entries_max != 0)).then(|| {
-            let name = format!("the user {}", who.identity().login);
-            QuotaLimit { root: Some(entry.clone()), bytes_max, entries_max, name }
-        });
-        Ok(Self {
+        let index = match path.below().first() {
+            _ if !has_named_roots(&workspace) => Some(0),
+            None => None,
+            Some(name) => {
+                let index = workspace.roots.iter().position(|root| root.name == *name);
+                Some(index.ok_or_else(|| Failure::not_found(&path.to_string()))?)
+            }
+        };
+        let top = Self {
+            workspace: Arc::new(workspace),
             workspace_id,
-            datasource,
-            root: entry,
-            home_of,
-            user_quota,
+            root_index: None,
+            root: EntryPath::default(),
+            home_of: None,
+            outer_quotas: Vec::new(),
             at: None,
             path,
-            workspace: Arc::new(workspace),
+        };
+        Ok(match index {
+            Some(index) => top.in_root(index, who),
+            None => top,
         })
+    }
+
+    fn in_root(mut self, index: usize, who: &SignedIn) -> Self {
+        self.root_index = Some(index);
+        self.root = by_id(&self.root_record().entry);
+        if self.root_record().folder_per_user {
+            self.root.names.push(home_name(who.identity().user));
+            self.home_of = Some(who.identity().user);
+            let (bytes_max, entries_max) = who.quota();
+            if bytes_max != 0 || entries_max != 0 {
+                let (root, name) =
+                    (Some(self.root()), format!("the user {}", who.identity().login));
+                self.outer_quotas.push(QuotaLimit { root, bytes_max, entries_max, name });
+            }
+        }
+        self
+    }
+
+    /// Adds the quotas under which the owner of a share stores its files.
+    fn with_parent_quotas(mut self, view: &SystemView) -> Result<Self, Failure> {
+        let root = self.root_record();
+        let Ok(parent) = RecordId::try_from(root.from_workspace.as_ref()) else { return Ok(self) };
+        let Some(parent) = view.workspace(parent)? else { return Ok(self) };
+        let mut limits = vec![(parent.quota_bytes, parent.quota_entries)];
+        let is_in_home = !parent.roots.iter().any(|of_parent| of_parent.entry == root.from_root);
+        if is_in_home && let Ok(owner) = RecordId::try_from(self.workspace.owner.as_ref()) {
+            limits.extend(view.user(owner)?.map(|owner| (owner.quota_bytes, owner.quota_entries)));
+        }
+        let quota = |(bytes_max, entries_max)| QuotaLimit {
+            root: Some(by_id(&root.from_root)),
+            bytes_max,
+            entries_max,
+            name: "the folder that contains the share".to_owned(),
+        };
+        self.outer_quotas =
+            limits.into_iter().filter(|limit| *limit != (0, 0)).map(quota).collect();
+        Ok(self)
     }
 
     /// The workspace.
@@ -163,22 +243,87 @@ impl Place {
         &self.path
     }
 
-    /// Returns true for the workspace root itself.
-    pub(crate) fn is_workspace_root(&self) -> bool {
+    /// Returns true in a cell or a public link.
+    pub(crate) fn is_share(&self) -> bool {
+        matches!(self.workspace.scope(), WorkspaceScope::Room | WorkspaceScope::Link)
+    }
+
+    /// Returns true for the list of a workspace's named roots.
+    pub(crate) fn is_top_level(&self) -> bool {
+        self.root_index.is_none()
+    }
+
+    /// Fails for a top level, which can only be listed.
+    pub(crate) fn refuse_top_level(&self) -> Result<(), Failure> {
+        if !self.is_top_level() {
+            return Ok(());
+        }
+        let why =
+            format!("{}: this level can only be listed; choose one of its members", self.path);
+        Err(Failure::new(ErrorCode::Forbidden, why))
+    }
+
+    /// Returns true if the path is only a slug.
+    pub(crate) fn is_whole_workspace(&self) -> bool {
         self.path.below().is_empty()
+    }
+
+    /// Returns true for a root of the workspace, and for the top level.
+    pub(crate) fn is_workspace_root(&self) -> bool {
+        self.below().is_empty()
+    }
+
+    /// Like [`Place::is_workspace_root`], but false for a shared file.
+    pub(crate) fn is_root_folder(&self) -> bool {
+        self.is_top_level() || (self.is_workspace_root() && !self.root_record().is_file)
+    }
+
+    /// Returns the record of the place's root. The top level has that of the first root.
+    pub(crate) fn root_record(&self) -> &WorkspaceRoot {
+        &self.workspace.roots[self.root_index.unwrap_or(0)]
+    }
+
+    /// Returns the id that the root's record names, or `None` for the top level.
+    pub(crate) fn root_id(&self) -> Option<EntryId> {
+        EntryId::try_from(self.root.base.as_ref()).ok()
+    }
+
+    /// Returns the user's path of the root.
+    pub(crate) fn root_path(&self) -> UserPath {
+        self.path.prefix(self.root_path_length())
+    }
+
+    /// Returns the names below the root.
+    pub(crate) fn below(&self) -> &[String] {
+        self.path.names().get(self.root_path_length()..).unwrap_or_default()
+    }
+
+    /// Returns true if `path` is this place's root or below it.
+    pub(crate) fn has_same_root(&self, path: &UserPath) -> bool {
+        let length = self.root_path_length();
+        path.names().iter().take(length).eq(self.path.names().iter().take(length))
+    }
+
+    fn root_path_length(&self) -> usize {
+        if has_named_roots(&self.workspace) { 2 } else { 1 }
+    }
+
+    /// Returns true if deleted entries go to a recycle bin. Through a share they always do.
+    pub(crate) fn has_recycle_bin(&self) -> bool {
+        self.is_share() || !self.workspace.skip_recycle
     }
 
     /// Returns true for the recycle bin and everything in it.
     pub(crate) fn is_in_recycle_bin(&self) -> bool {
-        self.path.below().first().is_some_and(|name| name == RECYCLE_BIN)
+        self.below().first().is_some_and(|name| name == RECYCLE_BIN)
     }
 
     pub(crate) fn datasource(&self) -> DatasourceId {
-        self.datasource
+        DatasourceId(self.root_record().datasource)
     }
 
     pub(crate) fn group(&self) -> GroupId {
-        self.datasource.into()
+        self.datasource().into()
     }
 
     /// The workspace's root in the datasource's tree.
@@ -199,26 +344,35 @@ impl Place {
     /// The place in the datasource's tree.
     pub(crate) fn entry(&self) -> EntryPath {
         let mut entry = self.root.clone();
-        entry.names.extend_from_slice(self.path.below());
+        entry.names.extend_from_slice(self.below());
         entry
     }
 
-    /// Returns another place in the same workspace.
+    /// Returns another place below the same root.
     pub(crate) fn with_path(&self, path: UserPath) -> Self {
-        debug_assert_eq!(path.slug(), self.path.slug(), "a place does not change its workspace");
+        debug_assert!(self.has_same_root(&path), "a place does not change its root");
         Self {
             workspace: Arc::clone(&self.workspace),
             root: self.root.clone(),
-            user_quota: self.user_quota.clone(),
+            outer_quotas: self.outer_quotas.clone(),
             path,
             ..*self
         }
     }
 
-    /// Returns the last path component, or `None` for the workspace root.
+    /// Returns the last path component, or `None` for the whole workspace.
     pub(crate) fn name(&self) -> Option<&str> {
         self.path.below().last().map(String::as_str)
     }
+}
+
+/// Returns true if the workspace's first level lists its roots.
+pub(crate) fn has_named_roots(workspace: &WorkspaceRecord) -> bool {
+    !matches!(workspace.roots.as_slice(), [root] if !root.is_file)
+}
+
+fn by_id(entry: &Bytes) -> EntryPath {
+    EntryPath { base: entry.clone(), names: Vec::new() }
 }
 
 #[cfg(test)]
@@ -281,12 +435,21 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_workspace_with_several_roots_is_refused_with_a_sentence() {
+    fn several_roots_are_found_by_name() {
         let mut several = workspace("files", false);
-        several.roots.push(several.roots[0].clone());
-        let failure =
-            Place::in_workspace(several, &SignedIn::operator(), "files".parse().expect("a path"))
-                .expect_err("refused");
-        assert_eq!(failure.code, ErrorCode::Unsupported);
+        let second =
+            WorkspaceRoot { name: "b".to_owned(), datasource: 8, ..several.roots[0].clone() };
+        several.roots.push(second);
+        let at = |path: &str| {
+            Place::in_workspace(
+                several.clone(),
+                &SignedIn::operator(),
+                path.parse().expect("a path"),
+            )
+        };
+        assert!(at("files").expect("a place").is_top_level());
+        let inner = at("files/b/c").expect("a place");
+        assert_eq!((inner.group().0, inner.entry().names), (8, vec!["c".to_owned()]));
+        assert_eq!(at("files/x").expect_err("refused").code, ErrorCode::NotFound);
     }
 }

@@ -148,7 +148,7 @@ impl Service {
         };
         let mut tally = PreviewTally::default();
         loop {
-            let asked = Query { what: Some(query::What::Prune(question.clone())) };
+            let asked = Query { what: Some(query::What::Prune(question.clone())), reach: None };
             let answer =
                 self.metadata().query(group, asked, context.continued().deadline()).await?;
             let Some(answer::What::Prune(page)) = answer.what else {

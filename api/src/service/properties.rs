@@ -72,12 +72,12 @@ impl Service {
     /// [`ErrorCode::PreconditionFailed`]; [`ErrorCode::Unknown`].
     pub async fn patch_properties(
         &self,
-        proof: Authorized<WriteTree, Place>,
+        mut proof: Authorized<WriteTree, Place>,
         patch: PropertyPatch,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let place = proof.subject();
-        if place.is_workspace_root() {
+        if place.is_root_folder() {
             return Err(Failure::new(
                 ErrorCode::Forbidden,
                 format!("{}: a workspace root cannot be changed with this request", place.path()),
@@ -85,6 +85,10 @@ impl Service {
         }
         patch.changes.iter().try_for_each(check)?;
         let what = tree_command::What::Batch(TreeBatch { steps: steps(&place.entry(), patch) });
+        if proof.reach().is_some() {
+            // The first step would report a hidden entry as a name that is in use.
+            self.rights_on(&mut proof, context).await?;
+        }
         match self.propose_tree(&proof, what, context).await {
             Ok(_done) => Ok(()),
             Err(failure) if failure.code == ErrorCode::ParentNotFound => {

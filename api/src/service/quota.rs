@@ -5,16 +5,20 @@
 //! is refused here, unless space is freed in the meantime or, for a datasource quota, the bytes are
 //! already stored.
 
+use futures_util::StreamExt;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    DatasourceRecord, FolderSums, GroupTotals, QuotaLimit, StatQuery, TotalsQuery, answer, query,
+    Answer, DatasourceRecord, FolderSums, GroupTotals, Query, QuotaLimit, StatQuery, TotalsQuery,
+    answer, query,
 };
 use skep_placement::ids::PoolId;
 use skep_placement::profile::{Code, FailureDomain, Profile};
 
 use super::Service;
+use super::tree::StatRequest;
 use crate::auth::rights::{Action, Authorized, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::ports::{BodyError, ByteStream};
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 
@@ -65,16 +69,32 @@ impl Service {
     ) -> Result<(), Failure> {
         for quota in proof.quotas() {
             let sums = self.sums_of(proof, &quota, context).await?;
-            fits(&quota, &sums, growth)
-                .map_err(|failure| failure.at(&proof.subject().path().to_string()))?;
+            fits(&quota, &sums, growth).map_err(|failure| refusal(proof, failure))?;
         }
         if let Some(limited) = self.limited(proof.subject(), growth.bytes)? {
             let totals = self.totals_of(proof, context).await?;
-            limited
-                .fits(&totals, growth)
-                .map_err(|failure| failure.at(&proof.subject().path().to_string()))?;
+            limited.fits(&totals, growth).map_err(|failure| refusal(proof, failure))?;
         }
         Ok(())
+    }
+
+    /// Ends a body of unknown length once it alone exceeds a quota, so that it cannot fill the
+    /// disks. A body of one chunk is left to the commit, whose refusal has the figures.
+    pub(super) fn within_quota<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        growth: Growth,
+        body: ByteStream,
+    ) -> Result<ByteStream, Failure> {
+        let datasource = self.limited(proof.subject(), None)?.map(|of| of.record.quota_bytes);
+        let quotas = proof.quotas().into_iter().map(|quota| quota.bytes_max).chain(datasource);
+        let Some(least) = quotas.filter(|bytes| *bytes != 0).min() else { return Ok(body) };
+        let mut left = least.max(growth.replaced).max(CHUNK_LENGTH_BYTES_MAX);
+        Ok(Box::pin(body.map(move |piece| {
+            let piece = piece?;
+            left = left.checked_sub(piece.len() as u64).ok_or(BodyError::OverQuota)?;
+            Ok(piece)
+        })))
     }
 
     /// Returns the usage of the byte quota with the least room left, or `None` if there is no byte
@@ -87,9 +107,12 @@ impl Service {
         mut proof: Authorized<ReadTree, Place>,
         context: &RequestContext,
     ) -> Result<Option<Usage>, Failure> {
+        if proof.subject().is_top_level() {
+            return Ok(None);
+        }
         let mut usages = Vec::new();
         for quota in proof.quotas().into_iter().filter(|quota| quota.bytes_max != 0) {
-            let sums = self.sums_of(&mut proof, &quota, context).await?;
+            let sums = self.sums_of(&proof, &quota, context).await?;
             usages.push(Usage {
                 used: sums.bytes,
                 available: quota.bytes_max.saturating_sub(sums.bytes),
@@ -98,21 +121,38 @@ impl Service {
         if let Some(limited) =
             self.limited(proof.subject(), None)?.filter(|limited| limited.record.quota_bytes != 0)
         {
-            let totals = self.totals_of(&mut proof, context).await?;
+            let totals = self.totals_of(&proof, context).await?;
             let left = limited.record.quota_bytes.saturating_sub(totals.stored_bytes);
             usages.push(Usage { used: totals.logical_bytes, available: limited.logical(left) });
         }
-        Ok(usages.into_iter().min_by_key(|usage| usage.available))
+        let mut usage = usages.into_iter().min_by_key(|usage| usage.available);
+        if let Some(usage) = usage.as_mut().filter(|_| proof.reach().is_some()) {
+            // The quota also counts files that the caller may not see.
+            let seen = self.stat_if_exists(&mut proof, StatRequest::default(), context).await?;
+            usage.used = seen.map_or(0, |entry| entry.size);
+        }
+        Ok(usage)
+    }
+
+    /// Reads the counters that a quota limits, which may lie beyond the caller's reach.
+    async fn counters(
+        &self,
+        place: &Place,
+        what: query::What,
+        context: &RequestContext,
+    ) -> Result<Answer, Failure> {
+        let question = Query { what: Some(what), reach: None };
+        Ok(self.metadata().query(place.group(), question, context.deadline()).await?)
     }
 
     async fn sums_of<A: Action>(
         &self,
-        proof: &mut Authorized<A, Place>,
+        proof: &Authorized<A, Place>,
         quota: &QuotaLimit,
         context: &RequestContext,
     ) -> Result<FolderSums, Failure> {
         let question = StatQuery { path: quota.root.clone(), ..StatQuery::default() };
-        let answer = self.query(proof, query::What::Stat(question), context).await?;
+        let answer = self.counters(proof.subject(), query::What::Stat(question), context).await?;
         match answer.what {
             Some(answer::What::Entry(entry)) => Ok(entry.sums.unwrap_or_default()),
             // A folder that does not exist yet uses nothing.
@@ -122,10 +162,14 @@ impl Service {
 
     async fn totals_of<A: Action>(
         &self,
-        proof: &mut Authorized<A, Place>,
+        proof: &Authorized<A, Place>,
         context: &RequestContext,
     ) -> Result<GroupTotals, Failure> {
-        match self.query(proof, query::What::Totals(TotalsQuery {}), context).await?.what {
+        match self
+            .counters(proof.subject(), query::What::Totals(TotalsQuery {}), context)
+            .await?
+            .what
+        {
             Some(answer::What::Totals(totals)) => Ok(totals),
             _ => Err(Failure::new(
                 ErrorCode::Internal,
@@ -152,6 +196,14 @@ impl Service {
         let code = code_of(&view, &record, bytes.unwrap_or(u64::MAX))?;
         Ok(Some(DatasourceQuota { record, code }))
     }
+}
+
+/// Names the place in a refusal, and leaves out the figures if the caller sees only some files.
+fn refusal<A: Action>(proof: &Authorized<A, Place>, mut failure: Failure) -> Failure {
+    if proof.reach().is_some() {
+        "the quota is used up".clone_into(&mut failure.detail);
+    }
+    failure.at(&proof.subject().path().to_string())
 }
 
 /// Returns the erasure code used for the chunks of a file of this size.

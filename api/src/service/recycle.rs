@@ -1,11 +1,11 @@
 //! Restores entries from the recycle bin.
 
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Command, CreateFolder, Entry, EntryPath, MoveEntry, TreeBatch, TreeCommand,
-    batch_step, command, tree_command,
+    BatchStep, CreateFolder, Entry, EntryPath, MoveEntry, TreeBatch, batch_step, tree_command,
 };
 
-use super::{Service, command_of, id_bytes, required};
+use super::transfer::check_move;
+use super::{Service, id_bytes, required};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
@@ -17,14 +17,33 @@ use crate::service::user_path::UserPath;
 const NOTE: &str = "pydio:recycle_restore";
 
 /// Returns the note value that records this place as an entry's original path.
+///
+/// Several shares can show the same bin without knowing of each other, so their paths are relative.
 pub(crate) fn note_of_place(place: &Place) -> String {
-    serde_json::Value::String(place.path().to_string()).to_string()
+    let path = if place.is_share() {
+        format!("./{}", place.below().join("/"))
+    } else {
+        place.path().to_string()
+    };
+    serde_json::Value::String(path).to_string()
+}
+
+/// Returns the original path that a note in the bin at `bin` records.
+fn path_of_note(bin: &Place, note: &str) -> Result<UserPath, Failure> {
+    let root = bin.root_path();
+    if let Some(relative) = note.strip_prefix("./") {
+        return root.descendant(relative.parse::<UserPath>()?.names());
+    }
+    let path: UserPath = note.parse()?;
+    // The workspace may have had only this root when the note was written.
+    let lacks_root = path.slug() == root.slug() && !bin.has_same_root(&path);
+    if lacks_root { root.descendant(path.below()) } else { Ok(path) }
 }
 
 /// Returns the folder whose recycle bin receives a replaced entry, or `None` if the workspace
 /// deletes permanently.
 pub(crate) fn bin_root(place: &Place) -> Option<EntryPath> {
-    (!place.workspace().skip_recycle).then(|| place.root())
+    place.has_recycle_bin().then(|| place.root())
 }
 
 impl Service {
@@ -60,7 +79,8 @@ impl Service {
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        Ok((proof, note.parse()?))
+        let path = path_of_note(proof.subject(), &note)?;
+        Ok((proof, path))
     }
 
     /// Moves an entry from the recycle bin to its original path and creates missing parents, in one
@@ -84,8 +104,9 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::AcrossDatasources, why));
         }
+        check_move(&bin, &place)?;
         let mut steps = Vec::new();
-        if let Some(parent) = place.path().parent().filter(|parent| !parent.below().is_empty()) {
+        if let Some(parent) = place.path().parent().filter(|_| place.below().len() > 1) {
             let parent = place.with_path(parent);
             steps.push(batch_step::What::CreateFolder(CreateFolder {
                 path: Some(parent.entry()),
@@ -103,17 +124,8 @@ impl Service {
             ..MoveEntry::default()
         }));
         let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
-        from.index_for_proposal(self.metadata(), self.now_micros(), context.deadline()).await?;
-        let index =
-            to.index_for_proposal(self.metadata(), self.now_micros(), context.deadline()).await?;
-        let what = command::What::Tree(TreeCommand {
-            what: Some(tree_command::What::Batch(TreeBatch { steps })),
-        });
-        let command =
-            Command { quotas: to.quotas(), ..command_of(to.actor(), index, what, context) };
-        let proposed = self.metadata().propose(place.group(), command, context.deadline()).await;
-        let proposed =
-            proposed.map_err(|error| Failure::from(error).at(&place.path().to_string()))?;
+        let what = tree_command::What::Batch(TreeBatch { steps });
+        let proposed = self.propose_transfer(&from, &to, what, context).await?;
         let moved = proposed.done.steps.into_iter().next_back();
         required(moved.and_then(|done| done.entry), "entry")
     }

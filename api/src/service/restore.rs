@@ -6,18 +6,19 @@
 //! If the path did not exist then, nothing is changed. If the subtree changes after planning, the
 //! command is rejected and planned again.
 
-use skep_metadata::undo::undo;
+use skep_metadata::undo::{UndoPlan, undo};
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Command, CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind, HoldsStill,
-    Precondition, TreeBatch, TreeCommand, answer, batch_step, command, query, tree_command,
+    BatchStep, CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind, HoldsStill, Precondition,
+    TreeBatch, answer, batch_step, query, tree_command,
 };
 
 use super::tree::absent_or_fault;
-use super::{Service, command_of};
+use super::{Service, id_bytes};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::service::access::carried_denials::Successors;
 use crate::service::place::{Place, RECYCLE_BIN};
 
 /// The maximum number of attempts while the subtree keeps changing.
@@ -63,31 +64,16 @@ impl Service {
             let question =
                 DiffQuery { path: Some(place.entry()), at, moves, ..DiffQuery::default() };
             let page = self.differences(&mut proof, question, &context).await?;
-            let (steps, restored) = self.plan(&place, &page)?;
+            let (steps, successors, restored) = self.plan(&place, &page)?;
             // The first step is only a precondition.
             if dry_run || steps.len() <= 1 {
                 return Ok(maybe_applied.unwrap_or(restored));
             }
+            self.carry_denials(&successors, &context).await?;
             // Restart the deadline, because comparing a large folder may have used it up.
             let context = context.continued();
-            let index = proof
-                .index_for_proposal(self.metadata(), self.now_micros(), context.deadline())
-                .await?;
-            let what = command::What::Tree(TreeCommand {
-                what: Some(tree_command::What::Batch(TreeBatch { steps })),
-            });
-            let command = Command {
-                quotas: proof.quotas(),
-                ..command_of(proof.actor(), index, what, &context)
-            };
-            let proposed =
-                self.metadata().propose(place.group(), command, context.deadline()).await;
-            if let Err(error) = &proposed
-                && self.release_orphaned_root(place.group(), error, &context).await
-            {
-                continue;
-            }
-            match proposed.map_err(Failure::from) {
+            let what = tree_command::What::Batch(TreeBatch { steps });
+            match self.propose_tree(&proof, what, &context).await {
                 Ok(_done) => return Ok(restored),
                 Err(failure) if failure.code == ErrorCode::PreconditionFailed => {}
                 Err(failure) if failure.code == ErrorCode::Unknown => {
@@ -138,7 +124,11 @@ impl Service {
     }
 
     /// Plans the batch that undoes the differences.
-    fn plan(&self, place: &Place, page: &DiffPage) -> Result<(Vec<BatchStep>, Restored), Failure> {
+    fn plan(
+        &self,
+        place: &Place,
+        page: &DiffPage,
+    ) -> Result<(Vec<BatchStep>, Successors, Restored), Failure> {
         let as_compared = match &page.folder {
             Some(folder) => {
                 Precondition { etags_any: vec![folder.etag.clone()], ..Precondition::default() }
@@ -169,9 +159,10 @@ impl Service {
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
         let mut restored = Restored { looked_at: page.looked_at, ..Restored::default() };
-        let steps = self.undo(place, &differences, &mut restored);
+        let UndoPlan { steps, successors, .. } = self.undo(place, &differences, &mut restored);
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(steps);
-        Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
+        let successors = Successors::within(place.datasource(), successors);
+        Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), successors, restored))
     }
 
     /// Returns the steps that undo differences under a place, and adds their counts to `restored`.
@@ -180,13 +171,22 @@ impl Service {
         place: &Place,
         differences: &[&Difference],
         restored: &mut Restored,
-    ) -> Vec<batch_step::What> {
-        let undoing = undo(&place.entry(), differences, &mut || self.draw_id());
+    ) -> UndoPlan {
+        let mut undoing = undo(&place.entry(), differences, &mut || self.draw_id());
         restored.made += undoing.made;
         restored.reverted += undoing.reverted;
         restored.moved += undoing.moved;
         restored.removed += undoing.removed;
-        undoing.steps
+        for step in &mut undoing.steps {
+            if let batch_step::What::DeleteEntry(delete) = step
+                && place.is_share()
+            {
+                delete.permanently = false;
+                delete.recycle_root = Some(place.root());
+                delete.bin = id_bytes(self.draw_entry().0);
+            }
+        }
+        undoing
     }
 
     pub(super) fn pruned_at(&self, place: &Place, names: &[String]) -> Failure {

@@ -14,7 +14,7 @@ use super::{Service, command_of};
 use crate::request_context::RequestContext;
 
 impl Service {
-    /// Releases the root that blocked a command, if its workspace no longer exists. Returns true if
+    /// Releases the root that blocked a command, if its workspace no longer has it. Returns true if
     /// the command should be retried.
     pub(super) async fn release_orphaned_root(
         &self,
@@ -27,7 +27,10 @@ impl Service {
         };
         let Ok(workspace) = RecordId::try_from(held.workspace.as_ref()) else { return false };
         let Ok(view) = self.metadata().system(context.deadline()).await else { return false };
-        let is_gone = view.workspace(workspace).is_ok_and(|workspace| workspace.is_none());
+        let is_gone = view.workspace(workspace).is_ok_and(|workspace| {
+            workspace
+                .is_none_or(|workspace| workspace.roots.iter().all(|root| root.entry != held.entry))
+        });
         is_gone && self.release_root(group, held.clone(), false, context).await
     }
 

@@ -1,14 +1,16 @@
 //! Sessions and personal access tokens. The cluster keeps only the hash of each.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use skep_metadata::state::rights::{self, Identity, Resource, decide};
+use skep_metadata::state::rights::{Facts, Identity, Target, rights_on, workspaces_of};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DeleteToken, ExtendToken, IdentityCommand, PutToken, TokenKind, TokenRecord, UserRecord,
     command, identity_command,
 };
-use skep_placement::ids::{EntryId, GroupId, RecordId, Stamp};
+use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId, Stamp};
 
 use super::identity::record_id;
 use super::{Service, command_of, id_bytes};
@@ -19,6 +21,7 @@ use crate::auth::rights::{
 use crate::auth::secret::Secret;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::request_context::RequestContext;
 
 /// The settings of a new token.
@@ -47,32 +50,6 @@ pub struct NewToken {
 }
 
 impl Service {
-    /// Opens a session after a password sign-in. Checking a password takes time, so the proof is
-    /// renewed, and the session is created only if the account has not changed since the check.
-    ///
-    /// # Errors
-    /// [`ErrorCode::Unauthorized`] if the account has changed; [`ErrorCode::Unavailable`],
-    /// [`ErrorCode::Unknown`].
-    pub async fn open_session(
-        &self,
-        proof: Authorized<ChangeAccount, Account>,
-        lifetime: Duration,
-        context: &RequestContext,
-    ) -> Result<NewToken, Failure> {
-        let proof = proof.renew(self.metadata(), self.now_micros(), context.deadline()).await?;
-        let (secret, record) = self.draw_token(proof.subject().0, TokenKind::Session);
-        let user_revision = proof.who().identity().revision;
-        let record = TokenRecord { label: "session".to_owned(), user_revision, ..record };
-        let id = record_id(&record.id);
-        let put = PutToken { token: Some(record), lifetime_seconds: lifetime.as_secs() };
-        let what = command::What::Identity(IdentityCommand {
-            what: Some(identity_command::What::PutToken(put)),
-        });
-        // Drop the idempotency key: the secret is not stored, so the response cannot be replayed.
-        let proposed = self.propose(&proof, GroupId::SYSTEM, what, &context.once()).await?;
-        Ok(NewToken { id, secret, expires_at: Some(expiry(proposed.stamp, lifetime)) })
-    }
-
     /// Revokes the session or token that authenticated this request.
     ///
     /// # Errors
@@ -87,6 +64,9 @@ impl Service {
             Failure::new(ErrorCode::BadRequest, "this request was not made with a session")
         })?;
         let Some(record) = view.token_by_hash(&hash)? else { return Ok(()) };
+        if let Ok(session) = RecordId::try_from(record.family.as_ref()) {
+            return self.end_sessions(proof, view, Some(session), context).await;
+        }
         self.delete_record(&proof, record.id, proof.subject().0, context).await
     }
 
@@ -207,7 +187,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
         let account = view.user(user)?.ok_or_else(|| Failure::not_found(&user.to_string()))?;
-        request.scopes.iter().try_for_each(|scope| check_scope(view, &account, scope))?;
+        self.check_scopes(view, &account, &request.scopes, context).await?;
         let lifetime = request.sliding.or(request.lifetime);
         if lifetime.is_some_and(|lifetime| lifetime.as_secs() == 0) {
             return Err(Failure::new(
@@ -237,6 +217,62 @@ impl Service {
             secret,
             expires_at: lifetime.map(|lifetime| expiry(proposed.stamp, lifetime)),
         })
+    }
+
+    /// Rejects scopes that would grant nothing. Each must name a workspace, folder or file that
+    /// the user can reach.
+    async fn check_scopes(
+        &self,
+        view: &SystemView,
+        user: &UserRecord,
+        scopes: &[String],
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        if scopes.len() > limits::TOKEN_SCOPES {
+            let why = format!("Scopes: a token has at most {}", limits::TOKEN_SCOPES);
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        let who = Identity::of_user(user)?;
+        for scope in scopes {
+            if !self.reaches(view, &who, EntryId(node_of(scope)?.0), context).await? {
+                let why = format!("Scopes: {scope} names nothing that the user may open");
+                return Err(Failure::new(ErrorCode::BadRequest, why));
+            }
+        }
+        Ok(())
+    }
+
+    async fn reaches(
+        &self,
+        view: &SystemView,
+        who: &Identity,
+        node: EntryId,
+        context: &RequestContext,
+    ) -> Result<bool, Failure> {
+        // The roots of all datasources have the same id, so it cannot name one of them.
+        if node == EntryId::ROOT {
+            return Ok(false);
+        }
+        let facts = Facts { request: Arc::clone(&context.facts), now_micros: self.now_micros() };
+        let workspaces = workspaces_of(view, who, &facts)?;
+        if workspaces.iter().any(|workspace| workspace.id.as_ref() == node.0) {
+            return Ok(true);
+        }
+        let roots = workspaces.iter().flat_map(|workspace| &workspace.roots);
+        let datasources: BTreeSet<_> = roots.map(|root| DatasourceId(root.datasource)).collect();
+        for datasource in datasources {
+            let Some((names, mut chain)) = self.locate(datasource, node, context).await? else {
+                continue;
+            };
+            chain.push(node);
+            let target = Target { datasource, chain, names };
+            for workspace in &workspaces {
+                if rights_on(view, who, &facts, workspace, &target)? != 0 {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     fn draw_token(&self, user: RecordId, kind: TokenKind) -> (Secret, TokenRecord) {
@@ -271,46 +307,8 @@ fn personal_tokens(view: &SystemView, user: RecordId) -> Result<Vec<TokenRecord>
         .collect())
 }
 
-fn expiry(from: Stamp, lifetime: Duration) -> Stamp {
+pub(super) fn expiry(from: Stamp, lifetime: Duration) -> Stamp {
     Stamp(from.0.saturating_add(u64::try_from(lifetime.as_micros()).unwrap_or(u64::MAX)))
-}
-
-/// Rejects a scope that would grant nothing. A scope must name a workspace that the user may read,
-/// by the workspace's id or its root's id.
-fn check_scope(view: &SystemView, user: &UserRecord, scope: &str) -> Result<(), Failure> {
-    let node = node_of(scope)?;
-    let identity = Identity {
-        user: record_id(&user.id),
-        login: user.login.clone(),
-        admin: user.admin,
-        revision: 0,
-        scopes: Vec::new(),
-    };
-    for workspace in view.workspaces()? {
-        let ids = workspace
-            .roots
-            .iter()
-            .filter(|root| !root.folder_per_user)
-            .map(|root| &root.entry)
-            .chain([&workspace.id]);
-        let is_named = ids.into_iter().any(|id| id.as_ref() == node.0 && node.0 != EntryId::ROOT.0);
-        if is_named
-            && decide(
-                view,
-                &identity,
-                rights::Action::ReadTree,
-                &Resource::Workspace(record_id(&workspace.id)),
-            )?
-            .is_allowed()
-        {
-            return Ok(());
-        }
-    }
-    let why = format!(
-        "Scopes: {scope} names no workspace that the user may open; a token for a single file \
-         or folder is not possible"
-    );
-    Err(Failure::new(ErrorCode::BadRequest, why))
 }
 
 /// Parses a scope and returns the UUID that it names.

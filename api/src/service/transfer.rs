@@ -48,6 +48,7 @@ impl Service {
         request: TransferRequest,
         context: &RequestContext,
     ) -> Result<Transferred, Failure> {
+        check_move(from.subject(), to.subject())?;
         check_ends(from.subject(), to.subject())?;
         self.ensure_home(&mut to, context).await?;
         let place = to.subject().clone();
@@ -63,9 +64,9 @@ impl Service {
             restore: from.subject().is_in_recycle_bin() && !place.is_in_recycle_bin(),
             ..MoveEntry::default()
         };
-        from.index_for_proposal(self.metadata(), self.now_micros(), context.deadline()).await?;
-        let proposed =
-            self.propose_tree(&to, tree_command::What::MoveEntry(command), context).await?;
+        let proposed = self
+            .propose_transfer(&from, &to, tree_command::What::MoveEntry(command), context)
+            .await?;
         transferred(proposed, &place)
     }
 
@@ -99,20 +100,43 @@ impl Service {
             recycle_note_json: note_of_place(&place),
             bin: id_bytes(self.draw_entry().0),
         };
-        from.index_for_proposal(self.metadata(), self.now_micros(), context.deadline()).await?;
-        let proposed =
-            self.propose_tree(&to, tree_command::What::CopyEntry(command), context).await?;
+        let proposed = self
+            .propose_transfer(&from, &to, tree_command::What::CopyEntry(command), context)
+            .await?;
         transferred(proposed, &place)
     }
 }
 
-fn check_ends(from: &Place, to: &Place) -> Result<(), Failure> {
-    if from.is_workspace_root() || to.is_workspace_root() {
-        return Err(Failure::new(
-            ErrorCode::Forbidden,
-            "a workspace root cannot be copied, moved or replaced",
-        ));
+/// Refuses a copy of a whole workspace, or onto a root.
+pub(super) fn check_copy(from: &Place, to: &Place) -> Result<(), Failure> {
+    if from.is_whole_workspace() || to.is_workspace_root() {
+        return Err(root_is_fixed());
     }
+    Ok(())
+}
+
+/// Refuses to move a root, or to move anything out of a share: there the owner could not restore
+/// it, and the versions from before it was shared would become visible.
+pub(super) fn check_move(from: &Place, to: &Place) -> Result<(), Failure> {
+    if from.is_workspace_root() {
+        return Err(root_is_fixed());
+    }
+    if from.is_share() && !from.has_same_root(to.path()) {
+        let why = format!(
+            "{}: it is shared and cannot be moved there; copy it, then delete it",
+            from.path()
+        );
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    Ok(())
+}
+
+fn root_is_fixed() -> Failure {
+    Failure::new(ErrorCode::Forbidden, "a workspace root cannot be copied, moved or replaced")
+}
+
+fn check_ends(from: &Place, to: &Place) -> Result<(), Failure> {
+    check_copy(from, to)?;
     if from.datasource() != to.datasource() {
         let why = format!("{} and {} are in different datasources", from.path(), to.path());
         return Err(Failure::new(ErrorCode::AcrossDatasources, why));

@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
-    Absence, Answer, CreateFolder, DeleteEntry, Entry, EntryKind, Precondition, Query, SetTimes,
-    StatQuery, TreeCommand, VersionPage, VersionsQuery, answer, command, query, tree_command,
+    Absence, CreateFolder, DeleteEntry, Entry, EntryKind, Precondition, SetTimes, StatQuery,
+    VersionPage, VersionsQuery, answer, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 use skep_raft::handle::Proposed;
 
+use super::audit::reads::AuditedRead;
 use super::{Service, id_bytes};
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -64,7 +65,10 @@ impl Service {
         context: &RequestContext,
     ) -> Result<Entry, Failure> {
         match self.stat_creating_home(&mut proof, request, context).await? {
-            Ok(entry) => Ok(entry),
+            Ok(entry) => {
+                self.audit_read(&proof, &entry, AuditedRead::Stat, context);
+                Ok(entry)
+            }
             Err(absence) if absence.horizon != 0 => {
                 Err(absent_or_fault(proof.subject(), Some(answer::What::Absence(absence))))
             }
@@ -122,6 +126,7 @@ impl Service {
                 format!("{}: the workspace already exists", place.path()),
             ));
         }
+        super::sharing::uploads::check_folder(&place)?;
         self.ensure_home(&mut proof, context).await?;
         let command = CreateFolder {
             path: Some(place.entry()),
@@ -154,7 +159,7 @@ impl Service {
         if place.is_workspace_root() {
             return Err(Failure::new(
                 ErrorCode::Forbidden,
-                format!("{}: a workspace cannot be deleted like a folder", place.path()),
+                format!("{}: a workspace root cannot be deleted", place.path()),
             ));
         }
         let command = self.delete_command(&place, request);
@@ -167,7 +172,7 @@ impl Service {
     /// Builds the command that deletes an entry or moves it to the recycle bin.
     pub(super) fn delete_command(&self, place: &Place, request: DeleteRequest) -> DeleteEntry {
         let permanently =
-            request.permanently || place.is_in_recycle_bin() || place.workspace().skip_recycle;
+            request.permanently || place.is_in_recycle_bin() || !place.has_recycle_bin();
         DeleteEntry {
             path: Some(place.entry()),
             permanently,
@@ -229,44 +234,9 @@ impl Service {
         }
     }
 
-    /// Queries the place's datasource. Never writes. Renews the proof if the data was written under
-    /// newer rights than the proof has seen.
-    pub(crate) async fn query<A: Action>(
-        &self,
-        proof: &mut Authorized<A, Place>,
-        what: query::What,
-        context: &RequestContext,
-    ) -> Result<Answer, Failure> {
-        let group = proof.subject().group();
-        let question = Query { what: Some(what) };
-        let answer = self.metadata().query(group, question, context.deadline()).await?;
-        if answer.rights_index > proof.index() {
-            proof.renew_in_place(self.metadata(), self.now_micros(), context.deadline()).await?;
-        }
-        Ok(answer)
-    }
-
-    /// Proposes a tree command to the datasource of the proof's place.
-    pub(crate) async fn propose_tree<A: Action>(
-        &self,
-        proof: &Authorized<A, Place>,
-        what: tree_command::What,
-        context: &RequestContext,
-    ) -> Result<Proposed, Failure> {
-        let place = proof.subject();
-        let what = command::What::Tree(TreeCommand { what: Some(what) });
-        let proposed = self.propose(proof, place.group(), what, context).await;
-        if let (Err(failure), Some(home)) = (&proposed, place.home())
-            && matches!(failure.code, ErrorCode::NotFound | ErrorCode::ParentNotFound)
-        {
-            self.forget_home(home);
-        }
-        proposed.map_err(|failure| failure.at(&place.path().to_string()))
-    }
-
     /// Generates ids for the parents that a recursive command may have to create.
     pub(crate) fn parent_ids(&self, place: &Place, recursive: bool) -> Vec<Bytes> {
-        let parents = if recursive { place.path().below().len().saturating_sub(1) } else { 0 };
+        let parents = if recursive { place.below().len().saturating_sub(1) } else { 0 };
         (0..parents).map(|_| id_bytes(self.draw_entry().0)).collect()
     }
 }
@@ -275,6 +245,14 @@ impl Service {
 pub(crate) fn absent_or_fault(place: &Place, what: Option<answer::What>) -> Failure {
     let shown = place.path().to_string();
     match what {
+        Some(answer::What::Absence(absence)) if absence.forbidden => Failure::new(
+            ErrorCode::Forbidden,
+            format!("{shown}: you may see this file, but not download it"),
+        ),
+        Some(answer::What::Absence(absence)) if absence.horizon == u64::MAX => Failure::new(
+            ErrorCode::OutsideRetention,
+            format!("{shown}: a public link shows only the present"),
+        ),
         Some(answer::What::Absence(absence)) if absence.horizon != 0 => {
             let why = format!(
                 "{shown}: history reaches back to {} only",
@@ -301,8 +279,10 @@ pub(crate) fn absent_or_fault(place: &Place, what: Option<answer::What>) -> Fail
 
 /// Returns true if the whole path exists, which means that the entry has the wrong kind.
 fn is_whole_path(place: &Place, depth: u64) -> bool {
-    usize::try_from(depth)
-        .is_ok_and(|depth| depth == place.root_depth() + place.path().below().len())
+    // A root that is hidden or gone is absent at depth 0.
+    depth != 0
+        && usize::try_from(depth)
+            .is_ok_and(|depth| depth == place.root_depth() + place.below().len())
 }
 
 /// Returns the reason why an absent entry cannot be created, or `None` if its parent exists.
@@ -314,7 +294,7 @@ pub(crate) fn parent_fault(place: &Place, absence: &Absence) -> Option<Failure> 
             format!("{shown}: a component of the path is a file, not a folder"),
         ));
     }
-    let names = place.root_depth() + place.path().below().len();
+    let names = place.root_depth() + place.below().len();
     let found = usize::try_from(absence.depth).unwrap_or(usize::MAX);
     (found + 1 < names).then(|| {
         Failure::new(

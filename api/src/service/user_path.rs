@@ -60,6 +60,11 @@ impl UserPath {
         Some(Self { names: rest.to_vec() })
     }
 
+    /// Returns the path of the first `length` names.
+    pub(crate) fn prefix(&self, length: usize) -> Self {
+        Self { names: self.names.iter().take(length).cloned().collect() }
+    }
+
     /// Validates `name` and returns the path of that child.
     pub(crate) fn child(&self, name: &str) -> Result<Self, Failure> {
         let mut names = self.names.clone();

@@ -81,15 +81,18 @@ impl Service {
     }
 
     /// Returns an entry's path from the datasource root and its ancestors' ids, or `None` if it is
-    /// not linked into the tree.
+    /// not linked into the tree. The result ignores all rights, so it must not reach a caller
+    /// unchecked.
     pub(crate) async fn locate(
         &self,
         datasource: skep_placement::ids::DatasourceId,
         entry: EntryId,
         context: &RequestContext,
     ) -> Result<Option<(Vec<String>, Vec<EntryId>)>, Failure> {
-        let question =
-            Query { what: Some(query::What::Locate(LocateQuery { entry: id_bytes(entry.0) })) };
+        let question = Query {
+            what: Some(query::What::Locate(LocateQuery { entry: id_bytes(entry.0) })),
+            reach: None,
+        };
         match self.metadata().query(datasource.into(), question, context.deadline()).await?.what {
             Some(answer::What::Locate(found)) => {
                 let ancestors = found

@@ -2,23 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use skep_metadata::state::rights::{Action as ActionValue, Resource, decide};
+use skep_metadata::state::rights::{self, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    CreateFolder, DeleteWorkspace, EntryPath, HeldRoot, Permission, PutWorkspace, RootOf,
-    TreeCommand, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, WorkspaceScope, command,
-    tree_command, workspace_command,
+    DeleteWorkspace, HeldRoot, Permission, PutWorkspace, RootOf, WorkspaceCommand, WorkspaceRecord,
+    WorkspaceScope, command, workspace_command,
 };
-use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
+use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
 use super::name::check_name;
-use super::user_path::UserPath;
 use super::{Service, id_bytes, is_outdated};
+use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Administer, Authorized, Cluster, ReadAccount};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
-use crate::service::lookup::{datasource_named, workspace_named};
+use crate::service::lookup::workspace_named;
+
+mod root_folders;
+
+use root_folders::named_uniquely;
+pub use root_folders::{RootFolder, RootsChange};
 
 /// A workspace as one user sees it.
 #[derive(Clone, Debug)]
@@ -61,6 +65,8 @@ pub struct WorkspaceRequest {
     /// The datasource folder to expose, which is created if missing. If empty, a new folder is
     /// named after the slug. `/` exposes the whole datasource.
     pub folder: String,
+    /// Further roots. With any of them, the first level of the workspace lists all roots.
+    pub more_roots: Vec<RootFolder>,
     /// Allows overlap with another workspace, so that a right on either gives access to the shared
     /// files.
     pub may_overlap: bool,
@@ -136,22 +142,10 @@ impl Service {
         proof: Authorized<ReadAccount, Account>,
         view: &SystemView,
     ) -> Result<Vec<SeenWorkspace>, Failure> {
-        let identity = proof.who().identity();
-        let mut seen = Vec::new();
-        for record in view.workspaces()? {
-            let Ok(id) = RecordId::try_from(record.id.as_ref()) else { continue };
-            let resource = Resource::Workspace(id);
-            if !decide(view, identity, ActionValue::ReadTree, &resource)?.is_allowed() {
-                continue;
-            }
-            let writable = decide(view, identity, ActionValue::WriteTree, &resource)?.is_allowed();
-            seen.push(SeenWorkspace { record, writable });
-        }
-        seen.sort_by(|a, b| a.record.slug.cmp(&b.record.slug));
-        Ok(seen)
+        seen_by(view, proof.who())
     }
 
-    /// Lists all workspaces, for administrators.
+    /// Lists all admin workspaces, for administrators.
     ///
     /// # Errors
     /// [`ErrorCode::Internal`] for a damaged record.
@@ -160,7 +154,7 @@ impl Service {
         _proof: Authorized<Administer, Cluster>,
         view: &SystemView,
     ) -> Result<Vec<WorkspaceRecord>, Failure> {
-        Ok(view.workspaces()?)
+        Ok(view.admin_workspaces()?)
     }
 
     /// Creates a workspace on a folder of a datasource. It must not overlap another workspace,
@@ -178,15 +172,20 @@ impl Service {
         context: &RequestContext,
     ) -> Result<RecordId, Failure> {
         check_name(&request.slug).map_err(|failure| failure.at("the slug"))?;
-        let datasource = DatasourceId(datasource_named(view, &request.datasource)?.id);
         let id = RecordId(self.draw_id());
-        let root = self.root(&proof, datasource, id, &request, context).await?;
+        let of = RootOf { workspace: id_bytes(id.0), slug: request.slug.clone() };
+        let first = RootFolder { datasource: request.datasource, folder: request.folder };
+        let folders: Vec<RootFolder> = std::iter::once(first).chain(request.more_roots).collect();
+        let mut roots = self.create_roots(&proof, view, &of, &folders, context).await?;
+        for root in &mut roots {
+            root.folder_per_user = request.folder_per_user;
+        }
         let bare = WorkspaceRecord {
             id: id_bytes(id.0),
             label: request.slug.clone(),
             slug: request.slug,
             scope: WorkspaceScope::Admin.into(),
-            roots: vec![root],
+            roots: named_uniquely(roots),
             ..WorkspaceRecord::default()
         };
         let put = PutWorkspace {
@@ -214,7 +213,7 @@ impl Service {
     ) -> Result<(), Failure> {
         loop {
             let view = self.metadata().system(context.deadline()).await?;
-            let was = workspace_named(&view, slug)?;
+            let was = admin_workspace_named(&view, slug)?;
             let put = PutWorkspace {
                 changed_at_was: was.changed_at,
                 workspace: Some(change.of(was)?),
@@ -256,57 +255,6 @@ impl Service {
         Ok(())
     }
 
-    /// Creates a workspace's root folder, one level at a time to learn the ancestors' ids.
-    async fn root(
-        &self,
-        proof: &Authorized<Administer, Cluster>,
-        datasource: DatasourceId,
-        workspace: RecordId,
-        request: &WorkspaceRequest,
-        context: &RequestContext,
-    ) -> Result<WorkspaceRoot, Failure> {
-        let has_own_folder = request.folder.is_empty();
-        let path: UserPath =
-            if has_own_folder { &request.slug } else { &request.folder }.parse()?;
-        let mut above = Vec::new();
-        let mut entry = id_bytes(EntryId::ROOT.0);
-        for depth in 1..=path.names().len() {
-            let names = path.names().iter().take(depth).cloned().collect();
-            let is_root = depth == path.names().len();
-            let command = CreateFolder {
-                path: Some(EntryPath { base: id_bytes(EntryId::ROOT.0), names }),
-                entry: id_bytes(self.draw_entry().0),
-                existing_ok: !has_own_folder,
-                root_of: is_root.then(|| RootOf {
-                    workspace: id_bytes(workspace.0),
-                    slug: request.slug.clone(),
-                }),
-                ..CreateFolder::default()
-            };
-            let what = command::What::Tree(TreeCommand {
-                what: Some(tree_command::What::CreateFolder(command)),
-            });
-            let made =
-                self.propose(proof, datasource.into(), what, context).await.map_err(|failure| {
-                    let is_taken = has_own_folder && failure.code == ErrorCode::AlreadyExists;
-                    if is_taken { folder_is_taken(request) } else { failure }
-                })?;
-            let made = made.done.entry.ok_or_else(|| {
-                Failure::new(
-                    ErrorCode::Internal,
-                    "the folder was created but its id is missing from the result",
-                )
-            })?;
-            above.push(std::mem::replace(&mut entry, made.entry));
-        }
-        Ok(WorkspaceRoot {
-            datasource: datasource.0,
-            entry,
-            folder_per_user: request.folder_per_user,
-            above,
-        })
-    }
-
     async fn propose_workspace(
         &self,
         proof: &Authorized<Administer, Cluster>,
@@ -318,14 +266,26 @@ impl Service {
     }
 }
 
-/// Builds the failure for a default folder that already exists. Existing files are exposed only if
-/// the administrator names their folder explicitly.
-fn folder_is_taken(request: &WorkspaceRequest) -> Failure {
-    let why = format!(
-        "the datasource {} has a folder {} already; name it to show its files, or name another one",
-        request.datasource, request.slug
-    );
-    Failure::new(ErrorCode::AlreadyExists, why)
+/// Returns the workspaces that a caller may read, sorted by slug.
+pub(crate) fn seen_by(view: &SystemView, who: &SignedIn) -> Result<Vec<SeenWorkspace>, Failure> {
+    let mut seen = Vec::new();
+    for record in rights::workspaces_of(view, who.identity(), who.facts())? {
+        let most = rights::rights_in(view, who.identity(), who.facts(), &record)?;
+        if most & bits::READ != 0 {
+            seen.push(SeenWorkspace { record, writable: most & bits::WRITING != 0 });
+        }
+    }
+    seen.sort_by(|a, b| a.record.slug.cmp(&b.record.slug));
+    Ok(seen)
+}
+
+fn admin_workspace_named(view: &SystemView, slug: &str) -> Result<WorkspaceRecord, Failure> {
+    let workspace = workspace_named(view, slug)?;
+    if workspace.scope() != WorkspaceScope::Admin {
+        let why = format!("{slug} is a cell or a link; change it through /a/share");
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
+    Ok(workspace)
 }
 
 #[cfg(test)]

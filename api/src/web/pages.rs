@@ -52,7 +52,7 @@ fn framed(frame: &Frame<'_>, title: &str, content: &Markup) -> Markup {
         title,
         &html! {
             header {
-                a.home href="/" { "Skep" }
+                a.home href="/web" { "Skep" }
                 nav {
                     @if frame.admin { a href="/web/nodes" { "Nodes" } }
                     form method="post" action="/web/logout" {
@@ -62,32 +62,6 @@ fn framed(frame: &Frame<'_>, title: &str, content: &Markup) -> Markup {
                 }
             }
             main { (content) }
-        },
-    )
-}
-
-/// Renders the sign-in form, with an optional error message.
-pub(super) fn sign_in(refused: Option<&str>) -> Markup {
-    document(
-        "Sign in",
-        &html! {
-            main.narrow {
-                h1 { "Skep" }
-                @if let Some(why) = refused { p.wrong role="alert" { (why) "." } }
-                form.stacked method="post" action="/web/login" {
-                    label {
-                        "Login"
-                        input name="login" autocomplete="username" autocapitalize="none"
-                            required autofocus;
-                    }
-                    label {
-                        "Password"
-                        input name="password" type="password" autocomplete="current-password"
-                            required;
-                    }
-                    button { "Sign in" }
-                }
-            }
         },
     )
 }
@@ -103,7 +77,7 @@ pub(super) fn failure(failure: &Failure) -> Markup {
                 @if let Some(seconds) = failure.retry_after_seconds() {
                     p { "Try again in " (seconds) " s." }
                 }
-                p { a href="/" { "Back to the home page" } }
+                p { a href="/web" { "Back to the home page" } }
             }
         },
     )
@@ -156,7 +130,7 @@ fn breadcrumbs(shown: &Folder<'_>) -> Markup {
     let slug = shown.path.slug().unwrap_or_default();
     html! {
         nav.crumbs aria-label="Path" {
-            a href="/" { "Workspaces" }
+            a href="/web" { "Workspaces" }
             @if names.is_empty() { span { (shown.label) } }
             @else { a href=(workspace_href(slug)) { (shown.label) } }
             @for (place, name) in names.iter().enumerate() {
@@ -330,7 +304,7 @@ fn href(what: &str, names: &[String]) -> String {
     format!("/web/{what}/{}", names.join("/"))
 }
 
-fn bytes(count: u64) -> String {
+pub(crate) fn bytes(count: u64) -> String {
     const UNITS: [&str; 6] = ["KB", "MB", "GB", "TB", "PB", "EB"];
     if count < 1_000 {
         return format!("{count} B");
@@ -352,7 +326,8 @@ fn time(micros: u64) -> String {
 mod tests {
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{Folder, Frame, browse_href, bytes, folder, sign_in};
+    use super::{Folder, Frame, browse_href, bytes, failure, folder};
+    use crate::error_code::Failure;
 
     #[test]
     fn user_input_is_escaped() {
@@ -399,7 +374,7 @@ mod tests {
 
     #[test]
     fn pages_are_responsive_and_self_contained() {
-        let page = sign_in(Some("wrong")).into_string();
+        let page = failure(&Failure::not_found("a page")).into_string();
         assert!(
             page.contains("width=device-width")
                 && !page.contains("http://")

@@ -9,7 +9,7 @@ use crate::error_code::{ErrorCode, Failure};
 
 /// Checks the origin of a form. A client that sends neither header is not a browser, so it has no
 /// cookie that another site could abuse.
-pub(super) fn check(headers: &HeaderMap) -> Result<(), Failure> {
+pub(crate) fn check(headers: &HeaderMap) -> Result<(), Failure> {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let foreign =
         || Err(Failure::new(ErrorCode::Forbidden, "the form was submitted from another site"));

@@ -1,4 +1,4 @@
-//! The message loop of one event socket.
+//! The message loop of one event or chat socket.
 //!
 //! Invariants:
 //!
@@ -12,11 +12,13 @@ use std::time::Duration;
 
 use axum::extract::ws::{CloseFrame, Message, WebSocket};
 use serde::Deserialize;
+use serde_json::Value;
 use skep_placement::ids::RecordId;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::CloseReason;
+use super::chat::ChatSession;
 use super::subscription::{Subscription, SubscriptionEvent};
+use super::{CloseReason, SocketKind, is_transient};
 use crate::app::App;
 use crate::auth::credentials::Credentials;
 use crate::budget::BudgetPermit;
@@ -47,7 +49,9 @@ pub(super) struct Socket {
     context: RequestContext,
     socket: WebSocket,
     slot: SocketSlot,
+    kind: SocketKind,
     subscription: Option<Subscription>,
+    chat: Option<ChatSession>,
     /// The deadline for the client's `subscribe` message.
     subscribe_by: Instant,
     last_received: Instant,
@@ -57,6 +61,7 @@ pub(super) struct Socket {
 enum SocketWakeup {
     Received(Option<Result<Message, axum::Error>>),
     Event(SubscriptionEvent),
+    Chat(Result<Vec<Value>, Failure>),
     Tick,
     Stopping,
 }
@@ -65,6 +70,7 @@ impl Socket {
     pub(super) fn new(
         app: App,
         context: RequestContext,
+        kind: SocketKind,
         socket: WebSocket,
         greeting: BudgetPermit<IpAddr>,
     ) -> Self {
@@ -75,7 +81,9 @@ impl Socket {
             context,
             socket,
             slot: SocketSlot::Anonymous { _slot: greeting },
+            kind,
             subscription: None,
+            chat: None,
             subscribe_by,
             last_received: now,
         }
@@ -87,7 +95,8 @@ impl Socket {
             Ok(end) => end,
             Err(failure) => {
                 log(&failure);
-                self.app.refusals().note(&failure, &self.context, "GET /ws/event".to_owned());
+                let name = if self.kind == SocketKind::Chat { "chat" } else { "event" };
+                self.app.refusals().note(&failure, &self.context, format!("GET /ws/{name}"));
                 let error = serde_json::json!({"@type": "error", "error": failure.to_string()});
                 self.send(Message::Text(error.to_string().into())).await;
                 CloseReason::Refused
@@ -105,6 +114,7 @@ impl Socket {
             let next = tokio::select! {
                 sent = self.socket.recv() => SocketWakeup::Received(sent),
                 event = next_event(&mut self.subscription) => SocketWakeup::Event(event),
+                replies = next_in_chat(&mut self.chat) => SocketWakeup::Chat(replies),
                 _time = tick.tick() => SocketWakeup::Tick,
                 () = draining.cancelled() => SocketWakeup::Stopping,
             };
@@ -119,9 +129,21 @@ impl Socket {
                         format!("invalid WebSocket message: {error}"),
                     ));
                 }
+                // Automatic replies would pile up in memory if the client does not read them.
+                SocketWakeup::Received(Some(Ok(Message::Ping(data)))) => {
+                    self.last_received = Instant::now();
+                    self.send(Message::Pong(data)).await
+                }
                 SocketWakeup::Received(Some(Ok(message))) => {
                     self.last_received = Instant::now();
-                    self.handle_message(message).await?;
+                    let replies = self.handle_message(message).await?;
+                    self.send_all(replies).await
+                }
+                SocketWakeup::Chat(replies) => self.send_all(replies?).await,
+                SocketWakeup::Event(SubscriptionEvent::WorkspacesChanged) => {
+                    if let Some(subscription) = &mut self.subscription {
+                        subscription.refresh_now().await?;
+                    }
                     true
                 }
                 SocketWakeup::Event(SubscriptionEvent::Event(text)) => {
@@ -136,7 +158,7 @@ impl Socket {
         }
     }
 
-    async fn handle_message(&mut self, message: Message) -> Result<(), Failure> {
+    async fn handle_message(&mut self, message: Message) -> Result<Vec<Value>, Failure> {
         let text = match message {
             Message::Text(text) => text,
             Message::Binary(_) => {
@@ -145,7 +167,7 @@ impl Socket {
                     "binary messages are not supported; send JSON as text",
                 ));
             }
-            Message::Ping(_) | Message::Pong(_) | Message::Close(_) => return Ok(()),
+            Message::Ping(_) | Message::Pong(_) | Message::Close(_) => return Ok(Vec::new()),
         };
         let sent: ClientMessage = serde_json::from_str(text.as_str()).map_err(|error| {
             Failure::new(ErrorCode::BadRequest, format!("a message must be a JSON object: {error}"))
@@ -160,16 +182,26 @@ impl Socket {
                 if !matches!(&self.slot, SocketSlot::User { user: holder, .. } if *holder == user) {
                     self.slot = SocketSlot::User { user, _slot: self.app.open_feed(user)? };
                 }
-                self.subscription = Some(Subscription::start(caller).await?);
-                Ok(())
+                match self.kind {
+                    SocketKind::Chat => {
+                        self.chat = Some(ChatSession::start(caller, self.chat.take())?);
+                    }
+                    SocketKind::Events => {
+                        self.subscription = Some(Subscription::start(caller).await?);
+                    }
+                }
+                Ok(Vec::new())
             }
             "unsubscribe" => {
-                if self.subscription.take().is_some() {
+                if self.subscription.take().is_some() || self.chat.take().is_some() {
                     self.subscribe_by = Instant::now() + limits::SOCKET_SILENCE;
                 }
-                Ok(())
+                Ok(Vec::new())
             }
             other => {
+                if let Some(chat) = &mut self.chat {
+                    return chat.handle(text.as_str()).await;
+                }
                 let why = format!(
                     "@type {other:?} is unknown; send subscribe with a jwt, or unsubscribe"
                 );
@@ -183,6 +215,11 @@ impl Socket {
     async fn heartbeat(&mut self) -> Result<bool, Failure> {
         if let Some(subscription) = &mut self.subscription {
             subscription.refresh().await?;
+        } else if let Some(chat) = &mut self.chat {
+            // Each delivery is decided again, so a failed check lets nothing through.
+            chat.refresh()
+                .await
+                .or_else(|why| if is_transient(&why) { Ok(()) } else { Err(why) })?;
         } else if Instant::now() > self.subscribe_by {
             return Err(Failure::new(
                 ErrorCode::BodyTooSlow,
@@ -193,10 +230,27 @@ impl Socket {
         Ok(is_responsive && self.send(Message::Ping(bytes::Bytes::new())).await)
     }
 
+    async fn send_all(&mut self, messages: Vec<Value>) -> bool {
+        for message in messages {
+            if !self.send(Message::Text(message.to_string().into())).await {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Sends a message. Returns false if that fails or the client does not read it in time.
     async fn send(&mut self, message: Message) -> bool {
         const SEND_WAIT: Duration = limits::SOCKET_SEND_WAIT;
         matches!(timeout(SEND_WAIT, self.socket.send(message)).await, Ok(Ok(())))
+    }
+}
+
+/// Waits for new messages in the joined rooms. Never completes if there is no chat.
+async fn next_in_chat(chat: &mut Option<ChatSession>) -> Result<Vec<Value>, Failure> {
+    match chat {
+        Some(chat) => chat.next().await,
+        None => std::future::pending().await,
     }
 }
 

@@ -1,27 +1,29 @@
 //! A socket's subscription to all workspaces that its user may read.
 //!
-//! Each workspace is followed by a separate task, and all tasks feed one event queue.
+//! Each root of a workspace is followed by a separate task, and all tasks feed one event queue.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use skep_metadata::wire::meta::v1::WorkspaceRecord;
-use skep_placement::ids::RecordId;
+use bytes::Bytes;
+use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
+use super::account_events::{forward_account, forward_inbox};
 use crate::app::Caller;
 use crate::auth::rights::{ReadAccount, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::changes::{IdPlacement, message};
 use crate::service::feed::{FeedPoll, Follower};
-use crate::service::user_path::UserPath;
 
 /// A message from a workspace task to the socket.
 pub(super) enum SubscriptionEvent {
     /// An event, serialized as JSON.
     Event(String),
+    /// The user can open other workspaces than before.
+    WorkspacesChanged,
     /// The user's credentials are no longer valid.
     Ended(Failure),
 }
@@ -30,7 +32,9 @@ pub(super) enum SubscriptionEvent {
 pub(super) struct Subscription {
     caller: Caller,
     tasks: JoinSet<()>,
-    followed: BTreeMap<RecordId, AbortHandle>,
+    /// The tasks by workspace and root entry.
+    followed: BTreeMap<(RecordId, Bytes), AbortHandle>,
+    inboxes: BTreeSet<DatasourceId>,
     events: mpsc::Receiver<SubscriptionEvent>,
     to_events: mpsc::Sender<SubscriptionEvent>,
     refreshed_at: Instant,
@@ -41,9 +45,18 @@ impl Subscription {
     pub(super) async fn start(caller: Caller) -> Result<Self, Failure> {
         let (to_events, events) = mpsc::channel(limits::SOCKET_EVENTS);
         let (tasks, followed) = (JoinSet::new(), BTreeMap::new());
-        let mut subscription =
-            Self { caller, tasks, followed, events, to_events, refreshed_at: Instant::now() };
+        let mut subscription = Self {
+            caller,
+            tasks,
+            followed,
+            inboxes: BTreeSet::new(),
+            events,
+            to_events,
+            refreshed_at: Instant::now(),
+        };
         subscription.follow_all().await?;
+        let account = forward_account(subscription.caller.clone(), subscription.to_events.clone());
+        subscription.tasks.spawn(account);
         Ok(subscription)
     }
 
@@ -67,6 +80,11 @@ impl Subscription {
         if self.refreshed_at.elapsed() < limits::STREAM_RIGHTS_CHECK {
             return Ok(());
         }
+        self.refresh_now().await
+    }
+
+    /// Refreshes the set of workspaces that the user may read.
+    pub(super) async fn refresh_now(&mut self) -> Result<(), Failure> {
         match self.caller.refreshed(&self.caller.context().continued()).await {
             Ok(caller) => self.caller = caller,
             // Skipping the refresh is safe: each follower rechecks its own rights, and delivers
@@ -79,40 +97,31 @@ impl Subscription {
     }
 
     async fn follow_all(&mut self) -> Result<(), Failure> {
-        let seen = self
-            .caller
-            .service()
-            .workspaces_of(self.caller.own::<ReadAccount>()?, self.caller.view())?;
+        let _may_read_inbox = self.caller.own::<ReadAccount>()?;
+        for datasource in self.caller.view().datasources()? {
+            let id = DatasourceId(datasource.id);
+            if self.inboxes.insert(id) {
+                self.tasks.spawn(forward_inbox(self.caller.clone(), id, self.to_events.clone()));
+            }
+        }
         self.followed.retain(|_, task| !task.is_finished());
-        for workspace in seen.into_iter().take(limits::SOCKET_WORKSPACES) {
-            let id = RecordId::try_from(workspace.record.id.as_ref()).unwrap_or_default();
-            if !self.followed.contains_key(&id) {
-                self.follow(id, &workspace.record).await?;
+        for root in self.caller.roots::<ReadTree>()?.into_iter().take(limits::SOCKET_WORKSPACES) {
+            let key = (root.subject().id(), root.subject().root().base);
+            if self.followed.contains_key(&key) {
+                continue;
+            }
+            match self.caller.service().follow(root, None, self.caller.context()).await {
+                Ok(follower) => {
+                    let task = self.tasks.spawn(forward_changes(follower, self.to_events.clone()));
+                    self.followed.insert(key, task);
+                }
+                // Retry this root at the next refresh, and follow the others in the meantime.
+                Err(failure) => {
+                    tracing::debug!(workspace = %key.0, %failure, "cannot follow a root");
+                }
             }
         }
         Ok(())
-    }
-
-    async fn follow(&mut self, id: RecordId, workspace: &WorkspaceRecord) -> Result<(), Failure> {
-        let path: UserPath = workspace.slug.parse()?;
-        let started = match self.caller.at::<ReadTree>(&path) {
-            Ok(proof) => self.caller.service().follow(proof, None, self.caller.context()).await,
-            Err(failure) => Err(failure),
-        };
-        match started {
-            Ok(follower) => {
-                self.followed.insert(
-                    id,
-                    self.tasks.spawn(forward_changes(follower, self.to_events.clone())),
-                );
-                Ok(())
-            }
-            // Retry this workspace at the next refresh, and follow the others in the meantime.
-            Err(failure) => {
-                tracing::debug!(workspace = %workspace.slug, %failure, "cannot follow a workspace");
-                Ok(())
-            }
-        }
     }
 }
 
@@ -132,7 +141,7 @@ async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEv
             }
             // Events have no positions, so the client sees missed changes in its next listing.
             Ok(FeedPoll::ResyncRequired) => {}
-            Err(failure) if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy) => {
+            Err(failure) if super::is_transient(&failure) => {
                 tokio::time::sleep(limits::FEED_POLL_INTERVAL).await;
             }
             Err(failure) if failure.code == ErrorCode::Unauthorized => {

@@ -105,11 +105,7 @@ async fn scoped_token_writes_only_with_write_scope() {
         node.rest(&alice, "POST", "/a/auth/token/personal", &json!({"Scopes": [scope]})).await
     };
     let one_file = make(format!("node:{}:r", uuid("common-files/a.txt").await)).await;
-    assert!(
-        one_file.status == 400 && one_file.text().contains("names no workspace"),
-        "{}",
-        one_file.text()
-    );
+    assert_eq!(one_file.status, 200, "{}", one_file.text());
 
     for (rights, may_write) in [("r", false), ("rw", true)] {
         let made = make(format!("node:{}:{rights}", uuid("common-files").await)).await;
@@ -242,7 +238,7 @@ async fn unauthenticated_refusals_are_aggregated_in_the_audit_log() {
     assert_eq!(
         (lines.len(), lines[0].count + lines[1].count),
         (2, 499),
-        "the first one, and how many followed: {lines:?}"
+        "one line records the first refusal and another counts the rest: {lines:?}"
     );
     assert!(lines.iter().all(|line| line.subject.len() <= 200));
     node.stop().await;

@@ -83,7 +83,11 @@ async fn policies_are_listed_created_updated_and_deleted() {
         (&json!("changed"), &json!("-1"), &json!("1"))
     );
     let all = node.rest(&token, "GET", "/a/config/versioning", &Value::Null).await.json();
-    assert_eq!(all["Policies"].as_array().map(Vec::len), Some(4), "one more, not two");
+    assert_eq!(
+        all["Policies"].as_array().map(Vec::len),
+        Some(4),
+        "updating a policy does not duplicate it"
+    );
 
     check_invalid_policy_requests(&node, &token, path).await;
 
@@ -184,7 +188,7 @@ async fn pruning_matches_the_preview() {
     assert_eq!(
         node.dav("GET", "/dav/common-files/f0", &[], Body::empty()).await.body.len(),
         10_004,
-        "the current one stays"
+        "the current version is kept"
     );
 
     // With a total size limit, writing a new version is enough to trigger pruning.
@@ -332,7 +336,7 @@ async fn workspace_quota_is_enforced_early_in_each_protocol() {
         node.dav("PROPFIND", "/dav/common-files", &[("depth", "0")], quota_properties()).await;
     assert!(
         !unlimited.text().contains("<D:quota-available-bytes>"),
-        "no quota, no figure: {}",
+        "available bytes are reported only if there is a quota: {}",
         unlimited.text()
     );
     set_workspace(&node, &token, "common-files", &json!({"QUOTA": "10000"})).await;
@@ -541,7 +545,7 @@ async fn workspace_without_recycle_bin_deletes_permanently() {
     assert_eq!(
         node.dav("GET", "/dav/plans/recycle_bin/kept", &[], Body::empty()).await.status,
         200,
-        "its files stay"
+        "deleting a workspace keeps its files"
     );
     node.stop().await;
 }

@@ -56,7 +56,7 @@ async fn gateway_refusal_is_audited_once() {
     assert_eq!(
         line.actor.map(|actor| actor.user.len()),
         Some(16),
-        "the user is known, not only the name"
+        "the line has the user's id as well as the login"
     );
 
     let wrong = json!({"AuthInfo": {"type": "credentials", "login": "bob", "password": "wrong"}});
@@ -68,7 +68,7 @@ async fn gateway_refusal_is_audited_once() {
     );
     assert!(
         line.actor.as_ref().is_some_and(|actor| actor.user.is_empty()),
-        "nobody has signed in: {line:?}"
+        "a failed sign-in has no user id: {line:?}"
     );
     assert_eq!(node.rest("bad-token", "GET", "/a/user/bob", &Value::Null).await.status, 401);
     assert_eq!(one_more(&node, &mut count).await.subject, "GET /a/user/bob");
@@ -103,7 +103,7 @@ async fn failed_precondition_is_audited_once_by_gateway_or_group() {
     assert_eq!(
         (login(&line), line.action.as_str(), line.subject.as_str()),
         ("admin", "write-file", "common-files/f"),
-        "the group decided"
+        "the datasource's Raft group rejected the write"
     );
     assert_eq!((line.outcome.as_str(), line.entry.len()), ("PRECONDITION_FAILED", 16));
 

@@ -20,7 +20,7 @@ async fn entries_that_made(node: &Node, folder: &str) -> BTreeSet<u64> {
     let mut made = BTreeSet::new();
     let mut asked = ChangesQuery { limit: 1_000, ..ChangesQuery::default() };
     loop {
-        let question = Query { what: Some(query::What::Changes(asked.clone())) };
+        let question = Query { what: Some(query::What::Changes(asked.clone())), reach: None };
         let answered = node
             .metadata
             .query(COMMON, question, Instant::now() + Duration::from_secs(10))

@@ -291,7 +291,7 @@ async fn bookmark_changes_are_private_and_root_changes_are_reported() {
     assert_eq!(
         node.stat(&token, "common-files/d").await["Etag"],
         etag,
-        "for others nothing has changed"
+        "a bookmark does not change the etag that other users see"
     );
     let noted = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": "\"blue\""}]});
     assert_eq!(node.rest(&token, "POST", "/a/meta/set/common-files/d", &noted).await.status, 200);

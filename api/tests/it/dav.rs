@@ -124,7 +124,7 @@ async fn the_md5_that_a_client_sends_is_compared_and_kept() {
         assert_eq!(
             (got.status.as_u16(), got.body.as_ref()),
             (200, body.as_slice()),
-            "the refused one changed nothing"
+            "the rejected upload changed nothing"
         );
         let stat = node
             .rest(
@@ -142,7 +142,7 @@ async fn the_md5_that_a_client_sends_is_compared_and_kept() {
         assert_eq!(
             versions["Versions"].as_array().map(Vec::len),
             Some(1),
-            "and is the only one: {versions}"
+            "the rejected upload added no version: {versions}"
         );
     }
     assert_eq!(node.chunks.discarded.load(Ordering::Relaxed), 2, "rejected contents are discarded");

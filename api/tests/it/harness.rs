@@ -21,11 +21,14 @@ use serde_json::Value;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::auth::password::hash_password;
 use skep_api::auth::secret::Secret;
+use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::{
-    BodyError, ByteStream, ChunkIo, ClusterStatus, ContentWriteRequest, NodePort, NodeStatus,
-    Random, ReadRequest, Readiness, UnnamedContent, WriteError, Written, with_content,
+    BodyError, ByteStream, ChunkIo, ClusterAction, ClusterStatus, ContentWriteRequest, NodePort,
+    NodeStatus, PreparedAction, Proposal, Random, ReadRequest, Readiness, UnnamedContent,
+    WriteError, Written,
 };
 use skep_api::server::routes;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     AuditQuery, AuditRecord, ChunkList, ClusterRecord, Code, Command, DeviceRecord, GroupTotals,
     InitCluster, InstanceId, NewContent, NodeRecord, Profile, Query, StoredChunk, TotalsQuery,
@@ -42,6 +45,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tower::ServiceExt;
+
+use crate::test_clock::TestClock;
 
 pub(crate) const PASSWORD: &str = "correct horse";
 const CLUSTER: ClusterId = ClusterId([7; 16]);
@@ -62,6 +67,22 @@ struct AlwaysReady;
 impl NodePort for AlwaysReady {
     fn ready(&self) -> Readiness {
         Readiness { ready: true, reasons: Vec::new() }
+    }
+
+    fn tasks(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn prepare<'a>(
+        &'a self,
+        _view: &'a SystemView,
+        _action: ClusterAction,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
+        Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
+    }
+
+    fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]> {
+        zeroize::Zeroizing::new([3; 32])
     }
 
     fn metrics_text(&self) -> String {
@@ -101,6 +122,8 @@ pub(crate) struct FakeChunks {
     pub(crate) reads: AtomicU64,
     /// While this is true, reads block.
     pub(crate) held: watch::Sender<bool>,
+    /// While this is true, commits wait before they are proposed. Each one holds a receiver.
+    pub(crate) held_commits: watch::Sender<bool>,
 }
 
 /// An uncommitted content. Dropping it deletes its chunks, as on a real node.
@@ -108,6 +131,7 @@ struct FakeContent {
     metadata: Metadata,
     datasource: DatasourceId,
     content: Option<NewContent>,
+    held: watch::Sender<bool>,
     stored: Arc<Mutex<BTreeMap<u64, Bytes>>>,
     discarded: Arc<AtomicU64>,
 }
@@ -134,14 +158,20 @@ impl Drop for FakeContent {
 impl UnnamedContent for FakeContent {
     fn commit(
         mut self: Box<Self>,
-        command: Command,
+        proposal: Proposal,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>> {
         Box::pin(async move {
+            self.held
+                .subscribe()
+                .wait_for(|held| !held)
+                .await
+                .map(drop)
+                .expect("the sender is alive");
             let content = self.content.take().expect("it is committed once");
-            let command = with_content(command, content.clone());
-            let answer =
-                self.metadata.propose(GroupId::from(self.datasource), command, deadline).await;
+            let (metadata, group) = (&self.metadata, GroupId::from(self.datasource));
+            let proposal = proposal.with_content(content.clone());
+            let answer = proposal.send(|command| metadata.propose(group, command, deadline)).await;
             let is_refused = match &answer {
                 Ok(proposed) => proposed.done.replayed,
                 Err(error) => matches!(error, ProposeError::Rejected(_)),
@@ -166,6 +196,7 @@ impl FakeChunks {
             corrupt_reads: AtomicBool::default(),
             reads: AtomicU64::default(),
             held: watch::channel(false).0,
+            held_commits: watch::channel(false).0,
         }
     }
 
@@ -217,12 +248,13 @@ impl ChunkIo for FakeChunks {
             let whole = Bytes::from(whole);
             let blake3 = hash(&whole);
             let md5 = request.want_md5.then(|| Md5::digest(&whole).into());
-            let from = if whole.len() <= INLINE {
+            let from = if whole.len() <= INLINE && !request.is_part {
                 new_content::From::Inlined(whole)
             } else {
                 new_content::From::Chunks(ChunkList { chunks: self.cut(&whole) })
             };
             let content = Box::new(FakeContent {
+                held: self.held_commits.clone(),
                 metadata: self.metadata.clone(),
                 datasource: request.datasource,
                 content: Some(NewContent { from: Some(from), key_version: 0 }),
@@ -301,6 +333,8 @@ pub(crate) struct Node {
     pub(crate) app: App,
     pub(crate) chunks: Arc<FakeChunks>,
     pub(crate) metadata: Metadata,
+    pub(crate) admin_session: tokio::sync::OnceCell<String>,
+    pub(crate) clock: TestClock,
     router: Router,
     _folder: TempDir,
 }
@@ -335,21 +369,32 @@ impl Node {
 
     pub(crate) async fn start_with(options: AppOptions) -> Self {
         let folder = TempDir::new().expect("a folder");
-        let metadata =
-            Metadata::start(metadata_options(PathBuf::from(folder.path())), Arc::new(NoPeers))
-                .await
-                .expect("the metadata start");
+        let clock = TestClock::default();
+        let metadata = Metadata::start(
+            metadata_options(PathBuf::from(folder.path()), &clock),
+            Arc::new(NoPeers),
+        )
+        .await
+        .expect("the metadata start");
         metadata.init_cluster(init()).await.expect("a cluster");
         let chunks = Arc::new(FakeChunks::new(metadata.clone()));
         let parts = AppParts {
             metadata: metadata.clone(),
             chunks: Arc::clone(&chunks) as Arc<dyn ChunkIo>,
             node: Arc::new(AlwaysReady),
-            clock: Arc::new(now_micros),
+            clock: clock.port(),
             random: Arc::new(OsRandom),
         };
         let app = App::new(parts, options);
-        let node = Self { router: routes(app.clone()), app, chunks, metadata, _folder: folder };
+        let node = Self {
+            router: routes(app.clone()),
+            app,
+            chunks,
+            metadata,
+            admin_session: tokio::sync::OnceCell::new(),
+            clock,
+            _folder: folder,
+        };
         node.wait_for_groups().await;
         node
     }
@@ -358,7 +403,7 @@ impl Node {
     async fn wait_for_groups(&self) {
         let limit = Instant::now() + Duration::from_secs(30);
         for group in [GroupId(1), GroupId(2)] {
-            let question = Query { what: Some(query::What::Totals(TotalsQuery {})) };
+            let question = Query { what: Some(query::What::Totals(TotalsQuery {})), reach: None };
             while let Err(error) = self
                 .metadata
                 .query(group, question.clone(), Instant::now() + Duration::from_secs(2))
@@ -372,7 +417,7 @@ impl Node {
 
     /// Returns the counters of the datasource that holds `common-files`.
     pub(crate) async fn totals(&self) -> GroupTotals {
-        let question = Query { what: Some(query::What::Totals(TotalsQuery {})) };
+        let question = Query { what: Some(query::What::Totals(TotalsQuery {})), reach: None };
         let answer = self
             .metadata
             .query(GroupId(1), question, Instant::now() + Duration::from_secs(4))
@@ -421,6 +466,7 @@ impl Node {
         self.app.refusals().flush(deadline).await;
         let asked = Query {
             what: Some(query::What::Audit(AuditQuery { limit: 1_000, ..AuditQuery::default() })),
+            reach: None,
         };
         match self.metadata.query(group, asked, deadline).await.expect("the group answers").what {
             Some(answer::What::Audit(page)) => {
@@ -483,17 +529,18 @@ impl Node {
     }
 }
 
-fn metadata_options(data_dir: PathBuf) -> MetadataOptions {
+fn metadata_options(data_dir: PathBuf, clock: &TestClock) -> MetadataOptions {
     let identity =
         NodeIdentity { cluster: CLUSTER, node: NodeId(1), boot: BootNumber(1), data_dir };
     let on_fatal = Arc::new(|why: &str| panic!("the metadata failed: {why}"));
     let mut options =
-        MetadataOptions::new(identity, Arc::new(MemoryStores), Arc::new(now_micros), on_fatal);
+        MetadataOptions::new(identity, Arc::new(MemoryStores), clock.port(), on_fatal);
     options.system_raft_id = Some(RaftId(1));
     options.first_start = true;
     options.heartbeat = Duration::from_millis(50);
     options.election_timeout_min = Duration::from_millis(250);
     options.election_timeout_max = Duration::from_millis(500);
+    options.clock_interval = Duration::from_millis(20);
     options.reconcile_interval = Duration::from_millis(50);
     options.prune_sweep_interval = Duration::from_millis(200);
     options

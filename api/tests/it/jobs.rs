@@ -22,14 +22,14 @@ pub(crate) async fn run(node: &Node, token: &str, name: &str, parameters: &Value
     end_of(node, token, &id).await
 }
 
-async fn begin(node: &Node, token: &str, name: &str, parameters: &Value) -> String {
+pub(crate) async fn begin(node: &Node, token: &str, name: &str, parameters: &Value) -> String {
     let begin = json!({"JsonParameters": parameters.to_string()});
     let started = node.rest(token, "PUT", &format!("/a/jobs/user/{name}"), &begin).await;
     assert_eq!(started.status, 200, "{}", started.text());
     started.json()["JobUuid"].as_str().expect("an id").to_owned()
 }
 
-async fn end_of(node: &Node, token: &str, id: &str) -> Value {
+pub(crate) async fn end_of(node: &Node, token: &str, id: &str) -> Value {
     for _ in 0..600 {
         let jobs = node
             .rest(token, "POST", "/a/jobs/user", &json!({"JobIDs": [id], "LoadTasks": "Any"}))
@@ -317,7 +317,10 @@ async fn staged_path(node: &Node) -> EntryPath {
 
 async fn has_staged_copy(node: &Node) -> bool {
     let path = Some(staged_path(node).await);
-    let stat = Query { what: Some(query::What::Stat(StatQuery { path, ..StatQuery::default() })) };
+    let stat = Query {
+        what: Some(query::What::Stat(StatQuery { path, ..StatQuery::default() })),
+        reach: None,
+    };
     let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
     let found = node.metadata.query(COMMON, stat, deadline).await.expect("the group answers");
     matches!(found.what, Some(answer::What::Entry(_)))
@@ -375,6 +378,18 @@ async fn a_move_whose_source_has_changed_keeps_the_target() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_keeps_its_linked_copy_if_the_source_is_gone() {
+    resume_linked_move("DELETE", "", "the copy was kept").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumed_move_keeps_its_linked_copy_if_the_source_is_locked() {
+    let lock = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope>\
+                <locktype><write/></locktype></lockinfo>";
+    resume_linked_move("LOCK", lock, "the source may remain").await;
+}
+
+/// Resumes a move after a request to its source, and checks that the linked copy stays.
+async fn resume_linked_move(method: &str, body: &'static str, message: &str) {
     let node = Node::start().await;
     let worker = node.start_worker();
     let token = node.token().await;
@@ -392,13 +407,13 @@ async fn a_move_keeps_its_linked_copy_if_the_source_is_gone() {
     let to = Some(EntryPath { base: EntryId::ROOT.0.to_vec().into(), names });
     let link = MoveEntry { from: Some(staged_path(&node).await), to, ..MoveEntry::default() };
     node.propose_tree_command(tree_command::What::MoveEntry(link)).await;
-    let deleted = node.dav("DELETE", "/dav/personal-files/dir", &[], Body::empty()).await;
-    assert_eq!(deleted.status, 204);
+    let answer = node.dav(method, "/dav/personal-files/dir", &[], body).await;
+    assert!(answer.status.is_success(), "{}", answer.text());
 
     let worker = node.start_worker();
     let task = end_of(&node, &token, &job).await;
-    assert!(task.to_string().contains("the copy was kept"), "{task}");
-    assert!(node.names(&token, "common-files").await.contains(&"dir".to_owned()));
+    assert!(task.to_string().contains(message), "{task}");
+    assert!(node.names(&token, "common-files").await.contains(&"dir".to_owned()), "dir is gone");
     worker.stop().await;
     node.stop().await;
 }

@@ -123,12 +123,12 @@ async fn only_the_lock_holder_can_write() {
     assert_eq!(
         bob.dav("LOCK", path, &[("if", &own)], Body::empty()).await.status,
         412,
-        "another's lock is not refreshed"
+        "only the holder can refresh a lock"
     );
     assert_eq!(
         node.dav("LOCK", path, &[], Body::empty()).await.status,
         400,
-        "without a body and a token"
+        "LOCK needs a body or a token"
     );
     assert_eq!(
         node.dav("LOCK", path, &[("if", "(<a")], Body::empty()).await.status,
@@ -197,7 +197,11 @@ async fn check_writes_under_lock(node: &Node, bob: &Bob<'_>, path: &str, token: 
         204,
         "token in its own header"
     );
-    assert_eq!(bob.dav("GET", path, &[], Body::empty()).await.text(), "three", "everybody reads");
+    assert_eq!(
+        bob.dav("GET", path, &[], Body::empty()).await.text(),
+        "three",
+        "a lock does not block reads"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -237,7 +241,7 @@ async fn locking_a_missing_path_creates_a_file_and_honours_conditions() {
     assert_eq!(
         node.dav("LOCK", "/dav/common-files", &[], EXCLUSIVE).await.status,
         403,
-        "a workspace"
+        "a workspace root cannot be locked"
     );
     assert_eq!(node.dav("LOCK", path, &[("depth", "1")], EXCLUSIVE).await.status, 400);
     assert_eq!(node.dav("LOCK", path, &[], "<lockinfo/>").await.status, 400);
@@ -308,7 +312,7 @@ async fn shared_and_deep_locks_are_enforced_and_listed() {
     assert!(
         listed.text().contains(mine.trim_matches(['<', '>']))
             && !listed.text().contains(bobs.trim_matches(['<', '>'])),
-        "only one's own tokens"
+        "users see only their own lock tokens"
     );
     assert!(
         listed.text().contains("DAV:no-lock") && listed.text().contains("<D:supportedlock>"),
@@ -335,11 +339,11 @@ async fn if_header_is_evaluated_with_the_change() {
     };
     assert_eq!(put_if(format!("([{first}])")).await, 412, "a stale entity tag");
     assert_eq!(put_if(format!("(Not [{second}])")).await, 412);
-    assert_eq!(put_if(format!("([W/{second}])")).await, 412, "a weak one never matches");
+    assert_eq!(put_if(format!("([W/{second}])")).await, 412, "a weak etag never matches");
     assert_eq!(
         put_if(format!("([{first}]) ([{second}] Not <DAV:no-lock>)")).await,
         204,
-        "one list is enough"
+        "one matching condition list is enough"
     );
     assert_eq!(
         put_if("(<opaquelocktoken:01234567-89ab-cdef-0123-456789abcdef>)".to_owned()).await,
@@ -475,7 +479,7 @@ async fn content_lock_blocks_webdav_and_can_be_listed_and_broken() {
     assert_eq!(
         bob.dav("PUT", path, &[], "bob's").await.status,
         204,
-        "its holder passes without a token"
+        "the holder of a content lock needs no token"
     );
 
     let token = node.token().await;

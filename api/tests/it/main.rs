@@ -3,26 +3,43 @@
 //! Each test runs one node with real metadata groups in memory and fake chunk storage. Requests go
 //! through the production router.
 
+mod access;
 mod accounts;
+mod activities;
 mod administration;
 mod audit;
 mod batch;
 mod changes;
+mod chat;
+mod cluster;
 mod dav;
 mod harness;
 mod jobs;
 mod locks;
+mod null_fields;
 mod openapi;
+mod page;
 mod past;
 mod past_copies;
+mod people;
+mod people_fixtures;
 mod privacy;
 mod properties;
 mod recycle;
 mod rest;
 mod restore;
+mod resumable;
+mod search;
+mod security;
 mod server;
+mod shares;
+mod sharing;
 mod shortcuts;
+mod sign_in;
 mod socket;
+mod teams;
+mod test_clock;
+mod thumbnails;
 mod unauthenticated;
 mod user_meta;
 mod versions;

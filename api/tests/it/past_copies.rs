@@ -183,7 +183,7 @@ async fn corrupt_content_fails_the_transfer() {
     assert_eq!(
         node.read("common-files/d/large.bin").await,
         Ok(large.clone()),
-        "the source is left"
+        "the source is intact"
     );
     assert_eq!(run(&node, &token, "move", &parameters).await["Status"], "Finished");
     assert_eq!(node.read("personal-files/d/large.bin").await, Ok(large));
@@ -231,7 +231,7 @@ async fn notes_survive_a_move_across_datasources() {
     assert_eq!(
         found.json()["Metadatas"].as_array().map(Vec::len),
         Some(2),
-        "found where they are now: {}",
+        "search finds the notes after the move: {}",
         found.text()
     );
     worker.stop().await;

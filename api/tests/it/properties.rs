@@ -97,7 +97,7 @@ async fn properties_of_clients_stay_with_their_entry() {
     assert_eq!(
         ask(&node, FILE, &["a"]).await.0,
         "",
-        "a new file under an old name has none of them"
+        "a new file does not inherit properties from an earlier file of the same name"
     );
 
     let listed = node
@@ -152,7 +152,11 @@ async fn a_request_changes_all_properties_or_none() {
         node.dav("PROPPATCH", FILE, &[("if", &good)], update(&[("a", "2")])).await.status,
         207
     );
-    assert_eq!(patch(&node, "/dav/common-files", &[("a", "1")]).await.status, 403, "a workspace");
+    assert_eq!(
+        patch(&node, "/dav/common-files", &[("a", "1")]).await.status,
+        403,
+        "a workspace root cannot be patched"
+    );
     node.stop().await;
 }
 

@@ -241,7 +241,7 @@ async fn sessions_tokens_and_rights_are_granted_and_revoked() {
         .expect("a token")
         .to_owned();
     assert_eq!(node.rest(&bobs, "GET", "/a/skep/status", &Value::Null).await.status, 403);
-    assert_eq!(node.rest(&bobs, "GET", "/a/user/admin", &Value::Null).await.status, 404);
+    assert_eq!(node.rest(&bobs, "GET", "/a/user/admin", &Value::Null).await.status, 200);
     assert_eq!(
         node.rest(&token, "GET", "/a/skep/status", &Value::Null).await.json()["nodes"][0]["name"],
         "n1"

@@ -65,7 +65,7 @@ async fn restore_undoes_edits_moves_deletions_and_creations() {
     assert_eq!(
         restore(&node, &token, "common-files/d", &then).await["Status"],
         "Finished",
-        "it is as it was: nothing to do"
+        "repeating a restore succeeds"
     );
     worker.stop().await;
     node.stop().await;
@@ -258,7 +258,7 @@ async fn large_restore_rebuilds_the_folder_and_swaps_it_atomically() {
     );
     let after = now();
     let listed = node.names(&token, &format!("common-files@{after}/d")).await;
-    assert_eq!(listed, ["kept", "sub"], "all at once");
+    assert_eq!(listed, ["kept", "sub"], "the restored state is visible in the history");
     worker.stop().await;
     node.stop().await;
 }

@@ -18,14 +18,14 @@ use crate::harness::Node;
 
 const LIMIT: Duration = Duration::from_secs(30);
 
-struct Server {
+pub(crate) struct Server {
     address: SocketAddr,
     stop: CancellationToken,
     task: JoinHandle<Drained>,
 }
 
 impl Server {
-    async fn start(node: &Node) -> Self {
+    pub(crate) async fn start(node: &Node) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
         let address = listener.local_addr().expect("it is bound");
         let stop = CancellationToken::new();
@@ -35,12 +35,12 @@ impl Server {
         Self { address, stop, task }
     }
 
-    async fn connect(&self, path: &str) -> WebSocketStream<TcpStream> {
+    pub(crate) async fn connect(&self, path: &str) -> WebSocketStream<TcpStream> {
         let stream = TcpStream::connect(self.address).await.expect("it listens");
         client_async(format!("ws://here{path}"), stream).await.expect("it speaks WebSocket").0
     }
 
-    async fn stop(self) {
+    pub(crate) async fn stop(self) {
         let started = Instant::now();
         self.stop.cancel();
         assert_eq!(
@@ -52,12 +52,12 @@ impl Server {
     }
 }
 
-async fn send(socket: &mut WebSocketStream<TcpStream>, message: &Value) {
+pub(crate) async fn send(socket: &mut WebSocketStream<TcpStream>, message: &Value) {
     socket.send(Message::text(message.to_string())).await.expect("sent");
 }
 
 /// Returns the next text message, or the close code.
-async fn receive(socket: &mut WebSocketStream<TcpStream>) -> Result<Value, u16> {
+pub(crate) async fn receive(socket: &mut WebSocketStream<TcpStream>) -> Result<Value, u16> {
     loop {
         match timeout(LIMIT, socket.next())
             .await
@@ -72,16 +72,30 @@ async fn receive(socket: &mut WebSocketStream<TcpStream>) -> Result<Value, u16> 
     }
 }
 
+/// Returns the next event that is not about a job.
+async fn node_event(socket: &mut WebSocketStream<TcpStream>) -> Value {
+    loop {
+        let event = receive(socket).await.expect("an event");
+        if event.get("TaskUpdated").is_none() {
+            return event;
+        }
+    }
+}
+
 /// Creates files until the socket reports one, because `subscribe` is not acknowledged.
-async fn first_event(node: &Node, socket: &mut WebSocketStream<TcpStream>, folder: &str) -> Value {
+pub(crate) async fn first_event(
+    node: &Node,
+    socket: &mut WebSocketStream<TcpStream>,
+    folder: &str,
+) -> Value {
     static FILES: AtomicU64 = AtomicU64::new(0);
     let limit = Instant::now() + LIMIT;
     loop {
         assert!(Instant::now() < limit, "no event arrived");
         let number = FILES.fetch_add(1, Ordering::Relaxed);
         node.write(&format!("{folder}/first-{number}"), "x").await;
-        if let Ok(event) = timeout(Duration::from_millis(300), receive(socket)).await {
-            return event.expect("an event");
+        if let Ok(event) = timeout(Duration::from_millis(300), node_event(socket)).await {
+            return event;
         }
     }
 }
@@ -111,7 +125,7 @@ async fn subscriber_receives_events_for_readable_workspaces() {
             node.dav("MOVE", &first, &[("destination", "/dav/common-files/moved")], "").await;
         assert!(moved.status.is_success(), "{}", moved.text());
         let event = loop {
-            let event = receive(&mut socket).await.expect("an event");
+            let event = node_event(&mut socket).await;
             if event["Type"] != "CREATE" {
                 break event;
             }
@@ -124,7 +138,7 @@ async fn subscriber_receives_events_for_readable_workspaces() {
         assert_eq!(event["Source"]["Uuid"], event["Target"]["Uuid"], "it is the same node");
         let delete = json!({"Nodes": [{"Path": "common-files/moved"}], "RemovePermanently": true});
         assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &delete).await.status, 200);
-        assert_eq!(receive(&mut socket).await.expect("an event")["Type"], "DELETE");
+        assert_eq!(node_event(&mut socket).await["Type"], "DELETE");
         send(&mut socket, &json!({"@type": "unsubscribe"})).await;
         send(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
         first_event(&node, &mut socket, "common-files").await;

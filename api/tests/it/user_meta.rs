@@ -109,7 +109,7 @@ async fn tag_search_matches_exactly_and_respects_read_access() {
         found(&node, &bobs, json!({"Namespace": "usermeta-tags", "JsonValue": "\"red\""}))
             .await
             .is_empty(),
-        "the exact value"
+        "search matches only the exact value"
     );
     assert_eq!(found(&node, &bobs, json!({"Namespace": "usermeta-tags"})).await.len(), 2);
     assert_eq!(
@@ -335,7 +335,11 @@ async fn policies_of_a_namespace_decide_who_sees_and_who_changes() {
         "Indexable": true,
         "Policies": [policy("OWNER", "profile:admin")],
     });
-    assert_eq!(define(&node, &bobs, shown.clone()).await.0, 403, "only administrators define");
+    assert_eq!(
+        define(&node, &bobs, shown.clone()).await.0,
+        403,
+        "only administrators can define namespaces"
+    );
     assert_eq!(
         (define(&node, &token, shown).await.0, define(&node, &token, secret).await.0),
         (200, 200)
@@ -350,7 +354,7 @@ async fn policies_of_a_namespace_decide_who_sees_and_who_changes() {
     assert_eq!(
         update(&node, &token, "PUT", &[(&file, "usermeta-state", "\"shut\"")]).await.0,
         400,
-        "none of the choices"
+        "the value is not one of the allowed choices"
     );
 
     check_restricted_access(&node, &token, &bobs, &file).await;
@@ -419,7 +423,7 @@ async fn check_restricted_access(node: &Node, token: &str, bobs: &str, file: &st
     assert_eq!(
         update(node, bobs, "PUT", &[(file, "usermeta-secret", "1")]).await.0,
         404,
-        "as if it were not there"
+        "an unreadable namespace is reported as missing"
     );
     let searched = node
         .rest(bobs, "POST", "/a/user-meta/search", &json!({"Namespace": "usermeta-secret"}))
@@ -509,7 +513,7 @@ async fn tags_are_listed_added_and_removed() {
     assert_eq!(
         node.rest(&bobs, "GET", "/a/user-meta/tags/bookmark", &Value::Null).await.status,
         400,
-        "no namespace of tags"
+        "this namespace does not hold tags"
     );
     assert_eq!(
         node.rest(&bobs, "GET", "/a/user-meta/tags/usermeta-none", &Value::Null).await.status,

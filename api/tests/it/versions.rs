@@ -82,7 +82,7 @@ async fn versions_are_listed_restored_described_and_deleted() {
     assert_eq!(
         node.rest(&token, "DELETE", &of(&head, ""), &Value::Null).await.status,
         409,
-        "the current one stays"
+        "the current version cannot be deleted"
     );
     assert_eq!(node.rest(&token, "DELETE", &of(&versions[1], ""), &Value::Null).await.status, 200);
     assert_eq!(
@@ -157,7 +157,7 @@ async fn deleted_versions_return_410_and_unknown_ones_404() {
     assert_eq!(
         node.rest(&bobs, "POST", &format!("/n/node/{mine}/versions"), &json!({})).await.status,
         404,
-        "as if it were not there"
+        "another user's file is reported as missing"
     );
     node.stop().await;
 }
@@ -193,7 +193,7 @@ async fn retry_is_executed_once_and_gets_the_same_response() {
     assert_eq!(
         (first.0, list(&node, &token, &uuid).await.as_array().map(Vec::len)),
         (200, Some(4)),
-        "once"
+        "the retry added no version"
     );
 
     let folder = json!({"Nodes": [{"Path": "common-files/once", "Type": "COLLECTION"}]});

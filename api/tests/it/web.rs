@@ -36,12 +36,11 @@ async fn a_person_signs_in_and_works_with_files() {
     let node = Node::start().await;
     let start = send(&node, "GET", "/", "", FORM, "").await;
     assert!(start.text().contains("type=\"password\""), "{}", start.text());
-    let wrong = send(&node, "POST", "/web/login", "", FORM, "login=admin&password=no").await;
+    let wrong = send(&node, "POST", "/login", "", FORM, "login=admin&password=no").await;
     assert_eq!(wrong.status, 401);
     let password = PASSWORD.replace(' ', "+");
     let signed =
-        send(&node, "POST", "/web/login", "", FORM, format!("login=admin&password={password}"))
-            .await;
+        send(&node, "POST", "/login", "", FORM, format!("login=admin&password={password}")).await;
     assert_eq!(signed.status, 303, "{}", signed.text());
     let cookie = signed.header("set-cookie").split(';').next().expect("a cookie").to_owned();
     assert!(signed.header("set-cookie").contains("HttpOnly; SameSite=Strict"));
@@ -162,8 +161,7 @@ async fn session_cookie_is_secure_behind_a_tls_proxy() {
     let node = Node::start_with(options).await;
     let password = PASSWORD.replace(' ', "+");
     let signed =
-        send(&node, "POST", "/web/login", "", FORM, format!("login=admin&password={password}"))
-            .await;
+        send(&node, "POST", "/login", "", FORM, format!("login=admin&password={password}")).await;
     assert!(signed.header("set-cookie").ends_with("; Secure"), "{:?}", signed.headers);
     node.stop().await;
 }

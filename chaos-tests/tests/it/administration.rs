@@ -244,7 +244,7 @@ async fn an_account_is_created(cluster: &Cluster, secrets: &mut Secrets) -> Stri
     assert_eq!(
         alice.put("/plans/first.txt", Bytes::from_static(b"first")).await,
         Outcome::Acknowledged,
-        "at once, on another node"
+        "the new account works immediately on another node"
     );
     let session = alice.token().await.unwrap();
     let change = json!({"Login": "alice", "Password": OWN_PASSWORD, "OldPassword": drawn});
@@ -427,7 +427,11 @@ async fn a_retried_request_is_applied_once(cluster: &mut Cluster) {
         "through another node"
     );
     let other = send(administrator(cluster, 2), "something else").await.unwrap();
-    assert_eq!(other.0, StatusCode::UNPROCESSABLE_ENTITY, "a key belongs to one request");
+    assert_eq!(
+        other.0,
+        StatusCode::UNPROCESSABLE_ENTITY,
+        "a key cannot be reused for a different request"
+    );
     let leads = wait_for("a leader", LIMIT, async || {
         cluster.leader(0, "pydiods1").ok_or_else(|| "none".to_owned())
     })
@@ -511,6 +515,6 @@ fn every_line_of_a_request_bears_its_id(file: &Path) {
     }
     assert!(
         answered > 20 && debug > 20,
-        "{answered} answers and {debug} lines of the level asked for"
+        "the log has only {answered} request lines and {debug} debug lines"
     );
 }

@@ -73,7 +73,7 @@ async fn a_full_cluster_rejects_writes_with_507_and_serves_reads() {
             }
         }
     }
-    let (file, outcome) = refused.expect("the disk holds less");
+    let (file, outcome) = refused.expect("the disk fills up before all files are written");
     assert!(file > 10, "refused after {file} files already: {outcome:?}");
     let Outcome::Refused(status, text) = outcome else { panic!("{outcome:?}") };
     assert_eq!(status, StatusCode::INSUFFICIENT_STORAGE, "{text}");

@@ -408,7 +408,7 @@ async fn the_command_line_runs_a_large_restore_as_a_job() {
     let refused = cluster.skep(0, &["restore", folder, "--at", &at]);
     assert!(
         !refused.is_success && refused.err.contains("--as"),
-        "an operator's shell has no jobs: {refused:?}"
+        "a restore that runs as a job needs `--as`: {refused:?}"
     );
     assert_eq!(
         client.get("/common-files/much/f10000").await,

@@ -55,7 +55,7 @@ async fn hostile_clients_lose_nothing() {
     let acknowledged: u64 = clients.iter().map(|hostile| hostile.tally.acknowledged).sum();
     assert!(
         acknowledged > time.as_secs() / (1 + pause.as_secs()),
-        "only {acknowledged} uploads were acknowledged in {time:?}: nothing was tried"
+        "only {acknowledged} uploads were acknowledged in {time:?}, too few for a useful test"
     );
 }
 

@@ -133,7 +133,7 @@ async fn a_lock_is_honoured_by_all_nodes_and_outlives_its_leader() {
         assert_eq!(
             put_with_retries(&bobs[alive], &[], "bob's").await,
             StatusCode::LOCKED,
-            "node {dead} led and is dead"
+            "the lock must survive the death of leader {dead}"
         );
         let fenced = [("If", condition.as_str()), ("X-Skep-Fence", held.fence.as_str())];
         assert_eq!(

@@ -166,7 +166,7 @@ async fn a_lost_datasource_quorum_affects_only_that_datasource() {
             .map(|id| cluster.index_of(id.as_u64().unwrap()).unwrap())
             .collect()
     };
-    assert_eq!(voters(&cluster, "system").len(), 5, "five voters keep a quorum without two");
+    assert_eq!(voters(&cluster, "system").len(), 5, "five voters can tolerate two failures");
     let of_data = voters(&cluster, "pydiods1");
     assert_eq!(of_data.len(), 3);
     for index in &of_data[..2] {

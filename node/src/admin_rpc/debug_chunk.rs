@@ -112,7 +112,7 @@ impl AdminParts {
     ) -> Result<Option<meta::answer::What>, Status> {
         let answer = self
             .metadata
-            .query(group, meta::Query { what: Some(what) }, call.context.deadline())
+            .query(group, meta::Query { what: Some(what), reach: None }, call.context.deadline())
             .await;
         Ok(answer.map_err(|error| status(error.into()))?.what)
     }

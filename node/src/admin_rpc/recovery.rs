@@ -19,11 +19,11 @@ use super::wire::{RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, Surv
 use crate::chunk_io::{TailCheck, TailReport};
 use crate::rpc_server::PeerIdentity;
 
-/// How long the check of recovered versions waits for this node to open its devices.
+/// How long `check_tail` waits for this node to open its devices.
 const START_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The polling interval of that wait.
 const START_POLL: Duration = Duration::from_millis(100);
-/// The size of each list in the reply, which must fit into one message. The log has every line.
+/// The maximum size of each list, so that the reply fits in one message. The log has every line.
 const LISTED_BYTES_MAX: usize = 256 << 10;
 
 /// Lists the surviving replicas of a group.
@@ -75,7 +75,7 @@ pub(super) async fn recover_group(
     })
 }
 
-/// Checks the file versions made by entries that the chosen replica did not know to be committed.
+/// Checks the file versions created by log entries beyond the chosen replica's commit index.
 async fn check_tail(
     service: &AdminService,
     group: GroupId,
@@ -92,7 +92,8 @@ async fn check_tail(
         let why = "no file was checked, because this node is still starting".to_owned();
         return TailReport { reverted: Vec::new(), unresolved: vec![why] };
     };
-    // The log may have grown since the survey, so include every index below the new generation's.
+    // The log may have grown since the survey, so check up to the index at which the recovered
+    // group's log starts.
     let tail = wanted.committed_index.saturating_add(1)
         ..wanted.last_index.saturating_add(LOST_ENTRIES_MAX);
     TailCheck::new(group, &parts.metadata, &parts.maps, parts.transport.as_ref()).run(tail).await
@@ -112,7 +113,7 @@ fn log_and_cap(finding: &'static str, mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// Checks that the caller is a node (as the port already did) and logs the call.
+/// Logs the call, and repeats the listener's check that the caller is a node.
 fn admit<T>(request: &Request<T>, call: &'static str) -> Result<(), Status> {
     let caller = request
         .extensions()

@@ -1,8 +1,9 @@
 //! Admin calls for datasources and versioning policies.
 
+use skep_api::ports::NewDatasource;
 use skep_api::service::datasources::DatasourceChange;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::profile::{Code, Profile};
+use skep_placement::profile::Code;
 use tonic::Status;
 
 use super::wire::{
@@ -11,7 +12,6 @@ use super::wire::{
     ListPoliciesRequest, Policy,
 };
 use super::{AdminCall, AdminParts, status};
-use crate::workers::placement::profile_record;
 
 impl AdminParts {
     pub(super) async fn list_datasources(
@@ -55,19 +55,11 @@ impl AdminParts {
         call: AdminCall,
         request: CreateDatasourceRequest,
     ) -> Result<CreateDatasourceReply, Status> {
-        let (profile, automatic) = parse_profile(&request.profile, &self.maps.current())
-            .map_err(Status::invalid_argument)?;
-        let create = meta::CreateDatasource {
-            name: request.name,
-            profile: Some(profile_record(profile, automatic)),
-            encrypted: false,
-            quota_bytes: request.quota_bytes,
-            bootstrap_node: self.node.0,
-            degraded_writes_device: request.degraded_writes_device,
-        };
-        let proposed = self
-            .propose_cluster(&call, meta::cluster_command::What::CreateDatasource(create))
-            .await?;
+        let CreateDatasourceRequest { name, profile, quota_bytes, degraded_writes_device } =
+            request;
+        let new = NewDatasource { name, profile, quota_bytes, degraded_writes_device };
+        let create = self.actions.create_datasource(new).map_err(status)?;
+        let proposed = self.propose_cluster(&call, create).await?;
         Ok(CreateDatasourceReply { id: proposed.done.number })
     }
 
@@ -140,21 +132,6 @@ fn deleted_text(strategy: meta::DeletedStrategy) -> &'static str {
         meta::DeletedStrategy::Unspecified | meta::DeletedStrategy::KeepAll => "KeepAll",
         meta::DeletedStrategy::KeepLast => "KeepLast",
         meta::DeletedStrategy::KeepNone => "KeepNone",
-    }
-}
-
-/// Parses a profile and returns whether it is automatic. `auto` resolves to the profile for the
-/// current cluster size.
-fn parse_profile(
-    text: &str,
-    map: &crate::cluster_map::ClusterMap,
-) -> Result<(Profile, bool), String> {
-    match text {
-        "" | "auto" => Ok((map.view.auto_profile(), true)),
-        text => text
-            .parse()
-            .map(|profile| (profile, false))
-            .map_err(|error| format!("`{text}` is neither auto nor a valid profile: {error}")),
     }
 }
 

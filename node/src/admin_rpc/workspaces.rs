@@ -61,6 +61,7 @@ impl AdminParts {
             ..WorkspaceChange::default()
         };
         let wanted = WorkspaceRequest {
+            more_roots: Vec::new(),
             set,
             slug: request.slug,
             datasource: request.datasource,

@@ -187,6 +187,7 @@ pub(super) async fn fetch_record(
         what: Some(meta::query::What::Chunk(meta::ChunkQuery {
             chunk: Some(instance_record(chunk.0)),
         })),
+        reach: None,
     };
     let answer = shared
         .metadata

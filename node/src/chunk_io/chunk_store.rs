@@ -14,7 +14,9 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::choose::{Decision, Event, Failure, Placed, PlacementRequest, WritePlan};
+use skep_placement::choose::{
+    DeviceFailure, Event, Placed, PlacementRequest, WriteDecision, WritePlan,
+};
 use skep_placement::chunk::hash;
 use skep_placement::ids::{
     ChunkId, DatasourceId, DeviceId, Epoch, InstanceId, PgId, PoolId, Stamp,
@@ -199,7 +201,7 @@ fn write_request<'a>(
     sets: &'a PgSets,
     pool: &PoolMap,
     preference: &'a [DeviceId],
-    failures: &'a std::collections::BTreeMap<DeviceId, Failure>,
+    failures: &'a std::collections::BTreeMap<DeviceId, DeviceFailure>,
     length: usize,
 ) -> PlacementRequest<'a> {
     PlacementRequest {
@@ -216,7 +218,7 @@ fn write_request<'a>(
 impl ChunkWrite {
     /// Runs until the chunk is acknowledged and its remaining shards have arrived or [`LINGER`] has
     /// elapsed.
-    async fn run(&mut self, mut decisions: VecDeque<Decision>) -> Result<(), StoreError> {
+    async fn run(&mut self, mut decisions: VecDeque<WriteDecision>) -> Result<(), StoreError> {
         let mut slow_at = Instant::now() + self.shared.health.slow_after();
         let mut linger_until = None;
         loop {
@@ -247,20 +249,20 @@ impl ChunkWrite {
         }
     }
 
-    async fn execute(&mut self, decision: Decision) -> Result<WriteProgress, StoreError> {
+    async fn execute(&mut self, decision: WriteDecision) -> Result<WriteProgress, StoreError> {
         match decision {
-            Decision::Send { instance, index, device, epoch } => {
+            WriteDecision::Send { instance, index, device, epoch } => {
                 self.send(instance, index, device, epoch);
             }
-            Decision::Acknowledge(_placed) => return Ok(WriteProgress::Acknowledged),
+            WriteDecision::Acknowledge(_placed) => return Ok(WriteProgress::Acknowledged),
             // The record is built from the plan's final state, which includes late shards.
-            Decision::Late { .. } => {}
-            Decision::Discard { instance, device } => {
+            WriteDecision::Late { .. } => {}
+            WriteDecision::Discard { instance, device } => {
                 let mut replaced = OwnedInstances::new(&self.shared);
                 (0..self.encoded.writing.code.total())
                     .for_each(|shard| replaced.note_sent(ShardKey { instance, shard }, device));
             }
-            Decision::Restart { abandoned, instance, code, .. } => {
+            WriteDecision::Restart { abandoned, instance, code, .. } => {
                 tracing::info!(
                     chunk = %self.chunk,
                     %code,
@@ -272,13 +274,13 @@ impl ChunkWrite {
                 let writing = InstanceHeader { instance, code, ..self.encoded.writing };
                 self.encoded = Encoded::new(writing, self.plaintext.bytes.clone()).await;
             }
-            Decision::Unavailable(unavailable) => {
+            WriteDecision::Unavailable(unavailable) => {
                 let failures = self.shared.health.failures();
                 let all_full = !unavailable.out.is_empty()
                     && unavailable
                         .out
                         .iter()
-                        .all(|device| failures.get(device) == Some(&Failure::Full));
+                        .all(|device| failures.get(device) == Some(&DeviceFailure::Full));
                 return Err(match all_full {
                     true => StoreError::NoSpace(unavailable.to_string()),
                     false => StoreError::Unavailable(unavailable.to_string()),
@@ -301,7 +303,7 @@ impl ChunkWrite {
         }));
     }
 
-    async fn arrived(&mut self, arrival: ShardPutResult) -> Result<Vec<Decision>, StoreError> {
+    async fn arrived(&mut self, arrival: ShardPutResult) -> Result<Vec<WriteDecision>, StoreError> {
         delete_if_abandoned(&self.shared, &arrival, Some(self.plan.instance()));
         let ShardPutResult { instance, index, device, epoch, took, result } = arrival;
         self.waiting.retain(|waiting| *waiting != (index, device));
@@ -315,14 +317,15 @@ impl ChunkWrite {
             Err(TransportError::StaleEpoch { current }) => self.refresh(current).await,
             Err(error) => {
                 tracing::warn!(%device, %error, "a shard was not stored");
-                let failure = self.shared.health.note(device, &error).unwrap_or(Failure::Down);
+                let failure =
+                    self.shared.health.note(device, &error).unwrap_or(DeviceFailure::Down);
                 Ok(self.plan.handle(Event::Failed { device, failure }, &mut fresh))
             }
         }
     }
 
     /// Waits for the cluster map to reach the device's epoch, then updates the plan.
-    async fn refresh(&mut self, current: Epoch) -> Result<Vec<Decision>, StoreError> {
+    async fn refresh(&mut self, current: Epoch) -> Result<Vec<WriteDecision>, StoreError> {
         let mut maps = self.shared.maps.watch();
         let (pool, chunk) = (self.pool, self.chunk);
         let newer = maps.wait_for(|map| {
@@ -348,12 +351,12 @@ impl ChunkWrite {
         Ok(self.plan.refresh(&request, &mut || shared.ids.draw(registered)))
     }
 
-    fn mark_slow(&mut self) -> Vec<Decision> {
+    fn mark_slow(&mut self) -> Vec<WriteDecision> {
         let shared = Arc::clone(&self.shared);
         let mut decisions = Vec::new();
         for (_, device) in std::mem::take(&mut self.waiting) {
             shared.health.note_slow(device);
-            let event = Event::Failed { device, failure: Failure::Slow };
+            let event = Event::Failed { device, failure: DeviceFailure::Slow };
             decisions.extend(self.plan.handle(event, &mut || shared.ids.draw(self.registered)));
         }
         decisions

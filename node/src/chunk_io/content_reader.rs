@@ -292,7 +292,7 @@ impl ContentRead {
             chunks_max: MANIFEST_PAGE,
             ..meta::ContentQuery::default()
         };
-        let query = meta::Query { what: Some(meta::query::What::Content(query)) };
+        let query = meta::Query { what: Some(meta::query::What::Content(query)), reach: None };
         let group = GroupId::from(self.datasource);
         let answer =
             self.shared.metadata.query(group, query, Instant::now() + METADATA_DEADLINE).await;

@@ -104,7 +104,7 @@ impl ContentWrite {
             self.size += u64::try_from(cut.bytes.len()).expect("usize fits u64");
             self.check_length(cut.last)?;
             self.hashes.update(&cut.bytes).await;
-            if cut.last && self.is_inline() {
+            if cut.last && !self.request.is_part && self.is_inline() {
                 let nothing = OwnedInstances::new(&self.shared);
                 // Copy the bytes so that the metadata does not hold on to the request's memory.
                 let inlined = Bytes::copy_from_slice(&cut.bytes);
@@ -252,7 +252,7 @@ impl ContentWrite {
         let large = self.size > UNREGISTERED_BYTES_MAX
             || self.begun.elapsed() > self.shared.times.unregistered_max;
         if self.upload.is_none() {
-            if !large {
+            if !large || self.request.is_part {
                 return Ok(());
             }
             self.open_upload().await?;
@@ -275,6 +275,7 @@ impl ContentWrite {
             begun: self.begun_stamp,
             lease_seconds: self.shared.times.upload_lease.as_secs(),
             job: Bytes::new(),
+            progress: Bytes::new(),
         };
         let command = self.command(meta::content_command::What::OpenUpload(open));
         let open = OpenUpload::begin(
@@ -304,6 +305,7 @@ impl ContentWrite {
             part,
             chunks: chunks.clone(),
             lease_seconds: self.shared.times.upload_lease.as_secs(),
+            progress: Bytes::new(),
         };
         let command = self.command(meta::content_command::What::AppendUpload(append));
         owner

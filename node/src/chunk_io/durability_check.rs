@@ -10,13 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::choose::Failure;
+use skep_placement::choose::DeviceFailure;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, InstanceId};
 use skep_placement::repair_plan::RepairPlan;
 
 use super::chunk_reader::{ChunkReadError, ChunkSource, fetch_record, read_source};
 use super::chunk_store::{DurableChunk, Plaintext, StoreError, store_as};
-use super::repairer::{Repair, RepairError};
+use super::repairer::{ChunkRepair, RepairError};
 use super::{ChunkIoContext, instance_id};
 use crate::cluster_map::{ClusterMap, code};
 use crate::device_store::ShardKey;
@@ -69,7 +69,7 @@ pub(super) async fn check_stored(
         let (chunk, record) = (chunk_of(&stored.chunk), meta::ChunkRecord::from(&stored.chunk));
         let map = shared.maps.current();
         let Some(gone) = too_many_gone(&map, chunk, &record, &out) else { continue };
-        let repair = Repair::new(shared, &map, datasource, chunk, &record, gone)
+        let repair = ChunkRepair::new(shared, &map, datasource, chunk, &record, gone)
             .ok_or(StoreError::UnknownDatasource(datasource))?;
         match repair.plan(&map) {
             Some(RepairPlan::Fill { instance, shards, sources })
@@ -103,7 +103,7 @@ pub(super) async fn check_appended(
         let Some(record) = fetch_record(shared, datasource, chunk).await? else { continue };
         let map = shared.maps.current();
         let Some(gone) = too_many_gone(&map, chunk, &record, &out) else { continue };
-        let repair = Repair::new(shared, &map, datasource, chunk, &record, gone)
+        let repair = ChunkRepair::new(shared, &map, datasource, chunk, &record, gone)
             .ok_or(StoreError::UnknownDatasource(datasource))?;
         match repair.plan(&map) {
             Some(RepairPlan::Fill { shards, sources, .. })
@@ -138,7 +138,7 @@ fn out_of_service(shared: &ChunkIoContext) -> BTreeSet<DeviceId> {
         .health
         .failures()
         .into_iter()
-        .filter(|(_, failure)| *failure == Failure::Down)
+        .filter(|(_, failure)| *failure == DeviceFailure::Down)
         .map(|(device, _)| device);
     lost.chain(down).collect()
 }

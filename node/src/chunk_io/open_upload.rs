@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use skep_api::ports::Proposal;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId};
 use skep_raft::errors::ProposeError;
@@ -74,16 +75,13 @@ impl OpenUpload {
     /// The command continues if the future is dropped.
     pub(super) fn commit(
         mut self,
-        command: meta::Command,
+        proposal: Proposal,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>> {
         let shared = Arc::clone(&self.shared);
         let answer = shared.spawn(async move {
-            let answer = self
-                .shared
-                .metadata
-                .propose(GroupId::from(self.datasource), command, deadline)
-                .await;
+            let (groups, group) = (&self.shared.metadata, GroupId::from(self.datasource));
+            let answer = proposal.send(|command| groups.propose(group, command, deadline)).await;
             self.note_answer(&answer);
             answer
         });

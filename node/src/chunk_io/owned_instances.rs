@@ -9,13 +9,14 @@
 //!   cancelled. While the command is in flight, the instances have no owner. Its result then
 //!   decides whether they are deleted ([`is_never_referenced`]). If the result is unknown, they are
 //!   left to the orphan sweep.
-//! - The command is never proposed again, because the owner has been consumed.
+//! - After that task the command is never proposed again, because the owner has been consumed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, join_all};
+use skep_api::ports::Proposal;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DeviceId, GroupId, InstanceId};
 use skep_raft::errors::ProposeError;
@@ -89,20 +90,22 @@ impl OwnedInstances {
     pub(super) fn propose(
         mut self,
         group: GroupId,
-        command: meta::Command,
+        command: impl Into<Proposal>,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>> {
+        let proposal: Proposal = command.into();
         let shared = Arc::clone(&self.shared);
         if self.instances.is_empty() {
-            return Box::pin(
-                async move { shared.metadata.propose(group, command, deadline).await },
-            );
+            return Box::pin(async move {
+                proposal.send(|command| shared.metadata.propose(group, command, deadline)).await
+            });
         }
         let answer = shared.spawn(async move {
             // The command may be applied from here on. Disown the instances, so that nothing is
             // deleted if the runtime drops this task.
             let named = std::mem::take(&mut self.instances);
-            let answer = self.shared.metadata.propose(group, command, deadline).await;
+            let groups = &self.shared.metadata;
+            let answer = proposal.send(|command| groups.propose(group, command, deadline)).await;
             self.shared.horizons.note(group, &answer);
             if is_never_referenced(&answer) {
                 drop(Self { shared: Arc::clone(&self.shared), instances: named });

@@ -65,7 +65,7 @@ pub enum RepairError {
 }
 
 /// The state of one chunk repair.
-pub(super) struct Repair<'a> {
+pub(super) struct ChunkRepair<'a> {
     shared: &'a Arc<ChunkIoContext>,
     datasource: DatasourceId,
     chunk: ChunkId,
@@ -94,7 +94,7 @@ impl Chunks {
             placed.chunk.as_ref().map(|chunk| ChunkId(instance_id(chunk))).unwrap_or_default();
         let record = placed.record.as_ref().ok_or(RepairError::Record(chunk))?;
         let map = self.shared.maps.current();
-        let repair = Repair::new(&self.shared, &map, datasource, chunk, record, 0)
+        let repair = ChunkRepair::new(&self.shared, &map, datasource, chunk, record, 0)
             .ok_or(RepairError::Record(chunk))?;
         match repair.plan(&map).ok_or(RepairError::Record(chunk))? {
             RepairPlan::Nothing => repair.propose_repaired(0, repair.devices.clone()).await,
@@ -109,7 +109,7 @@ impl Chunks {
     }
 }
 
-impl<'a> Repair<'a> {
+impl<'a> ChunkRepair<'a> {
     /// Prepares a repair. `gone` is a bit mask of shards to rebuild even though the record lists
     /// them as durable.
     pub(super) fn new(

@@ -267,7 +267,7 @@ impl<'a> TailCheck<'a> {
 
     async fn query(&self, what: Query) -> Result<Answer, TailError> {
         let (query, deadline) =
-            (meta::Query { what: Some(what) }, Instant::now() + BACKGROUND_DEADLINE);
+            (meta::Query { what: Some(what), reach: None }, Instant::now() + BACKGROUND_DEADLINE);
         self.groups.query(self.group, query, deadline).await?.what.ok_or(TailError::Absent)
     }
 }

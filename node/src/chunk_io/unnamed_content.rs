@@ -1,7 +1,7 @@
 //! The content in a [`skep_api::ports::Written`]: durable, but not yet referenced by a version.
 
 use futures_util::future::BoxFuture;
-use skep_api::ports::{UnnamedContent, with_content};
+use skep_api::ports::{Proposal, UnnamedContent};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId};
 use skep_raft::errors::ProposeError;
@@ -25,14 +25,14 @@ pub(super) struct PendingContent {
 impl UnnamedContent for PendingContent {
     fn commit(
         self: Box<Self>,
-        command: meta::Command,
+        proposal: Proposal,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>> {
         let Self { datasource, content, owner, upload } = *self;
-        let command = with_content(command, content);
+        let proposal = proposal.with_content(content);
         match upload {
-            Some(upload) => upload.commit(command, deadline),
-            None => owner.propose(GroupId::from(datasource), command, deadline),
+            Some(upload) => upload.commit(proposal, deadline),
+            None => owner.propose(GroupId::from(datasource), proposal, deadline),
         }
     }
 }

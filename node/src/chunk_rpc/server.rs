@@ -18,7 +18,7 @@ use super::messages::{
 use super::wire::request::What;
 use super::wire::{DeviceCondition, DeviceUsage, Reply, Request, Status};
 use crate::device_store::{
-    ChangeError, DeviceState, DeviceStore, PutError, ReadError, ShardRecord,
+    ChangeError, DeviceStore, DeviceStoreState, PutError, ReadError, ShardRecord,
 };
 
 /// The maximum number of shards in one listing reply.
@@ -190,9 +190,9 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         }
     };
     let (condition, reason) = match usage.state {
-        DeviceState::Running => (DeviceCondition::Working, String::new()),
-        DeviceState::Full => (DeviceCondition::Full, String::new()),
-        DeviceState::Failed(reason) => (DeviceCondition::Failed, reason),
+        DeviceStoreState::Running => (DeviceCondition::Working, String::new()),
+        DeviceStoreState::Full => (DeviceCondition::Full, String::new()),
+        DeviceStoreState::Failed(reason) => (DeviceCondition::Failed, reason),
     };
     DeviceUsage {
         device: id.0,

@@ -54,7 +54,7 @@ enum DatasourceCommand {
         degraded_writes: DegradedWrites,
     },
     /// Changes a datasource; omitted settings keep their values.
-    Set(SetArguments),
+    Set(DatasourceSetArguments),
     /// Lists the versioning policies with their age and size limits. Administrators can create
     /// custom policies through the API.
     Policies {
@@ -65,7 +65,7 @@ enum DatasourceCommand {
 
 /// The arguments of `skep datasource set`.
 #[derive(Debug, Args)]
-struct SetArguments {
+struct DatasourceSetArguments {
     #[command(flatten)]
     target: TargetNode,
     /// Name of the datasource.
@@ -200,7 +200,7 @@ fn limits_text(policy: &Policy) -> String {
     text.collect::<Vec<_>>().join(", ")
 }
 
-fn change(set: &SetArguments) -> Result<(), CliError> {
+fn change(set: &DatasourceSetArguments) -> Result<(), CliError> {
     let request = ChangeDatasourceRequest {
         name: set.name.clone(),
         policy: set.policy.clone().map(|uuid| if uuid == "none" { String::new() } else { uuid }),

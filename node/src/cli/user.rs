@@ -3,11 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use serde_json::json;
 use zeroize::Zeroizing;
 
-use super::client::TargetNode;
 use super::errors::CliError;
 use super::init::read_secret;
+use super::people::account::{self, AccountCommand};
+use super::people::rest::RestTarget;
 use super::{amount, output};
 use crate::admin_rpc::wire::{
     ChangeUserRequest, CreateUserRequest, DeleteUserRequest, ListUsersRequest, SetPasswordRequest,
@@ -39,12 +41,12 @@ enum UserCommand {
     /// Lists all users.
     List {
         #[command(flatten)]
-        target: TargetNode,
+        target: RestTarget,
     },
     /// Creates a user.
     Create {
         #[command(flatten)]
-        target: TargetNode,
+        target: RestTarget,
         /// Login of the new user; must be unique.
         login: String,
         /// Reads the password from the first line of this file. If omitted, a password is generated
@@ -64,7 +66,7 @@ enum UserCommand {
     /// Sets a user's password and revokes all of their sessions and access tokens.
     Password {
         #[command(flatten)]
-        target: TargetNode,
+        target: RestTarget,
         /// The user's login.
         login: String,
         /// Reads the password from the first line of this file. If omitted, a password is generated
@@ -75,7 +77,7 @@ enum UserCommand {
     /// Changes a user; omitted settings keep their values.
     Change {
         #[command(flatten)]
-        target: TargetNode,
+        target: RestTarget,
         /// The user's login.
         login: String,
         /// Grants (true) or removes (false) administrator rights.
@@ -100,14 +102,17 @@ enum UserCommand {
     /// Deletes a user with their grants and tokens; their files are kept.
     Delete {
         #[command(flatten)]
-        target: TargetNode,
+        target: RestTarget,
         /// The user's login.
         login: String,
     },
+    #[command(flatten)]
+    Account(AccountCommand),
 }
 
 pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
     match &arguments.command {
+        UserCommand::Account(command) => account::run(command),
         UserCommand::List { target } => list(target),
         UserCommand::Create { target, login, password_file, admin, display_name, email } => {
             let password = Password::of(password_file)?;
@@ -118,24 +123,25 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
                 display_name: display_name.clone(),
                 email: email.clone(),
             };
-            target.with_admin(async |admin| {
+            target.node.with_admin(async |admin| {
                 admin.ask(async |calls| calls.create_user(request).await).await
             })?;
-            output::line(format!("created user {login}"));
-            password.print_if_generated();
+            password.report(target, &format!("created user {login}"));
             Ok(())
         }
         UserCommand::Password { target, login, password_file } => {
             let password = Password::of(password_file)?;
             let request =
                 SetPasswordRequest { login: login.clone(), password: password.text.to_string() };
-            target.with_admin(async |admin| {
+            target.node.with_admin(async |admin| {
                 admin.ask(async |calls| calls.set_password(request).await).await
             })?;
-            output::line(format!(
-                "set the password of {login} and revoked their sessions and access tokens"
-            ));
-            password.print_if_generated();
+            password.report(
+                target,
+                &format!(
+                    "set the password of {login} and revoked their sessions and access tokens"
+                ),
+            );
             Ok(())
         }
         UserCommand::Change {
@@ -157,26 +163,33 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
                 quota_bytes: *quota,
                 quota_entries: *quota_entries,
             };
-            target.with_admin(async |admin| {
+            target.node.with_admin(async |admin| {
                 admin.ask(async |calls| calls.change_user(request).await).await
             })?;
-            output::line(format!("updated user {login}"));
+            target.report(&json!({"Success": true}), &format!("updated user {login}"));
             Ok(())
         }
         UserCommand::Delete { target, login } => {
             let request = DeleteUserRequest { login: login.clone() };
-            target.with_admin(async |admin| {
+            target.node.with_admin(async |admin| {
                 admin.ask(async |calls| calls.delete_user(request).await).await
             })?;
-            output::line(format!("deleted user {login}; their files were kept"));
+            target.report(
+                &json!({"Success": true}),
+                &format!("deleted user {login}; their files were kept"),
+            );
             Ok(())
         }
     }
 }
 
 /// Pages through all users.
-fn list(target: &TargetNode) -> Result<(), CliError> {
-    let users = target.with_admin(async |admin| {
+fn list(target: &RestTarget) -> Result<(), CliError> {
+    if target.json {
+        let query = json!({"Queries": [{"NodeType": "USER"}]});
+        return target.search("/a/user", query, "Users").map(|all| target.report(&json!(all), ""));
+    }
+    let users = target.node.with_admin(async |admin| {
         let mut users: Vec<User> = Vec::new();
         loop {
             let after = users.last().map(|user| user.login.clone()).unwrap_or_default();
@@ -235,9 +248,14 @@ impl Password {
         })
     }
 
-    fn print_if_generated(&self) {
+    /// Reports success, with the password if it was generated.
+    fn report(&self, target: &RestTarget, done: &str) {
+        let password = self.text.as_str();
         if self.generated {
-            output::line(format!("password: {} (shown once)", self.text.as_str()));
+            let lines = format!("{done}\npassword: {password} (shown once)");
+            target.report(&json!({"Success": true, "Password": password}), &lines);
+        } else {
+            target.report(&json!({"Success": true}), done);
         }
     }
 }

@@ -87,7 +87,7 @@ enum WorkspaceCommand {
         everybody: Permission,
     },
     /// Changes a workspace; omitted settings keep their values.
-    Set(SetArguments),
+    Set(WorkspaceSetArguments),
     /// Deletes a workspace and its grants; its files stay in the datasource.
     Delete {
         #[command(flatten)]
@@ -112,7 +112,7 @@ enum WorkspaceCommand {
 
 /// The arguments of `skep workspace set`.
 #[derive(Debug, Args)]
-struct SetArguments {
+struct WorkspaceSetArguments {
     #[command(flatten)]
     target: TargetNode,
     /// Slug of the workspace.
@@ -138,7 +138,7 @@ struct SetArguments {
     everybody: Option<Permission>,
 }
 
-fn change(set: &SetArguments) -> Result<(), CliError> {
+fn change(set: &WorkspaceSetArguments) -> Result<(), CliError> {
     let request = ChangeWorkspaceRequest {
         slug: set.slug.clone(),
         label: set.label.clone(),

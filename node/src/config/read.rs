@@ -12,7 +12,7 @@ use super::{
     ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LimitsConfig, MemoryConfig,
     NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
 };
-use crate::telemetry::{LogFormat, LogOptions, check_filter};
+use crate::telemetry::{LogFormat, LoggingOptions, check_filter};
 
 const MIB: u64 = 1 << 20;
 const DEVICES_MAX: usize = 64;
@@ -221,7 +221,7 @@ fn collection(source: &mut Source) -> CollectionConfig {
     }
 }
 
-fn log(source: &mut Source) -> LogOptions {
+fn log(source: &mut Source) -> LoggingOptions {
     let format = source.parsed("log.format", |text| match text {
         "text" => Ok(LogFormat::Text),
         "json" => Ok(LogFormat::Json),
@@ -231,7 +231,7 @@ fn log(source: &mut Source) -> LogOptions {
         Ok(()) => Ok(text.to_owned()),
         Err(error) => Err(error.to_string()),
     });
-    LogOptions {
+    LoggingOptions {
         format: format.unwrap_or_default(),
         filter: level.unwrap_or_else(|| "info".to_owned()),
     }

@@ -26,7 +26,7 @@ pub(super) struct WriterBatch {
     pub(super) written: u64,
     /// Shards deleted.
     pub(super) deleted: u64,
-    /// True if the batch raised a fence.
+    /// True if the batch raised the lowest epoch that the device accepts.
     pub(super) is_fenced: bool,
     /// True if the store closes after this batch.
     pub(super) is_last: bool,

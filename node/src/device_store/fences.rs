@@ -10,7 +10,7 @@ use std::path::Path;
 
 use skep_placement::ids::{DeviceId, Epoch, PgId, PoolId};
 
-use super::fields::{Fields, put};
+use super::fields::{DeviceFields, put};
 use super::files::replace_file;
 
 /// Name of the file in a device folder.
@@ -65,7 +65,7 @@ impl Fences {
     /// Decodes the file. Returns `None` if it is damaged or has the wrong version or device id.
     pub(super) fn decode(bytes: &[u8], device: DeviceId) -> Option<Self> {
         let (body, checksum) = bytes.split_last_chunk::<4>()?;
-        let mut fields = Fields::new(body);
+        let mut fields = DeviceFields::new(body);
         let is_ours =
             fields.take::<8>()? == MAGIC && fields.u16()? == VERSION && fields.u64()? == device.0;
         if !is_ours || crc32c::crc32c(body).to_le_bytes() != *checksum {

@@ -6,11 +6,11 @@ pub(super) fn put<const LENGTH: usize>(bytes: &mut Vec<u8>, field: [u8; LENGTH])
 }
 
 /// Reads consecutive fields. A read returns `None` if too few bytes remain.
-pub(super) struct Fields<'a> {
+pub(super) struct DeviceFields<'a> {
     rest: &'a [u8],
 }
 
-impl<'a> Fields<'a> {
+impl<'a> DeviceFields<'a> {
     pub(super) fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes }
     }

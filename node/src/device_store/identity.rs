@@ -45,7 +45,7 @@ impl std::fmt::Display for DeviceIdentity {
 /// The identity file of format 2.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct IdentityFile {
+struct DeviceIdentityFile {
     format: u32,
     cluster: String,
     node: u64,
@@ -60,7 +60,7 @@ struct StoredFormat {
     format: u32,
 }
 
-impl IdentityFile {
+impl DeviceIdentityFile {
     fn new(identity: DeviceIdentity, inode: u64) -> Self {
         let DeviceIdentity { cluster, node, device } = identity;
         let mut stored = Self {
@@ -119,7 +119,7 @@ pub(super) fn write(folder: &Path, identity: DeviceIdentity) -> Result<(), OpenE
     let written = || -> io::Result<()> {
         let mut file =
             OpenOptions::new().write(true).create(true).truncate(true).open(&temporary)?;
-        let stored = IdentityFile::new(identity, file.metadata()?.ino());
+        let stored = DeviceIdentityFile::new(identity, file.metadata()?.ino());
         let text = serde_json::to_string_pretty(&stored).map_err(io::Error::other)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
@@ -150,7 +150,8 @@ fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
     if format != FORMAT {
         return Err(OpenError::Format { folder: folder.to_owned(), found: format });
     }
-    let stored: IdentityFile = serde_json::from_str(&text).map_err(|_not_format_2| damaged())?;
+    let stored: DeviceIdentityFile =
+        serde_json::from_str(&text).map_err(|_not_format_2| damaged())?;
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }

@@ -13,7 +13,7 @@ use skep_placement::ids::{
 };
 use skep_placement::profile::Code;
 
-use super::fields::{Fields, put};
+use super::fields::{DeviceFields, put};
 use super::limits::{LARGE_ALIGNMENT, SMALL_ALIGNMENT};
 use super::segment::SegmentClass;
 use super::shard::ShardHeader;
@@ -64,12 +64,12 @@ pub struct RecordHeader {
 
 /// The seed of a header's checksum.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Seed {
+pub(super) struct ChecksumSeed {
     pub(super) salt: u64,
     pub(super) location: Location,
 }
 
-impl Seed {
+impl ChecksumSeed {
     fn checksum(self, bytes: &[u8]) -> u32 {
         let mut seed = [0; 24];
         seed[0..8].copy_from_slice(&self.salt.to_le_bytes());
@@ -80,7 +80,7 @@ impl Seed {
 }
 
 impl RecordHeader {
-    pub(super) fn encode(&self, seed: Seed) -> [u8; HEADER_LENGTH] {
+    pub(super) fn encode(&self, seed: ChecksumSeed) -> [u8; HEADER_LENGTH] {
         let (kind, target) = match self.kind {
             RecordKind::Shard => (KIND_SHARD, Location { segment: 0, offset: 0 }),
             RecordKind::Tombstone(target) => (KIND_TOMBSTONE, target),
@@ -116,12 +116,12 @@ impl RecordHeader {
     }
 
     /// Decodes a header. Returns `None` if it is invalid or has an unknown version.
-    pub(super) fn decode(bytes: &[u8], seed: Seed) -> Option<RecordHeader> {
+    pub(super) fn decode(bytes: &[u8], seed: ChecksumSeed) -> Option<RecordHeader> {
         let bytes = bytes.get(..HEADER_LENGTH)?;
         if bytes[..4] != MAGIC || seed.checksum(&bytes[..CRC_AT]).to_le_bytes() != bytes[CRC_AT..] {
             return None;
         }
-        let mut fields = Fields::new(&bytes[4..CRC_AT]);
+        let mut fields = DeviceFields::new(&bytes[4..CRC_AT]);
         if fields.u16()? != VERSION {
             return None;
         }

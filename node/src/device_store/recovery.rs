@@ -26,7 +26,7 @@ const REBUILD_MARK: &str = "skep-index-rebuild";
 
 /// The state of a device after recovery.
 #[derive(Debug)]
-pub(super) struct Recovered {
+pub(super) struct RecoveredDevice {
     pub(super) index: ShardIndex,
     pub(super) appender: Appender,
     /// The number of corrupt records found.
@@ -43,7 +43,7 @@ pub(super) fn recover(
     options: &DeviceOptions,
     segments: &Arc<SegmentSet>,
     events: &Events,
-) -> Result<Recovered, OpenError> {
+) -> Result<RecoveredDevice, OpenError> {
     let folder = options.folder.as_path();
     let index_failed = |source| OpenError::Index { folder: folder.to_owned(), source };
     let (index, is_rebuild) = open_index(options, segments, events)?;
@@ -99,7 +99,7 @@ pub(super) fn recover(
             events.send(DeviceEvent::IndexRebuilt { device: events.device, shards });
         }
     }
-    Ok(Recovered { index, appender, corrupt })
+    Ok(RecoveredDevice { index, appender, corrupt })
 }
 
 /// Ignores a full disk: the device must still open to serve reads and deletions.

@@ -11,10 +11,10 @@ use rustix::io::Errno;
 use skep_placement::checksum::verify_blocks;
 use skep_placement::ids::{ClusterId, DeviceId, NodeId};
 
-use super::fields::{Fields, put};
+use super::fields::{DeviceFields, put};
 use super::files::{DeviceFiles, SegmentFile, sync_folder};
 use super::limits::BLOCK_BYTES;
-use super::record::{HEADER_LENGTH, Location, RecordHeader, Seed, decode_table};
+use super::record::{ChecksumSeed, HEADER_LENGTH, Location, RecordHeader, decode_table};
 
 /// The offset of the first record.
 pub(super) const DATA_START: u64 = 8192;
@@ -106,7 +106,7 @@ impl SegmentHeader {
         if body[..8] != MAGIC || crc32c::crc32c(body).to_le_bytes() != checksum {
             return None;
         }
-        let mut fields = Fields::new(&body[8..]);
+        let mut fields = DeviceFields::new(&body[8..]);
         if fields.u16()? != VERSION {
             return None;
         }
@@ -218,8 +218,11 @@ impl Segment {
         Ok(Segment { header, file })
     }
 
-    pub(super) fn seed(&self, offset: u64) -> Seed {
-        Seed { salt: self.header.salt, location: Location { segment: self.header.number, offset } }
+    pub(super) fn seed(&self, offset: u64) -> ChecksumSeed {
+        ChecksumSeed {
+            salt: self.header.salt,
+            location: Location { segment: self.header.number, offset },
+        }
     }
 
     /// Reads and verifies a record's header and the blocks `first..end`. The range is clamped to

@@ -7,7 +7,7 @@ use super::shared::DeviceContext;
 
 /// The operations that a device accepts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DeviceState {
+pub enum DeviceStoreState {
     /// The device accepts reads and writes.
     Running,
     /// Only the reserve is left. The device accepts reads and deletions.
@@ -20,7 +20,7 @@ pub enum DeviceState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceUsage {
     /// The operations that the device currently accepts.
-    pub state: DeviceState,
+    pub state: DeviceStoreState,
     /// Size of its file system.
     pub total_bytes: u64,
     /// Free bytes of its file system, the reserve included.
@@ -54,9 +54,9 @@ pub struct DeviceUsage {
 pub(super) fn measure(shared: &DeviceContext) -> io::Result<DeviceUsage> {
     let space = shared.files.space(&shared.folder)?;
     let state = match shared.failure() {
-        Some(reason) => DeviceState::Failed(reason.to_owned()),
-        None if shared.reserve.is_reached(space) => DeviceState::Full,
-        None => DeviceState::Running,
+        Some(reason) => DeviceStoreState::Failed(reason.to_owned()),
+        None if shared.reserve.is_reached(space) => DeviceStoreState::Full,
+        None => DeviceStoreState::Running,
     };
     let live = shared.index.ledger().total;
     let (allocated_bytes, reclaimable_bytes) = {

@@ -67,7 +67,7 @@ impl From<AppendError> for StageChangeError {
     }
 }
 
-pub(super) struct Writer {
+pub(super) struct DeviceWriter {
     shared: Arc<DeviceContext>,
     appender: Appender,
     fences: Fences,
@@ -79,7 +79,7 @@ pub(super) struct Writer {
     available: u64,
 }
 
-impl Writer {
+impl DeviceWriter {
     pub(super) fn new(
         shared: Arc<DeviceContext>,
         appender: Appender,

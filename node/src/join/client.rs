@@ -17,7 +17,7 @@ use super::wire::join_client::JoinClient;
 use super::wire::{JoinReply, JoinRequest};
 use crate::config::Config;
 use crate::durable_file::FileError;
-use crate::identity::{DataFolder, IdentityError, Membership, NodeIdentity};
+use crate::identity::{DataFolder, IdentityError, MembershipStage, StoredIdentity};
 use crate::known_nodes;
 use crate::master_key::{MasterKey, MasterKeyError};
 use crate::peers::{connect, endpoint};
@@ -66,12 +66,11 @@ fn list(reasons: &[String]) -> String {
 ///
 /// # Errors
 /// [`JoinError`]. The call can be retried with the same token.
-pub async fn join(config: &Config, token: &JoinToken) -> Result<NodeIdentity, JoinError> {
+pub async fn join(config: &Config, token: &JoinToken) -> Result<StoredIdentity, JoinError> {
     let folder = DataFolder::lock(&config.node.data_dir)?;
-    if let Some(found) = folder
-        .identity()?
-        .filter(|found| found.membership != Membership::Forming && found.cluster == token.cluster)
-    {
+    if let Some(found) = folder.identity()?.filter(|found| {
+        found.membership != MembershipStage::Forming && found.cluster == token.cluster
+    }) {
         return Ok(found);
     }
     folder.check_vacant()?;
@@ -154,7 +153,7 @@ fn store_reply(
     token: &JoinToken,
     reply: &JoinReply,
     key: Zeroizing<Vec<u8>>,
-) -> Result<NodeIdentity, JoinError> {
+) -> Result<StoredIdentity, JoinError> {
     let cluster = ClusterId::try_from(reply.cluster.as_ref())
         .map_err(|_no_id| JoinError::Answer("it has no cluster id"))?;
     if cluster != token.cluster {
@@ -179,12 +178,12 @@ fn store_reply(
     let nodes: Vec<_> =
         reply.nodes.iter().map(|known| (NodeId(known.node), known.rpc_address.clone())).collect();
     known_nodes::store(folder.path(), &nodes)?;
-    let identity = NodeIdentity {
+    let identity = StoredIdentity {
         cluster,
         node,
         system_raft_id: RaftId(reply.system_raft_id),
         system_generation: Generation(reply.system_generation),
-        membership: Membership::Joined,
+        membership: MembershipStage::Joined,
         boot: BootNumber(0),
     };
     folder.write(identity)?;

@@ -35,20 +35,20 @@ enum RenewalError {
 }
 
 /// The task that renews a node's certificate.
-pub(super) struct Renewal {
+pub(super) struct CertificateRenewal {
     authority: OpenAuthority,
     credentials: NodeCredentials,
     tls: Arc<NodeTls>,
     data_folder: PathBuf,
 }
 
-impl fmt::Debug for Renewal {
+impl fmt::Debug for CertificateRenewal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Renewal").field("tls", &self.tls).finish_non_exhaustive()
     }
 }
 
-impl Renewal {
+impl CertificateRenewal {
     /// Creates the task for `credentials`, which are stored in `data_folder`.
     pub(super) fn new(
         metadata: Metadata,
@@ -103,7 +103,7 @@ mod tests {
 
     /// A fixture that counts attempts to load the authority. The first `failing` attempts fail.
     struct RenewalFixture {
-        renewal: Renewal,
+        renewal: CertificateRenewal,
         asked: Arc<AtomicUsize>,
         folder: tempfile::TempDir,
     }
@@ -125,7 +125,7 @@ mod tests {
             });
         let tls = Arc::new(NodeTls::new(&credentials).unwrap());
         RenewalFixture {
-            renewal: Renewal { authority, credentials, tls, data_folder },
+            renewal: CertificateRenewal { authority, credentials, tls, data_folder },
             asked,
             folder,
         }

@@ -16,7 +16,7 @@ use skep_raft::options::{FREE_SPACE_FLOOR_BYTES_MAX, FREE_SPACE_FLOOR_PERCENT};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use super::{NodeBase, StartError};
+use super::{NodeBase, NodeStartError};
 use crate::config::DeviceConfig;
 use crate::device_folders::{DeviceFolder, DeviceFolders, weigh};
 use crate::device_store::{DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes};
@@ -45,7 +45,7 @@ pub(super) struct OpenedDevices {
 pub(super) async fn open(
     base: &NodeBase,
     metadata: &Metadata,
-) -> Result<OpenedDevices, StartError> {
+) -> Result<OpenedDevices, NodeStartError> {
     let mut list = DeviceFolders::load(base.folder.path())?;
     let entries = list.of(&base.config.devices)?;
     let (sender, events) = mpsc::channel(EVENTS_QUEUED);
@@ -110,14 +110,14 @@ fn shares_file_system(device: &Path, data_folder: &Path) -> bool {
     number(device) == number(data_folder)
 }
 
-async fn open_store(options: DeviceOptions) -> Result<DeviceStore, StartError> {
+async fn open_store(options: DeviceOptions) -> Result<DeviceStore, NodeStartError> {
     let folder = options.folder.clone();
     if options.initialize {
         crate::durable_file::create_folder(&folder)?;
     }
     let store = tokio::task::spawn_blocking(move || DeviceStore::open(options)).await;
     Ok(store.map_err(|error| {
-        StartError::Refused(format!("opening {} failed: {error}", folder.display()))
+        NodeStartError::Refused(format!("opening {} failed: {error}", folder.display()))
     })??)
 }
 
@@ -127,7 +127,7 @@ async fn register(
     metadata: &Metadata,
     device: &DeviceConfig,
     entry: &DeviceFolder,
-) -> Result<DeviceId, StartError> {
+) -> Result<DeviceId, NodeStartError> {
     let record = device_record(base.identity.node, weigh(device)?, device);
     let add = meta::AddDevice {
         device: Some(record),
@@ -151,7 +151,7 @@ async fn register(
                     device.path.display(),
                     rejection.detail
                 );
-                return Err(StartError::Refused(message));
+                return Err(NodeStartError::Refused(message));
             }
             Err(error) => {
                 if !std::mem::replace(&mut logged, true) {
@@ -168,14 +168,16 @@ async fn register(
 }
 
 /// Runs `work`, but fails as soon as the process receives SIGTERM or SIGINT.
-async fn or_signal<T>(work: impl Future<Output = Result<T, StartError>>) -> Result<T, StartError> {
+async fn or_signal<T>(
+    work: impl Future<Output = Result<T, NodeStartError>>,
+) -> Result<T, NodeStartError> {
     let refused = |error: std::io::Error| {
-        StartError::Refused(format!("cannot install signal handlers: {error}"))
+        NodeStartError::Refused(format!("cannot install signal handlers: {error}"))
     };
     let mut terminate = signal(SignalKind::terminate()).map_err(refused)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(refused)?;
     let ended = || {
-        Err(StartError::Refused(
+        Err(NodeStartError::Refused(
             "the node was stopped before the cluster had registered its devices".to_owned(),
         ))
     };

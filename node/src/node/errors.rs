@@ -11,7 +11,7 @@ use crate::tls::TlsError;
 
 /// An error during start-up. Its message explains what failed, where, and what to do.
 #[derive(Debug, thiserror::Error)]
-pub enum StartError {
+pub enum NodeStartError {
     /// The data folder cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),

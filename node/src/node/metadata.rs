@@ -7,10 +7,10 @@ use skep_raft::consensus::replica::rocks::RocksStores;
 use skep_raft::options::MetadataOptions;
 use skep_raft::store::{RocksOptions, RocksShared};
 
-use super::StartError;
+use super::NodeStartError;
 use crate::clock::System;
 use crate::config::Config;
-use crate::identity::NodeIdentity;
+use crate::identity::StoredIdentity;
 
 /// The subfolder of the data folder that holds the log and the groups' states.
 pub const METADATA_FOLDER: &str = "metadata";
@@ -28,9 +28,9 @@ pub fn log_folder(config: &Config) -> PathBuf {
 /// The folder cannot be created, or the storage engine cannot be initialised.
 pub fn metadata_options(
     config: &Config,
-    identity: NodeIdentity,
+    identity: StoredIdentity,
     first_start: bool,
-) -> Result<MetadataOptions, StartError> {
+) -> Result<MetadataOptions, NodeStartError> {
     let data_dir = config.node.data_dir.join(METADATA_FOLDER);
     crate::durable_file::create_folder(&data_dir)?;
     let bytes = |count: u64| usize::try_from(count).unwrap_or(usize::MAX);
@@ -40,7 +40,7 @@ pub fn metadata_options(
         background_threads: BACKGROUND_THREADS,
     });
     let shared = shared.map_err(|error| {
-        StartError::Refused(format!("cannot initialise the metadata storage: {error}"))
+        NodeStartError::Refused(format!("cannot initialise the metadata storage: {error}"))
     })?;
     let whose = skep_raft::options::NodeIdentity {
         cluster: identity.cluster,

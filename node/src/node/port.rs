@@ -1,20 +1,27 @@
 //! Implements [`NodePort`], through which the API reads readiness, metrics and the cluster status.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use skep_api::ports::{ClusterStatus, NodePort};
+use skep_api::error_code::Failure;
+use skep_api::ports::{ClusterAction, ClusterStatus, NodePort, PreparedAction};
+use skep_metadata::system_view::SystemView;
 
+use crate::cluster_actions::ClusterActions;
+use crate::master_key::MasterKey;
 use crate::status::StatusSource;
+use crate::tasks::Tasks;
 use crate::telemetry::Metrics;
 
 /// How long a successful up-to-date read of the system group keeps the node ready.
 const FRESH_FOR: Duration = Duration::from_secs(6);
+/// The time for which callers share one collected status.
+const STATUS_SHARED_FOR: Duration = Duration::from_millis(900);
 
 /// The node's readiness for requests, shared by the tasks that affect it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Readiness {
+pub(super) struct ReadinessTracker {
     facts: Arc<Mutex<ReadinessState>>,
 }
 
@@ -28,7 +35,7 @@ struct ReadinessState {
     clock_off: Option<Duration>,
 }
 
-impl Readiness {
+impl ReadinessTracker {
     fn facts(&self) -> MutexGuard<'_, ReadinessState> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -91,14 +98,27 @@ impl Readiness {
 /// The API's view of the node.
 #[derive(Debug)]
 pub(super) struct Port {
-    readiness: Readiness,
+    readiness: ReadinessTracker,
     metrics: Metrics,
     status: StatusSource,
+    /// The latest status. It is locked during a collection, so that callers wait for the same one.
+    recent: tokio::sync::Mutex<Option<(Instant, ClusterStatus)>>,
+    pub(super) actions: ClusterActions,
+    tasks: Weak<Tasks>,
+    master: MasterKey,
 }
 
 impl Port {
-    pub(super) fn new(readiness: Readiness, metrics: Metrics, status: StatusSource) -> Self {
-        Self { readiness, metrics, status }
+    pub(super) fn new(
+        readiness: ReadinessTracker,
+        metrics: Metrics,
+        status: StatusSource,
+        actions: ClusterActions,
+        tasks: &Arc<Tasks>,
+        master: MasterKey,
+    ) -> Self {
+        let (recent, tasks) = (tokio::sync::Mutex::default(), Arc::downgrade(tasks));
+        Self { readiness, metrics, status, recent, actions, tasks, master }
     }
 }
 
@@ -108,12 +128,42 @@ impl NodePort for Port {
         skep_api::ports::Readiness { ready: reasons.is_empty(), reasons }
     }
 
+    fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]> {
+        self.master.derive_for_api()
+    }
+
     fn metrics_text(&self) -> String {
         self.metrics.render()
     }
 
     fn status<'a>(&'a self) -> BoxFuture<'a, ClusterStatus> {
         Box::pin(self.status.gather())
+    }
+
+    fn recent_status(&self) -> BoxFuture<'_, ClusterStatus> {
+        Box::pin(async move {
+            let mut recent = self.recent.lock().await;
+            if let Some((collected_at, status)) = &*recent
+                && collected_at.elapsed() < STATUS_SHARED_FOR
+            {
+                return status.clone();
+            }
+            let status = self.status.gather().await;
+            *recent = Some((Instant::now(), status.clone()));
+            status
+        })
+    }
+
+    fn tasks(&self) -> Vec<String> {
+        self.tasks.upgrade().map(|tasks| tasks.names()).unwrap_or_default()
+    }
+
+    fn prepare<'a>(
+        &'a self,
+        view: &'a SystemView,
+        action: ClusterAction,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
+        Box::pin(self.actions.prepare(view, action))
     }
 }
 
@@ -123,7 +173,7 @@ mod tests {
 
     #[test]
     fn a_node_is_ready_when_all_checks_pass() {
-        let readiness = Readiness::default();
+        let readiness = ReadinessTracker::default();
         assert_eq!(readiness.reasons().len(), 3);
         readiness.opened();
         readiness.boot_registered();

@@ -13,10 +13,10 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Addresses;
-use super::port::Readiness;
+use super::port::ReadinessTracker;
 use crate::clock::System;
 use crate::config::Config;
-use crate::identity::{DataFolder, NodeIdentity};
+use crate::identity::{DataFolder, StoredIdentity};
 use crate::peers::AddressBook;
 use crate::rpc_server::Admission;
 use crate::telemetry::{self, Metrics, UPKEEP_INTERVAL};
@@ -78,7 +78,7 @@ pub(super) async fn follow_addresses(
 /// Builds the command that registers this process with the cluster.
 pub(super) fn boot_registration(
     config: &Config,
-    identity: NodeIdentity,
+    identity: StoredIdentity,
     addresses: Addresses,
 ) -> meta::RegisterBoot {
     let mut process = [0; 16];
@@ -97,7 +97,7 @@ pub(super) fn boot_registration(
 /// The task that registers this process's boot number.
 pub(super) struct Registration {
     pub(super) metadata: Metadata,
-    pub(super) readiness: Readiness,
+    pub(super) readiness: ReadinessTracker,
     pub(super) folder: Arc<DataFolder>,
     /// Publishes the boot number once the cluster has granted it exclusively to this process.
     pub(super) registered: watch::Sender<Option<BootNumber>>,
@@ -164,7 +164,7 @@ impl Registration {
 /// Periodically checks the clock offset, and that an up-to-date read of the system group succeeds.
 pub(super) async fn watch_freshness(
     metadata: Metadata,
-    readiness: Readiness,
+    readiness: ReadinessTracker,
     stop: CancellationToken,
 ) {
     let work = async {

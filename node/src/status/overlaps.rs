@@ -10,7 +10,7 @@ const SHOWN_MAX: usize = 20;
 
 /// Returns a warning for each overlap.
 pub(super) fn warnings(system: &SystemView) -> Result<Vec<String>, StateError> {
-    let found = overlaps(&system.workspaces()?);
+    let found = overlaps(&system.admin_workspaces()?);
     let shown = found.iter().take(SHOWN_MAX).map(|overlap| {
         let (outer, inner) = (&overlap.outer, &overlap.inner);
         format!(

@@ -69,7 +69,7 @@ impl StatusSource {
         });
         let asked = self.metadata.query(
             group,
-            meta::Query { what: Some(what) },
+            meta::Query { what: Some(what), reach: None },
             Instant::now() + RESPONSE_TIMEOUT,
         );
         let sums = match timeout(RESPONSE_TIMEOUT, asked)
@@ -109,7 +109,7 @@ fn exhausted_warning(row: &QuotaStatus) -> Option<String> {
 fn queries(system: &SystemView) -> Result<Vec<QuotaQuery>, StateError> {
     let mut queries = Vec::new();
     let mut of_users = Vec::new();
-    for workspace in system.workspaces()? {
+    for workspace in system.admin_workspaces()? {
         for root in workspace.roots.clone() {
             if root.folder_per_user {
                 of_users.push((workspace.clone(), root));

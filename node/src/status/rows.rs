@@ -57,6 +57,7 @@ pub(super) fn node_row(node: meta::NodeRecord, alive: bool) -> NodeStatus {
         rpc: node.rpc_address,
         version: node.version,
         clock_offset_ms: None,
+        silent_seconds: None,
     }
 }
 

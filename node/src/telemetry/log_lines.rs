@@ -47,7 +47,7 @@ impl Write for LogLines {
     }
 }
 
-/// Escapes and truncates an event into a single line, including the final line break.
+/// Escapes and truncates an event to one line that ends in a newline.
 fn one_line(event: &[u8], is_coloured: bool) -> Cow<'_, [u8]> {
     let text = event.strip_suffix(b"\n").unwrap_or(event);
     let is_kept = |character: char| {

@@ -136,6 +136,7 @@ impl CollectWorker {
     ) -> Result<meta::DeletePage, String> {
         let query = meta::Query {
             what: Some(meta::query::What::Condemned(meta::CondemnedQuery { after, limit: PAGE })),
+            reach: None,
         };
         let answer = self.metadata.query(group, query, Instant::now() + DEADLINE).await;
         match answer.map_err(|error| error.to_string())?.what {

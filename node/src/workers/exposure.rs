@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::choose::Failure;
+use skep_placement::choose::DeviceFailure;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId, PoolId};
 use skep_raft::errors::{ProposeError, QueryError};
@@ -124,7 +124,7 @@ impl ExposureWorker {
         let down = known
             .iter()
             .map(|device| device.id)
-            .filter(|id| failures.get(id) == Some(&Failure::Down))
+            .filter(|id| failures.get(id) == Some(&DeviceFailure::Down))
             .collect::<BTreeSet<_>>();
         self.silent_since.retain(|device, _| down.contains(device));
         for device in down {
@@ -234,7 +234,7 @@ impl ExposureWorker {
         datasource: DatasourceId,
         what: meta::query::What,
     ) -> Result<meta::answer::What, WalkError> {
-        let query = meta::Query { what: Some(what) };
+        let query = meta::Query { what: Some(what), reach: None };
         let answer = self
             .metadata
             .query(GroupId::from(datasource), query, Instant::now() + DEADLINE)

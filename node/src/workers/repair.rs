@@ -177,6 +177,7 @@ impl RepairWorker {
     ) -> Result<meta::RepairPage, String> {
         let query = meta::Query {
             what: Some(meta::query::What::Repair(meta::RepairQuery { after, limit: PAGE })),
+            reach: None,
         };
         let answer =
             self.metadata.query(GroupId::from(datasource), query, Instant::now() + DEADLINE).await;

@@ -159,7 +159,7 @@ impl SweepWorker {
             begun: shard.began.0,
         };
         let query = meta::OrphansQuery { instances: shards.iter().map(found).collect() };
-        let query = meta::Query { what: Some(meta::query::What::Orphans(query)) };
+        let query = meta::Query { what: Some(meta::query::What::Orphans(query)), reach: None };
         let answer = self.metadata.query(group, query, Instant::now() + DEADLINE).await;
         match answer.map_err(|error| error.to_string())?.what {
             Some(meta::answer::What::Orphans(orphans)) => Ok(orphans

@@ -5,7 +5,9 @@ use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
 use skep_placement::balance_plan::{misplaced_count, plan_moves};
-use skep_placement::choose::{Decision, Event, Failure, Placed, PlacementRequest, WritePlan};
+use skep_placement::choose::{
+    DeviceFailure, Event, Placed, PlacementRequest, WriteDecision, WritePlan,
+};
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
 use skep_placement::ids::{BootNumber, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId};
 use skep_placement::invariants::check_placed;
@@ -27,7 +29,7 @@ pub(crate) struct Interpreter {
     group_id: PgId,
     group: PlacementGroup,
     map: Vec<PlacementGroup>,
-    failures: BTreeMap<DeviceId, Failure>,
+    failures: BTreeMap<DeviceId, DeviceFailure>,
     length: u64,
     degraded: bool,
     plan: Option<WritePlan>,
@@ -102,11 +104,11 @@ fn list(devices: &[DeviceId]) -> String {
     devices.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-fn failure(word: &str) -> Result<Failure, String> {
+fn failure(word: &str) -> Result<DeviceFailure, String> {
     match word {
-        "down" => Ok(Failure::Down),
-        "full" => Ok(Failure::Full),
-        "slow" => Ok(Failure::Slow),
+        "down" => Ok(DeviceFailure::Down),
+        "full" => Ok(DeviceFailure::Full),
+        "slow" => Ok(DeviceFailure::Slow),
         _ => Err(format!("no failure {word}")),
     }
 }
@@ -383,28 +385,28 @@ impl Interpreter {
         Ok(self.decisions(&decisions))
     }
 
-    fn decisions(&self, decisions: &[Decision]) -> Vec<String> {
+    fn decisions(&self, decisions: &[WriteDecision]) -> Vec<String> {
         if decisions.is_empty() {
             return vec!["wait".to_owned()];
         }
         decisions.iter().map(|decision| self.decision(decision)).collect()
     }
 
-    fn decision(&self, decision: &Decision) -> String {
+    fn decision(&self, decision: &WriteDecision) -> String {
         match decision {
-            Decision::Send { instance, index, device, epoch } => {
+            WriteDecision::Send { instance, index, device, epoch } => {
                 format!("send w{} shard {index} to {device} at epoch {epoch}", instance.counter)
             }
-            Decision::Acknowledge(named) => {
+            WriteDecision::Acknowledge(named) => {
                 let domain = self.plan.as_ref().map_or(self.profile.domain, WritePlan::domain);
                 let checked = check_placed(&self.view, domain, named)
                     .map_or_else(|fault| format!(" BROKEN: {fault}"), |()| String::new());
                 format!("acknowledge {}{checked}", placed(named))
             }
-            Decision::Late { instance, index } => {
+            WriteDecision::Late { instance, index } => {
                 format!("late w{} shard {index}", instance.counter)
             }
-            Decision::Restart { abandoned, delete_from, instance, code } => {
+            WriteDecision::Restart { abandoned, delete_from, instance, code } => {
                 format!(
                     "restart as w{} with {code}, delete w{} from {}",
                     instance.counter,
@@ -412,10 +414,10 @@ impl Interpreter {
                     list(delete_from)
                 )
             }
-            Decision::Discard { instance, device } => {
+            WriteDecision::Discard { instance, device } => {
                 format!("discard w{} on {device}", instance.counter)
             }
-            Decision::Unavailable(reason) => {
+            WriteDecision::Unavailable(reason) => {
                 let delete = reason.abandoned.as_ref().map(|(instance, from)| {
                     format!(", delete w{} from {}", instance.counter, list(from))
                 });

@@ -5,7 +5,9 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+mod activity;
 mod batch;
+mod chat;
 mod cluster;
 mod collect;
 mod compare_and_set;
@@ -16,28 +18,38 @@ mod described;
 mod device;
 mod folder;
 mod grant;
+mod hand_over;
 mod history;
 mod job;
 mod join_token;
+mod link;
 mod lock;
 mod member;
+mod membership;
 mod move_entry;
 mod namespace;
 mod node;
 mod note;
 mod note_index;
+mod owned;
+mod people_described;
 mod placement;
 mod policy;
+mod policy_group;
 mod prune;
 mod put_file;
 mod recover_group;
 mod recycle;
 mod repair;
 mod rights_revision;
+mod role;
 mod session;
+mod share;
+mod sign_in;
 mod token;
 mod upload;
 mod user;
+mod user_group;
 mod version;
 mod workspace;
 
@@ -52,7 +64,7 @@ pub(crate) use prune::policy_versions;
 use crate::state::GroupKind;
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::transaction::Transaction;
-use crate::state::{audit, idempotent, root};
+use crate::state::{audit, idempotent, reach, root};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
@@ -67,7 +79,11 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
     let is_system = transaction.kind() == GroupKind::System;
     let belongs_here = match what {
         What::OpenSession(_) | What::CloseSessions(_) | What::PruneMeta(_) => true,
-        What::Tree(_) | What::Content(_) => !is_system,
+        // Reads are audited in the group that stores the file.
+        What::Identity(IdentityCommand { what: Some(identity_command::What::NoteRefusal(_)) }) => {
+            true
+        }
+        What::Tree(_) | What::Content(_) | What::People(_) => !is_system,
         What::Cluster(_) | What::Identity(_) | What::Workspace(_) | What::Job(_) => is_system,
     };
     if !belongs_here {
@@ -75,6 +91,8 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
     }
     if is_system {
         rights_revision::check(transaction)?;
+    } else {
+        rights_revision::advance(transaction, command.rights_revision)?;
     }
     let done = match what {
         What::OpenSession(open) => return session::open(transaction, open),
@@ -84,14 +102,16 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
         What::Cluster(command) => cluster(transaction, command),
         What::Identity(command) => identity(transaction, command),
         What::Workspace(command) => workspace(transaction, command),
+        What::People(command) => chat::apply(transaction, command),
         What::Job(command) => job(transaction, command),
         What::PruneMeta(command) => {
             let count =
                 idempotent::prune(transaction, command)? + audit::prune(transaction, command)?;
             Ok(Done { count, ..Done::default() })
         }
-    };
-    done.map(Outcome::Done)
+    }?;
+    rights_revision::check_rate(transaction)?;
+    Ok(Outcome::Done(reach::hide_totals(transaction, done)))
 }
 
 fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done, Stop> {
@@ -121,6 +141,8 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::RefreshLock(command) => lock::refresh(transaction, command),
         What::RemoveLock(command) => lock::remove(transaction, command),
         What::ExpireLocks(command) => lock::expire(transaction, command),
+        What::TakeDownload(command) => link::take_download(transaction, command),
+        What::ForgetDownloads(command) => link::forget_downloads(transaction, command),
     }
 }
 
@@ -166,6 +188,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::DeletePolicy(command) => policy::delete(transaction, command),
         What::ChangeDatasource(command) => datasource::change(transaction, command),
         What::DeclareNodeLost(command) => node::declare_lost(transaction, command),
+        What::PutSharingRules(command) => share::put_rules(transaction, command),
     }
 }
 
@@ -173,14 +196,26 @@ fn identity(transaction: &mut Transaction<'_>, command: &IdentityCommand) -> Res
     use identity_command::What;
     match command.what.as_ref().ok_or_else(empty)? {
         What::PutUser(command) => user::put(transaction, command),
+        What::SaveUser(command) => user::save(transaction, command),
+        What::PutUserGroup(command) => user_group::put(transaction, command),
+        What::DeleteUserGroup(command) => user_group::delete(transaction, command),
+        What::PutRole(command) => role::put(transaction, command),
+        What::DeleteRole(command) => role::delete(transaction, command),
+        What::SetRoles(command) => membership::set_roles(transaction, command),
+        What::SetMembers(command) => membership::set_members(transaction, command),
         What::DeleteUser(command) => user::delete(transaction, command),
         What::SetPassword(command) => user::set_password(transaction, command),
+        What::PutGrants(command) => grant::put_many(transaction, command),
         What::PutGrant(command) => grant::put(transaction, command),
         What::PutToken(command) => token::put(transaction, command),
         What::ExtendToken(command) => token::extend(transaction, command),
         What::DeleteToken(command) => token::delete(transaction, command),
         What::ExpireTokens(command) => token::expire(transaction, command),
+        What::SignIn(command) => sign_in::apply(transaction, command),
         What::NoteRefusal(command) => audit::refusals(transaction, command),
+        What::PutAuditSettings(command) => audit::put_settings(transaction, command),
+        What::PutPolicyGroup(command) => policy_group::put(transaction, command),
+        What::DeletePolicyGroup(command) => policy_group::delete(transaction, command),
     }
 }
 
@@ -191,6 +226,11 @@ fn workspace(transaction: &mut Transaction<'_>, command: &WorkspaceCommand) -> R
         What::DeleteWorkspace(command) => workspace::delete(transaction, command),
         What::PutNamespace(command) => namespace::put(transaction, command),
         What::DeleteNamespace(command) => namespace::delete(transaction, command),
+        What::PutShare(command) => share::put(transaction, command),
+        What::ChangeMembers(command) => share::change_members(transaction, command),
+        What::DeleteShare(command) => share::delete(transaction, command),
+        What::HandOver(command) => hand_over::step(transaction, command),
+        What::MarkShare(command) => share::mark(transaction, command),
     }
 }
 

@@ -2,7 +2,14 @@
 //! rows. Used by tests and to verify a live replica. It reads the entire state.
 
 mod contents;
+mod people;
+mod rights;
+mod shares;
 mod upkeep;
+
+pub use people::people_violations;
+pub use rights::rights_violations;
+pub use shares::share_violations;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +18,8 @@ use skep_placement::ids::{ChunkId, EntryId, Stamp};
 use crate::command::by_value;
 use crate::keys::{
     ByIdKey, ChangeKey, CurrentKey, EntryMetaKey, GoneKey, HistoryKey, LockBelowKey, LockExpiryKey,
-    LockKey, MetaValueKey, NameRest, NoteIndexKey, NoteUserKey, PruneDueKey, StampKey, StateKey,
-    SumsKey, TotalsKey, UserNoteKey, VersionKey,
+    LockKey, MetaValueKey, NoteIndexKey, NoteUserKey, PruneDueKey, StampKey, StateKey, SumsKey,
+    TotalsKey, TrailingName, UserNoteKey, VersionKey,
 };
 use crate::state::{lock, path, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -30,6 +37,7 @@ pub fn violations(state: &dyn ReadState) -> Result<Vec<String>, StateError> {
     check.chunks()?;
     check.notes()?;
     check.upkeep()?;
+    check.rooms()?;
     let stored = read::get(state, &TotalsKey {})?.unwrap_or_default();
     // This counter cannot be recomputed: the state does not record which devices respond.
     check.totals.silent_chunks = stored.silent_chunks;
@@ -285,7 +293,7 @@ impl InvariantChecker<'_> {
         let mut found = Vec::new();
         for (key, ()) in self.all::<MetaValueKey>()? {
             let note =
-                EntryMetaKey { entry: key.entry, namespace: NameRest(key.namespace.0.clone()) };
+                EntryMetaKey { entry: key.entry, namespace: TrailingName(key.namespace.0.clone()) };
             let has_value = read::get(self.state, &note)?
                 .is_some_and(|note| by_value(key.entry, &key.namespace.0, &note.json) == key);
             if !has_value {
@@ -326,7 +334,7 @@ impl InvariantChecker<'_> {
             let of_entry = NoteUserKey {
                 entry: key.entry,
                 user: key.user,
-                namespace: NameRest(key.namespace.0.clone()),
+                namespace: TrailingName(key.namespace.0.clone()),
             };
             if read::get(self.state, &of_entry)?.is_none() || !known(key.entry)? {
                 found.push(format!(

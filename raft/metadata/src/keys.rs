@@ -13,6 +13,7 @@ mod answer;
 mod audit;
 mod by_id;
 mod change;
+mod chat;
 mod chunk;
 mod cluster;
 mod condemned;
@@ -32,7 +33,9 @@ mod idempotent;
 mod inline;
 mod job;
 mod join_token;
+mod link;
 mod lock;
+mod mail;
 mod manifest;
 mod meta_value;
 mod namespace;
@@ -40,6 +43,7 @@ mod node;
 mod note_index;
 mod note_user;
 mod part;
+mod people;
 mod pg;
 mod pin;
 mod policy;
@@ -48,8 +52,11 @@ mod prune_due;
 mod reap;
 mod recycled;
 mod repair;
+mod rights_rate;
 mod root_within;
+mod security;
 mod session;
+mod sign_in;
 mod singleton;
 mod sums;
 mod token;
@@ -60,6 +67,7 @@ mod user_note;
 mod vectors;
 mod version;
 mod workspace;
+mod workspace_by_root;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
@@ -70,6 +78,10 @@ pub use answer::AnswerKey;
 pub use audit::AuditKey;
 pub use by_id::ByIdKey;
 pub use change::ChangeKey;
+pub use chat::{
+    ActivityPositionKey, DeletedMessageKey, InboxKey, MessageByIdKey, MessageKey, ParticipantKey,
+    Room, RoomKey, SignalKey, WatchByUserKey, WatchKey,
+};
 pub use chunk::ChunkKey;
 pub use cluster::ClusterKey;
 pub use condemned::CondemnedKey;
@@ -89,14 +101,20 @@ pub use idempotent::{IdempotentExpiryKey, IdempotentKey};
 pub use inline::inline;
 pub use job::{JobByStateKey, JobKey};
 pub use join_token::JoinTokenKey;
+pub use link::{DownloadCountKey, LinkByHashKey};
 pub use lock::{LockBelowKey, LockExpiryKey, LockKey};
+pub use mail::{MailCountKey, MailKey, MailSettingsKey};
 pub use manifest::ManifestKey;
 pub use meta_value::MetaValueKey;
 pub use namespace::NamespaceKey;
 pub use node::NodeKey;
 pub use note_index::NoteIndexKey;
 pub use note_user::NoteUserKey;
-pub use part::{Descending, KeyPart, NameRest, NameThen};
+pub use part::{Descending, KeyPart, TerminatedName, TrailingName};
+pub use people::{
+    MemberKey, OwnedKey, OwnedKind, ProfileRolesKey, RetiredIdKey, RoleKey, UserByGroupKey,
+    UserGroupByNameKey, UserGroupKey, UserRolesKey,
+};
 pub use pg::PgKey;
 pub use pin::PinKey;
 pub use policy::PolicyKey;
@@ -105,8 +123,11 @@ pub use prune_due::PruneDueKey;
 pub use reap::ReapKey;
 pub use recycled::RecycledKey;
 pub use repair::RepairKey;
+pub use rights_rate::RightsRateKey;
 pub use root_within::RootWithinKey;
+pub use security::{AuditSettingsKey, PolicyDigestKey, PolicyGroupKey};
 pub use session::SessionKey;
+pub use sign_in::{FactorsKey, OidcKey, SignInRulesKey};
 pub use singleton::{
     AppliedIndexKey, ChecksumKey, FeedBeginKey, FormatKey, HistoryHorizonKey, HorizonKey,
     LimitsKey, RightsIndexKey, RightsRevisionKey, StampKey, TotalsKey, applied,
@@ -118,6 +139,7 @@ pub use user::{UserByLoginKey, UserKey};
 pub use user_note::UserNoteKey;
 pub use version::{VersionByIdKey, VersionKey};
 pub use workspace::{WorkspaceBySlugKey, WorkspaceKey};
+pub use workspace_by_root::WorkspaceByRootKey;
 
 pub(crate) use part::Reader;
 
@@ -173,6 +195,17 @@ pub enum KeyKind {
     FolderName = 45,
     RootWithin = 46,
     Inline = 48,
+    Room = 49,
+    Message = 50,
+    DeletedMessage = 51,
+    MessageById = 52,
+    Watch = 53,
+    WatchByUser = 54,
+    Inbox = 55,
+    Participant = 56,
+    ActivityPosition = 57,
+    Signal = 58,
+    DownloadCount = 60,
     Cluster = 64,
     Node = 65,
     Device = 66,
@@ -197,7 +230,28 @@ pub enum KeyKind {
     JobByState = 85,
     Policy = 86,
     Namespace = 87,
+    UserGroup = 88,
+    UserGroupByName = 89,
+    UserByGroup = 90,
+    Role = 91,
+    UserRoles = 92,
+    Member = 93,
+    Owned = 96,
+    ProfileRoles = 108,
+    RetiredId = 109,
+    Factors = 98,
+    Oidc = 99,
+    LinkByHash = 95,
+    PolicyGroup = 97,
+    WorkspaceByRoot = 94,
     RightsRevision = 100,
+    RightsRate = 101,
+    PolicyDigest = 120,
+    AuditSettings = 121,
+    SignInRules = 115,
+    MailSettings = 116,
+    Mail = 117,
+    MailCount = 118,
 }
 
 impl KeyKind {

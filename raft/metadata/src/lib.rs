@@ -25,12 +25,14 @@
 //! - [`state`]: transactions, and the rules that several commands share.
 //! - [`command`] and [`query`]: the writes and reads, one file per area.
 //! - [`apply`]: applies a log entry, with sessions and the audit log around each command.
+//! - [`lock_out`]: tries a command, to see whether it would shut its author out.
 //! - [`invariants`]: a consistency check of a whole state.
 
 pub mod apply;
 pub mod command;
 pub mod invariants;
 pub mod keys;
+pub mod lock_out;
 pub mod query;
 pub mod state;
 pub mod store;

@@ -5,6 +5,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+mod audit_search;
 mod content;
 mod diff;
 mod feed;
@@ -13,15 +14,21 @@ mod locks;
 mod meta;
 mod orphans;
 mod past;
+mod people;
 mod prune;
 mod queues;
 mod versions;
+mod visible;
 mod walk;
 
 use skep_placement::ids::{ChunkId, EntryId};
 
-use crate::keys::{AppliedIndexKey, ByIdKey, ChunkKey, RightsIndexKey, StampKey, TotalsKey};
+use crate::keys::{
+    AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, StampKey, TotalsKey,
+};
 use crate::state::path::{self, Located, Lookup};
+use crate::state::reach::{self, Sight, Trail};
+use crate::state::rights::bits;
 use crate::state::{GroupKind, entry, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
@@ -39,8 +46,12 @@ use crate::wire::meta::v1::{
 /// After a [`StateError`] the node must stop. A malformed query is not an error: its answer is an
 /// absence.
 pub fn answer(state: &dyn ReadState, kind: GroupKind, query: &Query) -> Result<Answer, StateError> {
+    let stamp = read::get(state, &StampKey {})?.unwrap_or(0);
     let found = match kind {
-        GroupKind::Datasource(_) => find(state, query)?,
+        GroupKind::Datasource(_) => {
+            let reach = reach::in_force(state, query.reach.as_ref(), stamp)?;
+            find(&Sight { state, reach }, query)?
+        }
         GroupKind::System => match &query.what {
             Some(What::Audit(query)) => feed::audit(state, query)?,
             Some(_) | None => absent(0),
@@ -49,48 +60,60 @@ pub fn answer(state: &dyn ReadState, kind: GroupKind, query: &Query) -> Result<A
     Ok(Answer {
         index: read::get(state, &AppliedIndexKey {})?.unwrap_or(0),
         rights_index: read::get(state, &RightsIndexKey {})?.unwrap_or(0),
-        stamp: read::get(state, &StampKey {})?.unwrap_or(0),
+        stamp,
         what: Some(found),
     })
 }
 
-fn find(state: &dyn ReadState, query: &Query) -> Result<Found, StateError> {
+fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
+    let state = sight.state;
     match &query.what {
         None => Ok(absent(0)),
-        Some(What::Stat(query)) => stat(state, query),
-        Some(What::List(query)) => list::list(state, query),
-        Some(What::Versions(query)) => versions::versions(state, query),
-        Some(What::Content(query)) => content::content(state, query),
+        Some(What::Stat(query)) => stat(sight, query),
+        Some(What::List(query)) => list::list(sight, query),
+        Some(What::Versions(query)) => versions::versions(sight, query),
+        Some(What::Content(query)) => content::content(sight, query),
         Some(What::Totals(_)) => {
             Ok(Found::Totals(read::get(state, &TotalsKey {})?.unwrap_or_default()))
         }
+        Some(What::Downloads(query)) => Ok(match query.link.as_ref().try_into() {
+            Ok(link) => {
+                Found::Downloads(read::get(state, &DownloadCountKey { link })?.unwrap_or(0))
+            }
+            Err(_no_id) => absent(0),
+        }),
+        Some(What::People(query)) => people::answer(state, query).map(Found::People),
         Some(What::Chunk(query)) => chunk(state, query),
         Some(What::Repair(query)) => queues::repair(state, query),
-        Some(What::Locate(query)) => locate(state, query),
-        Some(What::Walk(query)) => walk::walk(state, query),
+        Some(What::Locate(query)) => locate(sight, query),
+        Some(What::Walk(query)) => walk::walk(sight, query),
         Some(What::Placed(query)) => queues::placed(state, query),
         Some(What::Condemned(query)) => queues::delete_list(state, query),
         Some(What::Orphans(query)) => orphans::orphans(state, query),
-        Some(What::Changes(query)) => feed::changes(state, query),
+        Some(What::Changes(query)) => feed::changes(sight, query),
         Some(What::Audit(query)) => feed::audit(state, query),
-        Some(What::Diff(query)) => diff::diff(state, query),
+        Some(What::Diff(query)) => diff::diff(sight, query),
         Some(What::Prune(query)) => prune::preview(state, query),
-        Some(What::Meta(query)) => meta::meta(state, query),
-        Some(What::Locks(query)) => locks::locks(state, query),
+        Some(What::Meta(query)) => meta::meta(sight, query),
+        Some(What::Locks(query)) => locks::locks(sight, query),
     }
 }
 
-fn stat(state: &dyn ReadState, query: &StatQuery) -> Result<Found, StateError> {
+fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
+    let state = sight.state;
     if query.at != 0 {
-        return Ok(match past::look_up(state, query.path.as_ref(), query.at)? {
-            Ok(located) => Found::Entry(past::show(
-                located.place.as_ref().map(|(parent, name)| (*parent, name.as_str())),
-                &located.current,
-            )?),
+        return Ok(match past::look_up(sight, query.path.as_ref(), query.at)? {
+            Ok((located, trail)) => Found::Entry(sight.present(
+                past::show(
+                    located.place.as_ref().map(|(parent, name)| (*parent, name.as_str())),
+                    &located.current,
+                )?,
+                &trail,
+            )),
             Err(absence) => Found::Absence(absence),
         });
     }
-    let located = match look_up(state, query.path.as_ref())? {
+    let located = match look_up(sight, query.path.as_ref())? {
         Ok(located) => located,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
@@ -101,13 +124,15 @@ fn stat(state: &dyn ReadState, query: &StatQuery) -> Result<Found, StateError> {
         shown.meta.extend(entry::own_note(state, located.entry, &query.user)?);
     }
     shown.created_at = by_id.map_or(0, |record| record.created_at);
-    Ok(Found::Entry(shown))
+    Ok(Found::Entry(sight.present(shown, &sight.trail(&located)?)))
 }
 
-fn locate(state: &dyn ReadState, query: &LocateQuery) -> Result<Found, StateError> {
+fn locate(sight: &Sight<'_>, query: &LocateQuery) -> Result<Found, StateError> {
+    let state = sight.state;
     let Ok(entry) = EntryId::try_from(query.entry.as_ref()) else { return Ok(absent(0)) };
     let Some(located) = path::locate(state, entry)? else { return Ok(absent(0)) };
-    if *located.chain.first().unwrap_or(&located.entry) != EntryId::ROOT {
+    let trail = sight.trail(&located)?;
+    if !located.is_within(EntryId::ROOT) || !trail.allows(bits::READ) {
         return Ok(absent(0));
     }
     let mut names = Vec::with_capacity(located.chain.len());
@@ -119,7 +144,7 @@ fn locate(state: &dyn ReadState, query: &LocateQuery) -> Result<Found, StateErro
     Ok(Found::Locate(LocateAnswer {
         names,
         ancestors,
-        entry: Some(entry::show(state, &located, false)?),
+        entry: Some(sight.present(entry::show(state, &located, false)?, &trail)),
     }))
 }
 
@@ -128,14 +153,14 @@ fn chunk(state: &dyn ReadState, query: &ChunkQuery) -> Result<Found, StateError>
     Ok(read::get(state, &ChunkKey { chunk })?.map_or_else(|| absent(0), Found::Chunk))
 }
 
-/// Resolves a query's path to an entry, or to the absence to report.
+/// Resolves a query's path to an entry that the caller may read, or to the absence to report.
 fn look_up(
-    state: &dyn ReadState,
+    sight: &Sight<'_>,
     path: Option<&EntryPath>,
 ) -> Result<Result<Located, Absence>, StateError> {
     let Some(path) = path else { return Ok(Err(absence(0))) };
     let Ok(base) = EntryId::try_from(path.base.as_ref()) else { return Ok(Err(absence(0))) };
-    Ok(match path::look_up(state, base, &path.names)? {
+    Ok(match sight.look_up(base, &path.names, bits::READ)? {
         Lookup::Found(located) => Ok(located),
         Lookup::Missing { at, .. } => Err(absence(at)),
         Lookup::NoBase => Err(absence(0)),
@@ -145,13 +170,47 @@ fn look_up(
 
 /// Resolves a query's path to a folder, or to the absence to report.
 fn look_up_folder(
-    state: &dyn ReadState,
+    sight: &Sight<'_>,
     path: Option<&EntryPath>,
 ) -> Result<Result<Located, Absence>, StateError> {
     let names = path.map_or(0, |path| path.names.len());
-    Ok(look_up(state, path)?.and_then(|located| {
+    Ok(look_up(sight, path)?.and_then(|located| {
         if located.is_folder() { Ok(located) } else { Err(not_a_folder(names)) }
     }))
+}
+
+/// Resolves the subtree to which a query is limited: a folder, or a file that is a root.
+fn look_up_within(
+    sight: &Sight<'_>,
+    path: &EntryPath,
+) -> Result<Result<Located, Absence>, StateError> {
+    let resolve = if path.names.is_empty() { look_up } else { look_up_folder };
+    let found = resolve(sight, Some(path))?;
+    // A caller can have rights on inner entries without any on the root. Each result is judged
+    // separately.
+    if found.is_err()
+        && sight.reach.is_some()
+        && let Ok(folder) = resolve(&Sight { reach: None, ..*sight }, Some(path))?
+        && sight.shows_below(&folder)?
+    {
+        return Ok(Ok(folder));
+    }
+    Ok(found)
+}
+
+/// Resolves a query's path at the instant `at`, which is 0 for the present.
+fn look_up_at(
+    sight: &Sight<'_>,
+    path: Option<&EntryPath>,
+    at: u64,
+) -> Result<Result<(Located, Trail), Absence>, StateError> {
+    if at != 0 {
+        return past::look_up(sight, path, at);
+    }
+    match look_up(sight, path)? {
+        Ok(located) => sight.trail(&located).map(|trail| Ok((located, trail))),
+        Err(absence) => Ok(Err(absence)),
+    }
 }
 
 fn absent(depth: usize) -> Found {

@@ -6,7 +6,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
-pub(crate) mod audit;
+pub mod audit;
 pub(crate) mod chunk;
 pub(crate) mod cluster;
 pub(crate) mod content;
@@ -21,17 +21,23 @@ pub(crate) mod lock;
 pub(crate) mod manifest;
 pub mod namespace;
 pub(crate) mod new_instances;
+pub(crate) mod notice;
 pub mod overlap;
 pub(crate) mod overlay;
 pub(crate) mod path;
+pub mod people;
 pub mod policy;
+pub mod policy_groups;
 pub(crate) mod precondition;
 pub(crate) mod quota;
+pub(crate) mod reach;
 pub mod read;
 pub mod recovered;
 pub(crate) mod rejection;
+pub mod resource_policy;
 pub mod rights;
 pub(crate) mod root;
+mod ticket;
 pub(crate) mod transaction;
 pub(crate) mod tree;
 

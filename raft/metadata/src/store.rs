@@ -219,7 +219,7 @@ impl<T> PerFamily<T> {
 }
 
 /// Returns false if the bounds form an empty or inverted range.
-pub(crate) fn is_some_between(start: Bound<&[u8]>, end: Bound<&[u8]>) -> bool {
+pub(crate) fn is_nonempty_range(start: Bound<&[u8]>, end: Bound<&[u8]>) -> bool {
     match (start, end) {
         (Bound::Included(start), Bound::Included(end)) => start <= end,
         (Bound::Included(start) | Bound::Excluded(start), Bound::Excluded(end))

@@ -3,6 +3,10 @@
 //!
 //! Invariant: all reads through one view see the same snapshot.
 
+mod sign_in;
+
+mod sharing;
+
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -12,9 +16,10 @@ use skep_placement::ids::{DatasourceId, DeviceId, GroupId, NodeId, PgId, PoolId,
 use crate::keys::{
     AppliedIndexKey, ClusterKey, DatasourceByNameKey, DatasourceKey, DeviceKey,
     GrantByWorkspaceKey, GrantKey, GroupKey, JobByStateKey, JobKey, JoinTokenKey, KeyKind, KeyPart,
-    NameRest, NamespaceKey, NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey,
-    TokenKey, UserByLoginKey, UserKey, WorkspaceBySlugKey, WorkspaceKey,
+    NamespaceKey, NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey, TokenKey,
+    TrailingName, UserByLoginKey, UserKey, WorkspaceBySlugKey, WorkspaceKey,
 };
+use crate::state::rights::cache::RightsCache;
 use crate::state::{namespace, policy, read};
 use crate::store::{Changes, Direction, Family, MemoryStore, ReadState, StateError, StateStore};
 use crate::wire::meta::v1::{
@@ -26,7 +31,7 @@ use crate::wire::meta::v1::{
 /// A snapshot of the system group. It is cheap to clone, and is retained until the last clone is
 /// dropped.
 #[derive(Clone)]
-pub struct SystemView(Arc<dyn ReadState>);
+pub struct SystemView(Arc<dyn ReadState>, Arc<RightsCache>);
 
 impl fmt::Debug for SystemView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -51,7 +56,20 @@ impl SystemView {
     /// Wraps a snapshot of the system group's state.
     #[must_use]
     pub fn new(state: Box<dyn ReadState>) -> Self {
-        Self(Arc::from(state))
+        Self(Arc::from(state), Arc::default())
+    }
+
+    /// Takes over the cached rights of an earlier view of the same replica, if they are unchanged.
+    #[must_use]
+    pub fn succeeding(self, earlier: &Self) -> Self {
+        match (self.rights_revision(), earlier.rights_revision()) {
+            (Ok(is), Ok(was)) if is == was => Self(self.0, Arc::clone(&earlier.1)),
+            _ => self,
+        }
+    }
+
+    pub(crate) fn rights_cache(&self) -> &RightsCache {
+        &self.1
     }
 
     /// Copies the view into memory, so that the copy does not keep the store open.
@@ -79,14 +97,22 @@ impl SystemView {
         Ok(Self::new(store.snapshot()))
     }
 
-    fn one<K: StateKey>(&self, key: &K) -> Result<Option<K::Record>, StateError> {
+    pub(crate) fn one<K: StateKey>(&self, key: &K) -> Result<Option<K::Record>, StateError> {
         read::get(&*self.0, key)
     }
 
-    fn all<K: StateKey>(&self, parts: &[&dyn KeyPart]) -> Result<Vec<K::Record>, StateError> {
+    pub(crate) fn all<K: StateKey>(
+        &self,
+        parts: &[&dyn KeyPart],
+    ) -> Result<Vec<K::Record>, StateError> {
         read::rows::<K>(&*self.0, parts, Direction::Forward)
             .map(|row| row.map(|(_, record)| record))
             .collect()
+    }
+
+    /// Returns the snapshot.
+    pub(crate) fn state(&self) -> &dyn ReadState {
+        &*self.0
     }
 
     /// Returns the index of the last applied log entry that contained commands. Authorization
@@ -197,7 +223,7 @@ impl SystemView {
 
     /// Looks up a datasource by name.
     pub fn datasource_by_name(&self, name: &str) -> Result<Option<DatasourceRecord>, StateError> {
-        match self.one(&DatasourceByNameKey { name: NameRest(name.to_owned()) })? {
+        match self.one(&DatasourceByNameKey { name: TrailingName(name.to_owned()) })? {
             Some(id) => {
                 read::expect(&*self.0, &DatasourceKey { datasource: DatasourceId(id) }).map(Some)
             }
@@ -217,23 +243,23 @@ impl SystemView {
 
     /// Looks up a user by login.
     pub fn user_by_login(&self, login: &str) -> Result<Option<UserRecord>, StateError> {
-        match self.one(&UserByLoginKey { login: NameRest(login.to_owned()) })? {
-            Some(id) => self.promised_user(&id).map(Some),
+        match self.one(&UserByLoginKey { login: TrailingName(login.to_owned()) })? {
+            Some(id) => self.indexed_user(&id).map(Some),
             None => Ok(None),
         }
     }
 
-    fn promised_user(&self, id: &[u8]) -> Result<UserRecord, StateError> {
+    fn indexed_user(&self, id: &[u8]) -> Result<UserRecord, StateError> {
         read::expect(&*self.0, &UserKey { user: read::stored_id(id, "a user id")? })
     }
 
     /// Returns up to `limit` users whose login sorts after `after_login`, in byte order. Pass an
     /// empty login for the first page.
     pub fn users(&self, after_login: &str, limit: usize) -> Result<Vec<UserRecord>, StateError> {
-        let after = UserByLoginKey { login: NameRest(after_login.to_owned()) };
+        let after = UserByLoginKey { login: TrailingName(after_login.to_owned()) };
         read::rows_after(&*self.0, &[], &after)
             .take(limit)
-            .map(|row| self.promised_user(&row?.1))
+            .map(|row| self.indexed_user(&row?.1))
             .collect()
     }
 
@@ -295,7 +321,7 @@ impl SystemView {
 
     /// Looks up a workspace by slug.
     pub fn workspace_by_slug(&self, slug: &str) -> Result<Option<WorkspaceRecord>, StateError> {
-        match self.one(&WorkspaceBySlugKey { slug: NameRest(slug.to_owned()) })? {
+        match self.one(&WorkspaceBySlugKey { slug: TrailingName(slug.to_owned()) })? {
             Some(id) => read::expect(
                 &*self.0,
                 &WorkspaceKey { workspace: read::stored_id(&id, "a workspace id")? },
@@ -312,7 +338,7 @@ impl SystemView {
 
     /// Looks up a built-in or custom metadata namespace by name.
     pub fn namespace(&self, name: &str) -> Result<Option<NamespaceRecord>, StateError> {
-        let stored = self.one(&NamespaceKey { name: NameRest(name.to_owned()) })?;
+        let stored = self.one(&NamespaceKey { name: TrailingName(name.to_owned()) })?;
         Ok(match namespace::built_in_of(name) {
             Some(built_in) => Some(NamespaceRecord {
                 tags: stored.map(|record| record.tags).unwrap_or_default(),
@@ -349,6 +375,29 @@ impl SystemView {
     /// Returns the matching jobs like [`Self::jobs`], but oldest first within each state.
     pub fn oldest_jobs(&self, filter: &JobFilter) -> Result<Vec<JobRecord>, StateError> {
         self.jobs_in_order(filter, Direction::Forward)
+    }
+
+    /// Returns a user's jobs that have changed after a stamp, without reading older ended jobs.
+    pub fn jobs_changed_after(
+        &self,
+        user: RecordId,
+        stamp: u64,
+    ) -> Result<Vec<JobRecord>, StateError> {
+        let states = vec![JobState::Queued, JobState::Running];
+        let mut jobs = self.jobs(&JobFilter { user: Some(user), states, limit: 0 })?;
+        for state in [JobState::Finished, JobState::Failed, JobState::Cancelled] {
+            let state = JobByStateKey::number(state);
+            for row in read::rows::<JobByStateKey>(&*self.0, &[&state], Direction::Backward) {
+                let (key, ()) = row?;
+                if key.since.0 <= stamp {
+                    break;
+                }
+                let job = self.job(key.job)?;
+                jobs.extend(job.filter(|job| job.user.as_ref() == user.0));
+            }
+        }
+        jobs.retain(|job| job.changed_at > stamp);
+        Ok(jobs)
     }
 
     fn jobs_in_order(

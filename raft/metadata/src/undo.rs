@@ -9,7 +9,7 @@
 //! 2. Entries that did not exist at the instant are deleted.
 //! 3. Entries that did exist are restored, folders before their members.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
@@ -25,6 +25,8 @@ use crate::wire::meta::v1::{
 pub struct UndoPlan {
     /// The steps, in execution order.
     pub steps: Vec<What>,
+    /// For each entry that is not moved back, the id of the entry that takes its place.
+    pub successors: BTreeMap<Bytes, Bytes>,
     /// The number of files and folders to recreate.
     pub made: u64,
     /// The number of files whose old content becomes a new version.
@@ -130,9 +132,12 @@ impl UndoPlanner<'_> {
             }
         } else if !is_folder(was) {
             let use_version = self.file(difference, was, stays);
+            let successor = stays.map_or(&use_version.entry, |is| &is.entry);
+            self.plan.successors.insert(was.entry.clone(), successor.clone());
             self.plan.steps.push(What::UseVersion(use_version));
             if stays.is_some() { self.plan.reverted += 1 } else { self.plan.made += 1 }
         } else if let Some(stays) = stays {
+            self.plan.successors.insert(was.entry.clone(), stays.entry.clone());
             self.plan.steps.push(What::SetTimes(SetTimes {
                 path: Some(by_id(&stays.entry)),
                 mtime: was.mtime,
@@ -140,6 +145,7 @@ impl UndoPlanner<'_> {
         } else {
             let (recursive, parents) = self.parents(difference);
             let entry = self.id();
+            self.plan.successors.insert(was.entry.clone(), entry.clone());
             let folder = CreateFolder {
                 path: Some(path),
                 entry,

@@ -4,12 +4,16 @@
 
 #[path = "state_machine/audit.rs"]
 mod audit;
+#[path = "state_machine/audit_search.rs"]
+mod audit_search;
 #[path = "state_machine/batches.rs"]
 mod batches;
 #[path = "state_machine/between.rs"]
 mod between;
 #[path = "state_machine/broken.rs"]
 mod broken;
+#[path = "state_machine/chat.rs"]
+mod chat;
 #[path = "state_machine/collection.rs"]
 mod collection;
 #[path = "state_machine/entry_limit.rs"]
@@ -18,6 +22,8 @@ mod entry_limit;
 mod feed;
 #[path = "state_machine/fuzz.rs"]
 mod fuzz;
+#[path = "state_machine/gate.rs"]
+mod gate;
 #[path = "state_machine/group.rs"]
 mod group;
 #[path = "state_machine/identities.rs"]
@@ -36,6 +42,8 @@ mod model;
 mod pair;
 #[path = "state_machine/past_model.rs"]
 mod past_model;
+#[path = "state_machine/people.rs"]
+mod people;
 #[path = "state_machine/policies.rs"]
 mod policies;
 #[path = "state_machine/quota_model.rs"]
@@ -52,6 +60,18 @@ mod replaced;
 mod replayed;
 #[path = "state_machine/restore_model.rs"]
 mod restore_model;
+#[path = "state_machine/rights/commands.rs"]
+mod rights_commands;
+#[path = "state_machine/rights/decisions.rs"]
+mod rights_decisions;
+#[path = "state_machine/rights/model.rs"]
+mod rights_model;
+#[path = "state_machine/rights/queries.rs"]
+mod rights_queries;
+#[path = "state_machine/rights/reference.rs"]
+mod rights_reference;
+#[path = "state_machine/rights/world.rs"]
+mod rights_world;
 #[path = "state_machine/roots.rs"]
 mod roots;
 #[path = "state_machine/script.rs"]
@@ -60,6 +80,8 @@ mod script;
 mod script_past;
 #[path = "state_machine/sessions.rs"]
 mod sessions;
+#[path = "state_machine/shares.rs"]
+mod shares;
 #[path = "state_machine/sizes.rs"]
 mod sizes;
 #[path = "state_machine/steps.rs"]

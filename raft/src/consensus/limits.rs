@@ -197,6 +197,8 @@ pub const RELEASE_DEADLINE: Duration = Duration::from_secs(5);
 pub const RELEASE_PAUSE: Duration = Duration::from_millis(5);
 /// The maximum number of rows that one pruning step deletes.
 pub const PRUNED_ROWS_MAX: u32 = 1_000;
+/// The maximum number of commands with which one sweep prunes the audit log.
+pub const META_PRUNE_STEPS_MAX: u32 = 500;
 /// The maximum number of consecutive steps of one kind, before other sweeps get a turn.
 pub const PRUNING_STEPS_MAX: usize = 100;
 /// The minimum interval between checks for condemned contents.

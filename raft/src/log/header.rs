@@ -38,7 +38,7 @@ pub(crate) struct HardState {
 
 /// The content of a segment's header.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SegmentHeader {
+pub(crate) struct LogSegmentHeader {
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
     /// The segment's number, as in its name.
@@ -52,7 +52,7 @@ pub(crate) struct SegmentHeader {
     pub(crate) hard_state: BTreeMap<GroupKey, HardState>,
 }
 
-impl SegmentHeader {
+impl LogSegmentHeader {
     /// Encodes the header, padded to a sector boundary.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut rest = Vec::new();
@@ -172,12 +172,12 @@ fn take_hard_state(fields: &mut Fields<'_>) -> Result<HardState, FormatError> {
 mod tests {
     use super::*;
 
-    fn header() -> SegmentHeader {
+    fn header() -> LogSegmentHeader {
         let key = GroupKey { group: GroupId(1), raft: RaftId(2) };
         let vote = Some(StoredVote { term: 3, leader: 4, committed: true });
         let purged = Some(LogPosition { term: 5, leader: 6, index: 7 });
         let committed = Some(LogPosition { term: 8, leader: 9, index: 10 });
-        SegmentHeader {
+        LogSegmentHeader {
             cluster: ClusterId([0xAB; 16]),
             node: NodeId(11),
             segment: 12,
@@ -198,7 +198,7 @@ mod tests {
             "zeros up to the sector"
         );
         assert_eq!(
-            SegmentHeader::decode("f", &bytes).expect("the bytes are intact"),
+            LogSegmentHeader::decode("f", &bytes).expect("the bytes are intact"),
             (header(), 512),
             "it is read back"
         );
@@ -212,13 +212,16 @@ mod tests {
                 let mut damaged = bytes.clone();
                 damaged[at] ^= 1 << bit;
                 assert!(
-                    matches!(SegmentHeader::decode("f", &damaged), Err(LogError::Damaged { .. })),
+                    matches!(
+                        LogSegmentHeader::decode("f", &damaged),
+                        Err(LogError::Damaged { .. })
+                    ),
                     "byte {at}, bit {bit}"
                 );
             }
         }
         for length in 0..154 {
-            assert!(SegmentHeader::decode("f", &bytes[..length]).is_err(), "cut to {length}");
+            assert!(LogSegmentHeader::decode("f", &bytes[..length]).is_err(), "cut to {length}");
         }
     }
 }

@@ -14,7 +14,7 @@ use super::batch::{BatchBody, BatchCopy, HEAD_BYTES, PlacedRecord, find_batch};
 use super::durable::{DurableState, SegmentUse};
 use super::error::LogError;
 use super::files::{LogFile, LogFiles};
-use super::header::{HardState, SegmentHeader};
+use super::header::{HardState, LogSegmentHeader};
 use super::limits;
 use super::memory::{EntrySlot, GroupMemory, RecordLocation};
 use super::record::{GroupKey, Record};
@@ -59,12 +59,12 @@ pub(crate) struct HeldBatch {
 }
 
 /// A segment before its batches are read.
-struct Segment {
+struct LogSegment {
     number: u64,
     name: String,
     file: Arc<dyn LogFile>,
     length: u64,
-    header: SegmentHeader,
+    header: LogSegmentHeader,
     start: u64,
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn recover(files: &dyn LogFiles, identity: LogOwner) -> Result<Recove
     Ok(recovery)
 }
 
-fn open_segments(files: &dyn LogFiles, identity: LogOwner) -> Result<Vec<Segment>, LogError> {
+fn open_segments(files: &dyn LogFiles, identity: LogOwner) -> Result<Vec<LogSegment>, LogError> {
     let names =
         files.list().map_err(|error| LogError::io("list the folder of", files.folder(), error))?;
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment::number(name)).collect();
@@ -98,12 +98,12 @@ fn open_segment(
     files: &dyn LogFiles,
     identity: LogOwner,
     number: u64,
-) -> Result<Segment, LogError> {
+) -> Result<LogSegment, LogError> {
     let name = segment::name(number);
     let file = files.open(&name).map_err(|error| LogError::io("open", &name, error))?;
     let length = file.length().map_err(|error| LogError::io("read", &name, error))?;
     let head = read(file.as_ref(), &name, length.min(HEADER_BYTES_MAX))?;
-    let (header, start) = SegmentHeader::decode(&name, &head)?;
+    let (header, start) = LogSegmentHeader::decode(&name, &head)?;
     if header.cluster != identity.cluster {
         return Err(LogError::WrongCluster {
             file: name,
@@ -125,7 +125,7 @@ fn open_segment(
             format!("its header belongs to segment {}", header.segment),
         ));
     }
-    Ok(Segment { number, name, file, length, header, start })
+    Ok(LogSegment { number, name, file, length, header, start })
 }
 
 fn read(file: &dyn LogFile, name: &str, length: u64) -> Result<Vec<u8>, LogError> {
@@ -137,7 +137,7 @@ fn read(file: &dyn LogFile, name: &str, length: u64) -> Result<Vec<u8>, LogError
 impl Recovery {
     /// Replays a segment's batches before number `end`, which a later segment proves were durable.
     /// If `end` is `None`, replays up to the end of the file or a torn tail.
-    fn read_segment(&mut self, segment: &Segment, end: Option<u64>) -> Result<(), LogError> {
+    fn read_segment(&mut self, segment: &LogSegment, end: Option<u64>) -> Result<(), LogError> {
         self.next_segment = segment.number + 1;
         self.files.insert(segment.number, Arc::clone(&segment.file));
         self.durable
@@ -184,7 +184,7 @@ impl Recovery {
     }
 
     /// Initialises the state from the header of the oldest segment that is not superseded.
-    fn begin(&mut self, header: &SegmentHeader) {
+    fn begin(&mut self, header: &LogSegmentHeader) {
         self.begun = true;
         self.next_number = header.first;
         self.durable.hard_state.clone_from(&header.hard_state);
@@ -326,7 +326,7 @@ struct NextBatch {
 /// Reads batch number `expected` at `offset`. Returns `None` if there is no valid batch at or after
 /// that offset.
 fn next_batch(
-    segment: &Segment,
+    segment: &LogSegment,
     bytes: &[u8],
     offset: u64,
     expected: u64,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::batch::BatchBody;
 use super::error::LogError;
 use super::files::{LogFile, LogFiles, write_with_space};
-use super::header::SegmentHeader;
+use super::header::LogSegmentHeader;
 
 const PREFIX: &str = "segment-";
 const SUFFIX: &str = ".log";
@@ -38,7 +38,7 @@ pub(crate) fn is_temporary(name: &str) -> bool {
 
 /// The segment that the writer appends to.
 #[derive(Debug)]
-pub(crate) struct OpenSegment {
+pub(crate) struct OpenLogSegment {
     pub(crate) number: u64,
     pub(crate) file: Arc<dyn LogFile>,
     pub(crate) salt: u32,
@@ -55,9 +55,9 @@ pub(crate) struct OpenSegment {
 /// A system call failed. The state on disk is then unknown.
 pub(crate) fn create(
     files: &dyn LogFiles,
-    header: &SegmentHeader,
+    header: &LogSegmentHeader,
     repeat: Option<&BatchBody>,
-) -> Result<OpenSegment, LogError> {
+) -> Result<OpenLogSegment, LogError> {
     let name = name(header.segment);
     let temporary = format!("{name}{TEMPORARY_SUFFIX}");
     let mut bytes = header.encode();
@@ -76,7 +76,7 @@ pub(crate) fn create(
     fail::fail_point!("log-segment-renamed");
     files.sync_folder().map_err(|error| LogError::io("sync the folder of", &name, error))?;
     let end = u64::try_from(bytes.len()).expect("a length fits into 64 bits");
-    Ok(OpenSegment {
+    Ok(OpenLogSegment {
         number: header.segment,
         file,
         salt: header.salt,

@@ -26,7 +26,7 @@ pub(crate) struct SpaceReserve {
 
 /// Free and total bytes of a file system.
 #[derive(Clone, Copy, Debug)]
-struct DiskUsage {
+struct LogDiskUsage {
     free: u64,
     total: u64,
 }
@@ -86,11 +86,11 @@ impl SpaceReserve {
         }
     }
 
-    fn space(&self) -> io::Result<DiskUsage> {
+    fn space(&self) -> io::Result<LogDiskUsage> {
         let folder = File::open(self.path.parent().unwrap_or_else(|| Path::new(".")))?;
         let found = rustix::fs::fstatvfs(&folder)?;
         let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-        Ok(DiskUsage { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
+        Ok(LogDiskUsage { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
     }
 }
 

@@ -17,11 +17,11 @@ use super::batch::BatchBody;
 use super::durable::{DurableState, SegmentUse};
 use super::error::LogError;
 use super::files::{LogFile, LogFiles, write_with_space};
-use super::header::SegmentHeader;
+use super::header::LogSegmentHeader;
 use super::memory::{OnDurable, QueuedWrite, RecordLocation};
 use super::record::{GroupKey, Record};
 use super::recovery::LogOwner;
-use super::segment::{self, OpenSegment};
+use super::segment::{self, OpenLogSegment};
 use super::shared::{LogShared, Pressure};
 use super::{Salt, limits, metrics as names};
 
@@ -36,20 +36,20 @@ enum WriterAction {
 }
 
 /// The only writer of the log's segments.
-pub(crate) struct Writer {
+pub(crate) struct LogWriter {
     pub(crate) shared: Arc<LogShared>,
     pub(crate) files: Arc<dyn LogFiles>,
     pub(crate) identity: LogOwner,
     pub(crate) salt: Salt,
     pub(crate) segment_bytes_max: u64,
     pub(crate) durable: DurableState,
-    pub(crate) segment: OpenSegment,
+    pub(crate) segment: OpenLogSegment,
     pub(crate) next_number: u64,
     /// No later batch proves the last one yet.
     pub(crate) unproven: bool,
 }
 
-impl std::fmt::Debug for Writer {
+impl std::fmt::Debug for LogWriter {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Writer")
             .field("segment", &self.segment)
@@ -67,7 +67,7 @@ struct BatchedRecord {
     length: usize,
 }
 
-impl Writer {
+impl LogWriter {
     /// Writes until the log is closed or fails. Treats a panic as a failure, so that pending
     /// requests do not wait forever.
     pub(crate) fn run(mut self) {
@@ -242,7 +242,7 @@ impl Writer {
 
     /// Starts a new segment for the next batch.
     fn roll(&mut self) -> Result<(), LogError> {
-        let header = SegmentHeader {
+        let header = LogSegmentHeader {
             cluster: self.identity.cluster,
             node: self.identity.node,
             segment: self.segment.number + 1,

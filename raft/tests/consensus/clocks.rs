@@ -18,7 +18,7 @@ const DAY: i64 = 24 * 3_600 * 1_000_000;
 /// Returns true if the node has measured its own clock offset as roughly `ahead`.
 fn knows(cluster: &Cluster, node: NodeId, ahead: Duration) -> bool {
     let found = cluster.node(node.0).metadata.clock_offset_micros().unwrap_or(0);
-    let ahead = i64::try_from(ahead.as_micros()).expect("a test's clock is not that wrong");
+    let ahead = i64::try_from(ahead.as_micros()).expect("the clock offset fits in an i64");
     (found - ahead).abs() < 500_000
 }
 
@@ -43,18 +43,19 @@ async fn a_leader_with_a_wrong_clock_hands_over() {
     }
     assert_eq!(cluster.leader(DATA).await, heir, "leadership is stable");
     let view = cluster.node(heir.0).metadata.clock_offset_micros_of(wrong).unwrap();
-    assert!((4_000_000..6_000_000).contains(&view), "others see how far it is off: {view}");
+    assert!((4_000_000..6_000_000).contains(&view), "other nodes measure the skew: {view}");
     cluster.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_within_two_seconds_stays() {
+async fn clock_skew_below_two_seconds_does_not_move_leadership() {
     let cluster = Cluster::grown(3, Settings::default()).await;
     let leader = cluster.leader(DATA).await;
     let term = cluster.node(leader.0).replica(DATA).await.unwrap().term;
     let off = Duration::from_millis(1_500);
     cluster.world.clocks.set(leader, off);
-    until("it knows that it is off", || async { knows(&cluster, leader, off) }).await;
+    until("the leader has measured its clock skew", || async { knows(&cluster, leader, off) })
+        .await;
     for number in 0..40 {
         make_folder(cluster.node(1), &format!("f{number}"), number, later()).await.unwrap();
     }
@@ -79,7 +80,8 @@ async fn clock_skew_between_two_nodes_does_not_move_leadership() {
     let term = cluster.node(leader.0).replica(DATA).await.unwrap().term;
     let off = Duration::from_secs(12);
     cluster.world.clocks.set(leader, off);
-    until("it knows that it is off", || async { knows(&cluster, leader, off) }).await;
+    until("the leader has measured its clock skew", || async { knows(&cluster, leader, off) })
+        .await;
     for number in 0..40 {
         make_folder(cluster.node(leader.0), &format!("f{number}"), number, later()).await.unwrap();
     }
@@ -87,7 +89,7 @@ async fn clock_skew_between_two_nodes_does_not_move_leadership() {
     assert_eq!(
         (replica.state.as_str(), replica.term),
         ("leader", term),
-        "nobody knows which of the two is right"
+        "the leader stays, because two nodes cannot tell whose clock is wrong"
     );
     cluster.close().await;
 }
@@ -141,6 +143,7 @@ async fn can_delete(cluster: &Cluster, name: &str) -> bool {
 async fn was_there(cluster: &Cluster, name: &str, at: u64) -> bool {
     let stat = Query {
         what: Some(query::What::Stat(StatQuery { path: path(name), at, ..StatQuery::default() })),
+        reach: None,
     };
     let node = cluster.nodes.values().next().expect("a cluster has a node");
     matches!(
@@ -182,7 +185,7 @@ async fn jumps_change_nothing(nodes: u64, error: i64) {
                     .expect("a quorum is there");
             assert!(
                 is_right(made.stamp.0),
-                "{nodes} nodes, {error} off: a stamp of {} s",
+                "with {nodes} nodes and a clock error of {error} µs, the stamp is {} s",
                 made.stamp.0 / 1_000_000
             );
         }
@@ -197,8 +200,8 @@ async fn jumps_change_nothing(nodes: u64, error: i64) {
         }
         cluster.world.clocks.set_error(leader, 0);
     }
-    until("a lock of a second ends", || async { can_delete(&cluster, "short").await }).await;
-    assert!(!can_delete(&cluster, "long").await, "one of an hour does not");
+    until("the one-second lock expires", || async { can_delete(&cluster, "short").await }).await;
+    assert!(!can_delete(&cluster, "long").await, "the one-hour lock is still held");
     assert!(was_there(&cluster, "deleted", before).await, "the history is there");
     let after =
         make_folder(cluster.node(1), "after", 2_000, later()).await.expect("a quorum is there");

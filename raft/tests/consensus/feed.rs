@@ -98,19 +98,19 @@ impl Follower {
     async fn read_page(&mut self) -> Option<ChangesPage> {
         let asked =
             ChangesQuery { after_index: self.at.0, after_sub: self.at.1, limit: 7, within: None };
-        let asked = Query { what: Some(query::What::Changes(asked)) };
+        let asked = Query { what: Some(query::What::Changes(asked)), reach: None };
         let answer = self.next_node().query(DATA, asked, soon()).await.ok()?;
         let Some(answer::What::Changes(page)) = answer.what else {
             panic!("an answer of another kind: {answer:?}")
         };
         assert!(
             !page.too_old && page.generation == 1,
-            "nothing was dropped, nothing recovered: {page:?}"
+            "the feed was pruned or changed its generation: {page:?}"
         );
         for shown in &page.changes {
             assert!(
                 (shown.index, shown.sub) > self.at,
-                "in order, and none twice: {shown:?} behind {:?}",
+                "a change is repeated or out of order: {shown:?} after {:?}",
                 self.at
             );
             self.at = (shown.index, shown.sub);
@@ -168,7 +168,12 @@ async fn the_feed_has_no_gaps_or_duplicates_across_failovers() {
     let told = followed.replayed.below(&root);
     assert!(told.entries.len() > 3, "the tree has grown: {told:?}");
     for node in cluster.nodes.values() {
-        assert_eq!(told, walked(&node.metadata, &root).await, "as node {} has it", node.id);
+        assert_eq!(
+            told,
+            walked(&node.metadata, &root).await,
+            "the replayed feed differs from the tree on node {}",
+            node.id
+        );
     }
     cluster.close().await;
 }
@@ -231,6 +236,7 @@ async fn walked(metadata: &Metadata, root: &Bytes) -> Replayed {
                 limit: 1_000,
                 at: 0,
             })),
+            reach: None,
         };
         after = match metadata.query(DATA, walk, later()).await.expect("the node answers").what {
             Some(answer::What::Walk(page)) => found.add_walked(page),

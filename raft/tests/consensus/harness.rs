@@ -76,7 +76,7 @@ impl Clocks {
     pub(crate) fn set(&self, node: NodeId, ahead: Duration) {
         self.set_error(
             node,
-            i64::try_from(ahead.as_micros()).expect("a test's clock is not that wrong"),
+            i64::try_from(ahead.as_micros()).expect("the clock offset is in range"),
         );
     }
 
@@ -93,7 +93,7 @@ impl Clocks {
             .get(&node)
             .copied()
             .unwrap_or(0);
-        now_micros().checked_add_signed(ahead).expect("a test's clock is not that wrong")
+        now_micros().checked_add_signed(ahead).expect("the clock offset is in range")
     }
 }
 
@@ -531,7 +531,7 @@ impl Cluster {
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        leader.expect("the loop ends with one")
+        leader.expect("the loop ends only when it finds a leader")
     }
 
     pub(crate) async fn close(mut self) {
@@ -562,7 +562,7 @@ fn stores() -> Arc<dyn StoreFactory> {
 
 pub(crate) fn now_micros() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is set");
-    u64::try_from(since.as_micros()).expect("it is not that late")
+    u64::try_from(since.as_micros()).expect("the time fits in a u64")
 }
 
 pub(crate) fn cluster(what: cluster_command::What) -> Command {
@@ -635,6 +635,7 @@ pub(crate) async fn has_folder(
     let path = EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name.to_owned()] };
     let stat = Query {
         what: Some(query::What::Stat(StatQuery { path: Some(path), ..Default::default() })),
+        reach: None,
     };
     let answered = node.metadata.query(DATA, stat, deadline).await?;
     Ok(matches!(answered.what, Some(answer::What::Entry(_))))

@@ -102,7 +102,7 @@ impl Cluster {
 async fn lost(node: &Node, group: GroupId) -> (Survey, Choice) {
     let survey = node.metadata.survey(group).await;
     assert_eq!(survey.refusal(), None, "it may be recovered: {survey:#?}");
-    let choice = survey.choice.expect("somebody is left");
+    let choice = survey.choice.expect("a replica has survived");
     (survey, choice)
 }
 
@@ -126,8 +126,8 @@ async fn wait_for_removal(cluster: &Cluster, id: NodeId, old_id: u64) {
 async fn recover(node: &Node, group: GroupId) {
     let (_, choice) = lost(node, group).await;
     let recovered = node.metadata.recover(group, choice).await.expect("it is recovered");
-    assert_eq!(recovered.node.0, choice.node, "where it was chosen");
-    assert_ne!(recovered.raft_id.0, choice.raft_id, "under a new id");
+    assert_eq!(recovered.node.0, choice.node, "the group recovers on the chosen node");
+    assert_ne!(recovered.raft_id.0, choice.raft_id, "the replica gets a new Raft id");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -153,24 +153,24 @@ async fn a_datasource_recovers_from_its_last_replica() {
     assert_eq!(
         (choice.node, choice.raft_id),
         (survivor.0, old.raft_id),
-        "the only one that is left"
+        "the only surviving replica is chosen"
     );
     assert_eq!(
         survey.missing,
         voters[1..].iter().map(|node| node.0).collect::<Vec<_>>(),
-        "what only they have may be lost"
+        "the survey lists the dead voters as missing"
     );
     recover(cluster.node(asked.0), DATA).await;
     for number in [0, 49] {
         assert!(
             has_folder(cluster.node(asked.0), &format!("f{number}"), later()).await.unwrap(),
-            "what the survivor had is there"
+            "the survivor's data is preserved"
         );
     }
     make_folder(cluster.node(asked.0), "after", 100, later()).await.expect("writes succeed again");
     cluster.settle_on(DATA, 3).await;
     let now = cluster.node(survivor.0).replica(DATA).await.unwrap();
-    assert!(now.generation > old.generation, "of a higher generation");
+    assert!(now.generation > old.generation, "recovery raises the generation");
     // A returning member of the old generation is rejected, and its replica is removed.
     let back = dead.remove(0);
     let id = back.id;
@@ -209,13 +209,13 @@ async fn a_cluster_recovers_from_its_last_node() {
         cluster.wait_for_replication(group).await;
     }
     let refused = cluster.node(2).metadata.survey(GroupId::SYSTEM).await.refusal();
-    assert!(refused.unwrap().contains("has a quorum"), "a cluster that is healthy");
+    assert!(refused.unwrap().contains("has a quorum"), "a healthy cluster refuses recovery");
     let mut dead = cluster.kill_all([NodeId(2), NodeId(3)]).await;
     let data = lost(cluster.node(1), DATA).await.1;
     let refused = cluster.node(1).metadata.recover(DATA, data).await;
     assert!(
         matches!(&refused, Err(RecoverError::Refused(why)) if why.contains("system group")),
-        "the system group first: {refused:?}"
+        "the system group must be recovered first: {refused:?}"
     );
     for group in [GroupId::SYSTEM, DATA, GroupId(2)] {
         recover(cluster.node(1), group).await;
@@ -241,11 +241,11 @@ async fn a_cluster_recovers_from_its_last_node() {
     cluster.settle_on(DATA, 2).await;
     let place = cluster.node(2).replica(GroupId::SYSTEM).await.unwrap();
     let system = cluster.node(1).metadata.survey(GroupId::SYSTEM).await;
-    assert_eq!(place.generation, system.generation, "it is of the new generation");
-    assert!(place.raft_id > 3, "under a new id: {}", place.raft_id);
+    assert_eq!(place.generation, system.generation, "node 2 joins the new generation");
+    assert!(place.raft_id > 3, "node 2 gets a new Raft id: {}", place.raft_id);
     assert!(
         has_folder(cluster.node(2), "after", later()).await.unwrap(),
-        "it has what was written without it"
+        "node 2 reads the writes that it missed"
     );
     until("nothing is left of the older generation", || async {
         cluster
@@ -260,7 +260,9 @@ async fn a_cluster_recovers_from_its_last_node() {
     .await;
     let again = cluster.kill(NodeId(2)).await;
     cluster.restart(again).await;
-    make_folder(cluster.node(2), "both", 101, later()).await.expect("it stays so after a restart");
+    make_folder(cluster.node(2), "both", 101, later())
+        .await
+        .expect("writes succeed after a restart");
     cluster.close().await;
 }
 
@@ -279,20 +281,20 @@ async fn recovery_chooses_the_survivor_with_the_longer_log() {
     cluster.restart(late).await;
     let asked = cluster.node(1);
     let (survey, choice) = lost(asked, GroupId::SYSTEM).await;
-    assert_eq!(choice.node, 5, "it has an entry more: {survey:#?}");
+    assert_eq!(choice.node, 5, "node 5 has the longer log: {survey:#?}");
     recover(asked, GroupId::SYSTEM).await;
     let view = asked.metadata.system(later()).await.expect("the cluster is healthy");
     assert_eq!(
         view.join_token(&[7; 32]).unwrap().map(|token| token.used_by),
         Some(0),
-        "what only one survivor had is there"
+        "the entry that only node 5 had is preserved"
     );
     cluster.settle_on(GroupId::SYSTEM, 2).await;
     let status = cluster.node(1).replica(GroupId::SYSTEM).await.unwrap();
     assert_eq!(
         status.generation,
         cluster.node(5).replica(GroupId::SYSTEM).await.unwrap().generation,
-        "both are of one generation"
+        "both survivors have the same generation"
     );
     cluster.close().await;
 }
@@ -357,7 +359,7 @@ async fn an_adopted_generation_survives_a_restart() {
     let told = dead.remove(0);
     cluster.restart(told).await;
     let noted = cluster.node(2).folder().join("system-placement");
-    until("node 2 has noted it", || async { noted.exists() }).await;
+    until("node 2 has saved its new placement", || async { noted.exists() }).await;
     let cut = cluster.kill(NodeId(2)).await;
     drop(cluster.kill(NodeId(1)).await);
     fail::remove("adoption-noted");
@@ -366,7 +368,7 @@ async fn an_adopted_generation_survives_a_restart() {
     assert_eq!(
         (status.generation, status.state.as_str()),
         (generation, "learner"),
-        "the older generation is over, and it has no vote"
+        "node 2 restarts as a learner in the new generation"
     );
     assert_eq!(status.last_log_index, 0, "it begins empty");
     cluster.close().await;

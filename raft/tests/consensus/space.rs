@@ -50,6 +50,6 @@ async fn only_deletions_succeed_when_all_nodes_are_full() {
         .propose(DATA, delete("old"), later())
         .await
         .expect("deleting succeeds");
-    assert!(!has_folder(cluster.node(3), "old", later()).await.unwrap(), "and is done");
+    assert!(!has_folder(cluster.node(3), "old", later()).await.unwrap(), "the folder is deleted");
     cluster.close().await;
 }

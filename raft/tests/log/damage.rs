@@ -185,7 +185,7 @@ fn a_missing_segment_is_refused() {
     assert_eq!(names.len(), 3, "one segment per startup");
     let gap = files.fork();
     gap.erase(&names[1]);
-    assert!(matches!(open(&gap), Err(LogError::Damaged { .. })), "the middle one");
+    assert!(matches!(open(&gap), Err(LogError::Damaged { .. })), "the middle segment is missing");
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn a_damaged_entry_is_refused_when_it_is_read() {
     files.overwrite(name, flipped);
     assert!(
         matches!(one.read(1..2, 10_000), Err(LogError::Damaged { .. })),
-        "the first entry left memory"
+        "the first entry is no longer cached, so the read finds the corruption"
     );
     assert_eq!(one.read(2..3, 10_000).expect("the second is whole").len(), 1, "others can be read");
 }

@@ -35,7 +35,7 @@ fn a_tail_that_was_never_synced_is_synced_before_it_is_relied_on() {
     // Raft may now rely on the entry. Cut the power and lose everything unsynced.
     let files = files.power_cut(&mut |_choices| OLD);
     let log = open(&files).expect("it opens");
-    assert_eq!(only(&log.log).entries.len(), 3, "the start made it durable");
+    assert_eq!(only(&log.log).entries.len(), 3, "startup synced the third entry");
 }
 
 #[test]
@@ -46,10 +46,14 @@ fn a_batch_whose_sync_failed_is_written_again_at_the_start() {
     log.step().expect_err("the sync fails");
     let files = files.crash();
     let log = open(&files).expect("it opens");
-    assert_eq!(only(&log.log).entries.len(), 3, "the page cache has it, and takes it for clean");
+    assert_eq!(
+        only(&log.log).entries.len(),
+        3,
+        "the third entry is in the page cache, marked as clean"
+    );
     let files = files.power_cut(&mut |_choices| OLD);
     let log = open(&files).expect("it opens");
-    assert_eq!(only(&log.log).entries.len(), 3, "it is in the new segment");
+    assert_eq!(only(&log.log).entries.len(), 3, "startup copied the entry to the new segment");
 }
 
 /// Cuts the power before each file operation of startup, with each kind of loss, and reopens the
@@ -69,7 +73,7 @@ fn startup_survives_a_power_cut_at_any_point() {
                 panic!("cut before change {crash_in}, choice {choice}: {error}")
             });
             assert_eq!(only(&log.log).entries.len(), 2, "both acknowledged entries are there");
-            assert!(whole || crash_in < 6, "a start makes few changes");
+            assert!(whole || crash_in < 6, "startup needs at most six file operations");
         }
     }
 }
@@ -155,14 +159,14 @@ fn a_vote_survives_damage_of_either_copy() {
 }
 
 #[test]
-fn an_empty_batch_proves_the_last_one() {
+fn a_trailing_empty_batch_makes_corruption_of_the_last_write_detectable() {
     let files = SimFiles::new(512);
     let mut log = with_three_entries(&files);
     log.step().expect("it is written");
     let torn = files.fork();
     flip_newest(&torn, 0);
-    let after = open(&torn).expect("the newest batch passes for a torn tail: the known limit");
-    assert_eq!(only(&after.log).entries.len(), 2, "it is gone");
+    let after = open(&torn).expect("corruption of the newest batch looks like a torn write");
+    assert_eq!(only(&after.log).entries.len(), 2, "the corrupt batch is dropped");
     log.settle().expect("it is written");
     let proven = files.crash();
     let contents = proven.contents();
@@ -205,7 +209,7 @@ fn nothing_is_acknowledged_after_a_failure() {
 }
 
 #[test]
-fn a_full_disk_takes_entries_as_long_as_space_is_set_aside() {
+fn a_full_disk_accepts_entries_while_reserved_space_remains() {
     let files = SimFiles::new(512);
     let mut log = open(&files).expect("it opens");
     let answers = Answers::default();
@@ -215,9 +219,9 @@ fn a_full_disk_takes_entries_as_long_as_space_is_set_aside() {
         group(&log.log)
             .submit_append(vec![entry(1, index, 1000)], answers.done(1))
             .expect("it is running");
-        log.step().expect("space is given up for it");
+        log.step().expect("the log releases reserved space for the write");
     }
-    assert_eq!(answers.acknowledged().len(), 40, "every entry");
+    assert_eq!(answers.acknowledged().len(), 40, "every entry is acknowledged");
     let log =
         open(&files.power_cut(&mut |_choices| 0)).expect("nothing of the failed writes counts");
     assert_eq!(only(&log.log).entries.len(), 40, "every entry is durable");
@@ -225,7 +229,7 @@ fn a_full_disk_takes_entries_as_long_as_space_is_set_aside() {
     let mut log = open(&files).expect("it opens");
     files.set_faults(Faults { full_times: 2, set_aside: 1, ..Faults::default() });
     group(&log.log).submit_append(vec![entry(1, 1, 10)], answers.done(2)).expect("it is running");
-    log.step().expect_err("nothing is left to give up");
+    log.step().expect_err("the reserved space is used up");
     assert_eq!(answers.refused(), [2], "the pending request failed");
 }
 
@@ -242,8 +246,12 @@ fn unneeded_segments_are_deleted_oldest_first() {
             .expect("the append is valid");
         log.step().expect("it is written");
     }
-    assert_eq!(log.log.pinning_groups(), vec![group(&log.log).key()], "it must snapshot");
-    assert!(pressure.borrow().full, "the node keeps as much as it may");
+    assert_eq!(
+        log.log.pinning_groups(),
+        vec![group(&log.log).key()],
+        "the group pins the oldest segment"
+    );
+    assert!(pressure.borrow().full, "the log has reached its size limit");
     let before = files.contents().len();
     group(&log.log).submit_purge(position(1, 50), ignore()).expect("it is running");
     log.step().expect("it is written");
@@ -257,6 +265,6 @@ fn unneeded_segments_are_deleted_oldest_first() {
     assert_eq!(
         only(&log.log).entries.first().map(|entry| entry.position.index),
         Some(51),
-        "what is needed is there"
+        "the entries after the purge point remain"
     );
 }

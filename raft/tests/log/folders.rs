@@ -77,7 +77,7 @@ fn closing_flushes_queued_requests() {
     assert_eq!(
         group(&log).committed().expect("it is there"),
         Some(position(1, 1)),
-        "with the committed id"
+        "the committed log id was flushed too"
     );
 }
 
@@ -117,7 +117,7 @@ fn a_newer_format_version_is_reported() {
     let checksum = crc32c::crc32c_append(crc32c::crc32c(&newer[..16]), rest);
     newer[16..20].copy_from_slice(&checksum.to_le_bytes());
     files.overwrite(name, newer);
-    let error = Log::open(options(), Arc::new(files)).expect_err("it is not known");
+    let error = Log::open(options(), Arc::new(files)).expect_err("the format version is unknown");
     assert!(matches!(error, LogError::UnknownVersion { found: 2, .. }), "{error}");
 }
 
@@ -129,10 +129,10 @@ fn a_group_that_comes_back_starts_empty() {
     old.submit_append(vec![entry(1, 1, 10)], ignore()).expect("the append is valid");
     let answers = Answers::default();
     log.remove(GROUP, RAFT, answers.done(1)).expect("it is there");
-    assert!(matches!(old.vote(), Err(LogError::Removed { .. })), "its handles know");
+    assert!(matches!(old.vote(), Err(LogError::Removed { .. })), "old handles report the removal");
     let new = log.group(GROUP, RaftId(12)).expect("there is room for it");
     new.submit_vote(vote(3), answers.done(2)).expect("it is running");
-    wait_for("both", || answers.acknowledged() == vec![1, 2]);
+    wait_for("both requests", || answers.acknowledged() == vec![1, 2]);
     log.close();
     let log = open(&folder).expect("it opens");
     assert_eq!(log.groups(), vec![new.key()], "only the new one is there");
@@ -155,9 +155,13 @@ fn a_reader_stops_at_its_bound_but_returns_one_entry_at_least() {
     one.submit_append((1..=10).map(|index| entry(1, index, 1000)).collect(), answers.done(1))
         .expect("the append is valid");
     assert_eq!(only(&log).entries.len(), 10, "they can be read at once");
-    wait_for("them", || answers.acknowledged() == vec![1]);
+    wait_for("the append", || answers.acknowledged() == vec![1]);
     assert_eq!(one.read(1..11, 3500).expect("it can be read").len(), 3, "three fit");
-    assert_eq!(one.read(4..11, 10).expect("it can be read").len(), 1, "one comes in any case");
+    assert_eq!(
+        one.read(4..11, 10).expect("it can be read").len(),
+        1,
+        "a read returns at least one entry"
+    );
     assert!(one.read(11..20, 10).expect("it can be read").is_empty(), "none is there");
     let error = one.submit_append(vec![entry(1, 12, 1)], ignore()).expect_err("11 is missing");
     assert!(matches!(error, LogError::OutOfOrder { expected: 11, found: 12, .. }), "{error}");

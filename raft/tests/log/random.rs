@@ -253,5 +253,5 @@ fn a_disk_that_lies_about_syncs_is_noticed() {
         std::panic::catch_unwind(|| Run::new(*seed, true).work(250))
             .map_or(true, |result| result.is_err())
     });
-    assert!(caught.count() >= 30, "the test above would find out that nothing was synced");
+    assert!(caught.count() >= 30, "the randomised test must detect ignored syncs");
 }

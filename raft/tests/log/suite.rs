@@ -142,15 +142,15 @@ fn streams_read_more_than_one_piece_and_stop_when_the_leader_changes() {
         wait.await.expect("it is answered").expect("the disk is good");
         let all: Vec<Entry> =
             group.entries_stream(1..13).await.try_collect().await.expect("it can be read");
-        assert_eq!(all, entries, "every piece");
+        assert_eq!(all, entries, "the stream returns all entries");
         let vote = Vote::new_committed(1, RAFT.0);
         RaftLogStorage::save_vote(&mut group, &vote).await.expect("it is running");
         let mut reader = group.get_log_reader().await;
         let mut stream = Box::pin(reader.leader_bounded_stream(vote.leader_id, 1..13).await);
         assert_eq!(
-            stream.next().await.expect("one comes").expect("it leads"),
+            stream.next().await.expect("the stream has an entry").expect("the leader is unchanged"),
             entries[0],
-            "the first"
+            "the stream starts at the first entry"
         );
         RaftLogStorage::save_vote(&mut group, &Vote::new(2, 99)).await.expect("it is running");
         let rest: Vec<_> = stream.collect().await;

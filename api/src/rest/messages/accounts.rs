@@ -12,7 +12,9 @@ use crate::rest::wire::number;
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = restFrontSessionRequest)]
 pub(crate) struct SessionRequest {
-    /// The credentials: `login`, `password`, and `type`, which must be `credentials`.
+    /// The `type` and its fields: `credentials` with `login` and `password`; `step` with `ticket`
+    /// and a `code` or new `password`; or `refresh`, which uses the browser's cookie. With the
+    /// `challenge` of an OAuth client, the answer is `RedirectTo` instead of a token.
     pub auth_info: BTreeMap<String, String>,
     /// Ignored.
     #[serde(deserialize_with = "number")]
@@ -35,6 +37,21 @@ pub(crate) struct SessionResponse {
     /// The same token and expiry time, as an object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<AuthToken>,
+    /// The token's lifetime in seconds, for clients whose clock is wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires_in: Option<u64>,
+    /// The user's login.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub login: String,
+    /// The address that delivers an authorization code to the OAuth client.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub redirect_to: String,
+    /// The step that is still needed: `code`, `new_password`, `enrol` or `recovery_codes`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trigger: Option<&'static str>,
+    /// The `ticket` for that step, and the `secret` or the `recovery_codes` to show.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub trigger_info: BTreeMap<&'static str, String>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -130,67 +147,6 @@ pub(crate) struct DoneResponse {
     pub success: bool,
     /// A human-readable confirmation.
     pub message: String,
-}
-
-/// A user account.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-#[serde(rename_all = "PascalCase")]
-#[schema(as = idmUser)]
-pub(crate) struct UserMessage {
-    /// The user id.
-    pub uuid: String,
-    /// The name that the user signs in with.
-    pub login: String,
-    /// Always `/`.
-    pub group_path: String,
-    /// `displayName`, `email`, `profile` and `locks`, and the quota of each personal folder in
-    /// `skep:quota_bytes` and `skep:quota_entries`.
-    pub attributes: BTreeMap<String, String>,
-    /// True if the caller may change the account.
-    pub policies_context_editable: bool,
-}
-
-/// The body of `PUT /user/{Login}`.
-#[derive(Clone, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "PascalCase", default)]
-pub(crate) struct PutUserRequest {
-    /// `displayName`, `email`, `profile` (admin or standard), `locks`, `skep:quota_bytes`,
-    /// `skep:quota_entries`.
-    pub attributes: BTreeMap<String, String>,
-    /// A new password.
-    pub password: String,
-    /// The current password. Required when callers change their own password.
-    pub old_password: String,
-}
-
-/// The body of `POST /user`.
-#[derive(Clone, Debug, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "PascalCase", default)]
-#[schema(as = restSearchUserRequest)]
-pub(crate) struct SearchUserRequest {
-    /// The filters. A user is listed if any of them matches.
-    pub queries: Vec<UserQuery>,
-}
-
-/// A user filter (`idmUserSingleQuery` in Cells).
-#[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
-#[serde(rename_all = "PascalCase", default)]
-pub(crate) struct UserQuery {
-    /// A login, optionally ending with the wildcard `*`.
-    pub login: String,
-}
-
-/// A list of users.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-#[serde(rename_all = "PascalCase")]
-#[schema(as = restUsersCollection)]
-pub(crate) struct UsersCollection {
-    /// The users, sorted by login.
-    pub users: Vec<UserMessage>,
-    /// Always empty, because user groups are not supported.
-    pub groups: Vec<UserMessage>,
-    /// The number of matching users.
-    pub total: i32,
 }
 
 /// The body of `PUT /skep/grant`.

@@ -5,19 +5,25 @@ use utoipa::ToSchema;
 
 use super::TreeNode;
 
-/// An access rule of a namespace.
+/// A rule that says who may see or change an object.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = serviceResourcePolicy)]
 pub(crate) struct PolicyMessage {
-    /// The name of the namespace that the rule applies to.
+    /// The name or id of the object that the rule applies to.
     pub resource: String,
-    /// READ, WRITE, OWNER or ANY.
+    /// READ, WRITE, EDIT_RULES, OWNER or ANY.
     pub action: String,
     /// `*`, `profile:<name>`, `user:<login or id>` or `role:<id>`.
     pub subject: String,
     /// `allow` or `deny`. A denial takes precedence.
     pub effect: String,
+    /// Not supported. It must be empty.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub json_conditions: String,
+    /// True for a computed rule, which cannot be removed. This is a Skep extension.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub locked: bool,
 }
 
 /// The definition of a metadata namespace.

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use skep_metadata::state::namespace::{BOOKMARK, is_reserved};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    EntryPath, FoundMeta, MetaQuery, Query, SetMeta, answer, query, tree_command,
+    EntryPath, FoundMeta, MetaQuery, SetMeta, answer, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
@@ -67,7 +67,7 @@ async fn ask(
     // needs no filter, because it drops such entries when it catches up.
     let within = endpoints.removal.is_none().then(|| endpoints.source.subject().root());
     let question = MetaQuery { within, ..question };
-    let question = Query { what: Some(query::What::Meta(question)) };
+    let question = endpoints.source.query(query::What::Meta(question));
     let group = endpoints.source.subject().group();
     match running
         .service()

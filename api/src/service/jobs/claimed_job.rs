@@ -127,7 +127,8 @@ impl ClaimedJob {
     /// tokens.
     pub(crate) fn context(&self) -> RequestContext {
         let id = format!("job-{}", self.id());
-        RequestContext::new(id.into(), remote_or_unspecified(self.job.from.parse().ok()))
+        let remote = remote_or_unspecified(self.job.from.parse().ok());
+        RequestContext::with_facts(id.into(), remote, self.job.facts.clone().unwrap_or_default())
             .with_conditions(self.submitted.tokens_only())
     }
 

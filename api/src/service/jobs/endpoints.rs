@@ -18,6 +18,7 @@ use crate::service::content::may_hold;
 use crate::service::id_bytes;
 use crate::service::place::Place;
 use crate::service::recycle::{bin_root, note_of_place};
+use crate::service::transfer::{check_copy, check_move};
 use crate::service::tree::absent_or_fault;
 use crate::service::user_path::UserPath;
 
@@ -48,14 +49,12 @@ impl TransferEndpoints {
         let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
         let from = Place::find(&view, &who, node.parse()?)?;
         let to = Place::find(&view, &who, target.clone())?;
-        if from.is_workspace_root() || to.is_workspace_root() {
-            return Err(Failure::new(
-                ErrorCode::Forbidden,
-                "a workspace root cannot be copied, moved or replaced",
-            ));
-        }
+        check_copy(&from, &to)?;
         let removal = match kind {
-            JobKind::Move => Some(Authorized::decide(&view, Arc::clone(&who), from.clone())?),
+            JobKind::Move => {
+                check_move(&from, &to)?;
+                Some(Authorized::decide(&view, Arc::clone(&who), from.clone())?)
+            }
             JobKind::Copy | JobKind::Delete | JobKind::Recycled | JobKind::Restore => None,
         };
         Ok(Self {

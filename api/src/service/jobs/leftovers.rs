@@ -4,6 +4,8 @@
 //! Invariant: only duplicates are deleted. A staged copy is hidden only while its source is in
 //! place, and the source of a move is hidden only after its copy was linked.
 
+use std::time::Duration;
+
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
     Actor, DeleteEntry, EntryPath, JobState, Query, StatQuery, TreeCommand, answer, command, query,
@@ -11,12 +13,13 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{GroupId, RecordId};
 
+use super::claimed_job::ClaimedJob;
 use super::position::JobPosition;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_path;
 use super::worker::cluster_context;
 use super::{JobKind, job_id};
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::{Service, command_of};
 
@@ -58,6 +61,24 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
     result
 }
 
+/// Deletes a hidden entry that a running job no longer needs. If that is impossible, the job must
+/// fail, because the sweep skips finished jobs.
+pub(super) async fn delete_after_work(
+    running: &ClaimedJob,
+    group: GroupId,
+    path: EntryPath,
+) -> Result<(), Failure> {
+    for _ in 0..=limits::JOB_TRIES {
+        let Err(failure) = delete_if_exists(running.service(), group, path.clone()).await else {
+            return Ok(());
+        };
+        tracing::info!(job = %running.id(), %failure, "could not delete a job's hidden entry");
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    let why = "the change was made, but the job could not clean up and has stopped there";
+    Err(Failure::new(ErrorCode::Unknown, why))
+}
+
 async fn delete_if_exists(
     service: &Service,
     group: GroupId,
@@ -65,7 +86,7 @@ async fn delete_if_exists(
 ) -> Result<(), Failure> {
     let context = cluster_context("job-cleanup");
     let stat = StatQuery { path: Some(path.clone()), ..StatQuery::default() };
-    let question = Query { what: Some(query::What::Stat(stat)) };
+    let question = Query { what: Some(query::What::Stat(stat)), reach: None };
     let found = service.metadata().query(group, question, context.deadline()).await?;
     if matches!(found.what, Some(answer::What::Entry(_))) {
         let delete = DeleteEntry { path: Some(path), permanently: true, ..DeleteEntry::default() };

@@ -11,8 +11,8 @@
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, DeleteEntry, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, TreeBatch,
-    batch_step, tree_command,
+    BatchStep, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, TreeBatch, batch_step,
+    tree_command,
 };
 use skep_placement::ids::RecordId;
 
@@ -79,6 +79,8 @@ pub(super) async fn remove_source(
             ErrorCode::PreconditionFailed if at_place => Ok(SourceRemoval::Changed),
             _ if !is_decided => Err(Failure::new(ErrorCode::Unknown, refused.detail)),
             _ if !at_place => Ok(SourceRemoval::Elsewhere),
+            // An earlier owner of the job may have been paused just before it removes the source.
+            _ if running.job.lease_number > 1 => Err(refused),
             _ => Ok(SourceRemoval::Refused(refused)),
         };
     }
@@ -123,30 +125,6 @@ fn removal_steps(place: EntryPath, running: &ClaimedJob, position: &JobPosition)
     };
     let steps = [batch_step::What::HoldsStill(still), batch_step::What::MoveEntry(leaves)];
     TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).to_vec() }
-}
-
-/// Deletes the hidden source. If that fails, it remains orphaned and invisible.
-pub(super) async fn delete_hidden_source(
-    running: &ClaimedJob,
-    endpoints: &TransferEndpoints,
-    position: &JobPosition,
-) {
-    let Some(removal) = &endpoints.removal else { return };
-    let delete = DeleteEntry {
-        path: Some(hidden_source_path(running.id(), position.item)),
-        permanently: true,
-        ..DeleteEntry::default()
-    };
-    match step(running, removal, tree_command::What::DeleteEntry(delete)).await {
-        Err(failure) if failure.code != ErrorCode::NotFound => {
-            tracing::warn!(
-                job = %running.id(),
-                %failure,
-                "could not delete the hidden source of a move"
-            );
-        }
-        Ok(_) | Err(_) => {}
-    }
 }
 
 /// Returns the path at which a move hides the source of an item.

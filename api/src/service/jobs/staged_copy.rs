@@ -14,8 +14,8 @@
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::wire::meta::v1::{
-    CopyEntry, CreateFolder, Entry, EntryPath, OpenHidden, Precondition, UseVersion, WalkEntry,
-    tree_command,
+    CopyEntry, CreateFolder, Entry, EntryPath, OpenHidden, Precondition, StatQuery, UseVersion,
+    WalkEntry, query, tree_command,
 };
 use skep_placement::ids::{EntryId, RecordId};
 
@@ -24,13 +24,15 @@ use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
 use super::position::JobPosition;
 use super::record::derived_id;
-use super::transfer_job::step;
+use super::transfer_job::{step, transfer_step};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::access::carried_denials::Successors;
 use crate::service::id_bytes;
 use crate::service::tree::{entry_id, is_folder};
 
 mod catch_up;
+mod completeness;
 mod content;
 mod link;
 mod parts;
@@ -103,17 +105,11 @@ impl<'a> StagedCopy<'a> {
         EntryId(derived_id(running.id(), item, "item", b""))
     }
 
-    /// Stages the missing entries and links the item. A definite failure discards the staged
-    /// entries.
+    /// Stages the missing entries and links the item.
+    ///
+    /// After a failure, the staged entries must stay until the job is recorded as failed. Until
+    /// then another node may resume it, and would skip the entries that its position covers.
     pub(super) async fn build(mut self, position: &mut JobPosition) -> Result<(), Failure> {
-        let built = self.build_and_link(position).await;
-        if built.as_ref().is_err_and(|failure| failure.code != ErrorCode::Unknown) {
-            self.discard().await;
-        }
-        built
-    }
-
-    async fn build_and_link(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
         let hidden = OpenHidden { entry: id_bytes(self.hidden()) };
         step(self.running, &self.endpoints.target, tree_command::What::OpenHidden(hidden)).await?;
         if is_folder(self.source) {
@@ -127,6 +123,9 @@ impl<'a> StagedCopy<'a> {
             // Linking may replace the target, so a move that cannot finish must fail before it.
             self.endpoints.check_removable(self.running).await?;
             self.catch_up(position).await?;
+            if is_folder(self.source) {
+                self.check_totals(position).await?;
+            }
         }
         self.link(position).await
     }
@@ -209,7 +208,8 @@ impl<'a> StagedCopy<'a> {
 
     /// Copies the sources' notes to the staged entries. A single file that shares its content
     /// already has its notes. Notes have no history, so a copy from the past gets none, except that
-    /// a restore keeps the current notes of the entries it replaces.
+    /// a restore keeps the current notes of the entries it replaces. Moves and restores also keep
+    /// denials.
     async fn notes<'e>(
         &self,
         entries: impl IntoIterator<Item = (&'e [String], &'e Entry)>,
@@ -217,11 +217,28 @@ impl<'a> StagedCopy<'a> {
         if self.is_past() && self.replacing.is_none() {
             return Ok(());
         }
+        let entries = Vec::from_iter(entries);
+        if self.replacing.is_some() || self.endpoints.removal.is_some() {
+            let successors = self.successors(&entries);
+            self.running.service().carry_denials(&successors, &self.running.context()).await?;
+        }
         let wanted =
             entries.into_iter().filter(|_| self.source_instant != 0 || !self.same_datasource);
         let wanted =
             wanted.map(|(names, entry)| (entry_id(entry), self.built_path(names))).collect();
         carried_notes::carry(self.running, self.endpoints, wanted).await
+    }
+
+    fn successors(&self, entries: &[(&[String], &Entry)]) -> Successors {
+        let ids = entries.iter().map(|(names, entry)| {
+            let staged = if is_folder(entry) { self.folder_id(names) } else { self.file_id(names) };
+            (entry.entry.clone(), id_bytes(staged))
+        });
+        Successors {
+            from: self.endpoints.source.subject().datasource(),
+            to: self.endpoints.target.subject().datasource(),
+            ids: ids.collect(),
+        }
     }
 
     async fn folder(&self, names: &[String], mtime: u64) -> Result<(), Failure> {
@@ -258,12 +275,14 @@ impl<'a> StagedCopy<'a> {
             return self.share_version(names, entry).await;
         }
         let command = CopyEntry {
-            from: Some(self.source_path(names)),
+            // A lookup by id would follow the file to places that the user may not read.
+            from: Some(self.endpoints.source.subject().entry()),
             to: Some(self.built_path(names)),
             seed: id_bytes(self.derived("share", &entry.entry)),
             ..CopyEntry::default()
         };
-        step(self.running, &self.endpoints.target, tree_command::What::CopyEntry(command))
+        let what = tree_command::What::CopyEntry(command);
+        transfer_step(self.running, self.endpoints, what, &self.running.context())
             .await
             .map(|_done| ())
     }
@@ -282,9 +301,8 @@ impl<'a> StagedCopy<'a> {
             mtime: entry.mtime,
             ..UseVersion::default()
         };
-        match step(self.running, &self.endpoints.target, tree_command::What::UseVersion(command))
-            .await
-        {
+        let what = tree_command::What::UseVersion(command);
+        match transfer_step(self.running, self.endpoints, what, &self.running.context()).await {
             Err(failure) if failure.code == ErrorCode::PreconditionFailed => Ok(()),
             Err(failure) if failure.code == ErrorCode::VersionNotFound => {
                 Err(self.running.service().pruned(self.endpoints.source.subject()))
@@ -304,7 +322,15 @@ impl<'a> StagedCopy<'a> {
         self.endpoints
             .target
             .renew_in_place(service.metadata(), service.now_micros(), deadline)
-            .await
+            .await?;
+        if self.endpoints.source.reach().is_none() {
+            return Ok(());
+        }
+        // Only the group knows whether the reach still covers the source.
+        let (path, at) = (Some(self.source_root.clone()), self.source_instant);
+        let stat = query::What::Stat(StatQuery { path, at, ..StatQuery::default() });
+        service.ask(&mut self.endpoints.source, stat, &self.running.context()).await?;
+        self.endpoints.check_removable(self.running).await
     }
 
     /// Returns true if the user asked for a past instant.

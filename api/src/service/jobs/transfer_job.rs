@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use skep_metadata::wire::meta::v1::{
-    Command, CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, TreeCommand, command, tree_command,
+    CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, tree_command,
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::EntryId;
@@ -16,10 +16,11 @@ use skep_raft::handle::Proposed;
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
+use super::leftovers;
 use super::position::JobPosition;
 use super::record::{JobKind, TransferParameters, derived_id};
 use super::remove_source::{
-    SourceRemoval, delete_hidden_source, remove_source, source_changed, withdrawn,
+    SourceRemoval, hidden_source_path, remove_source, source_changed, withdrawn,
 };
 use super::staged_copy::StagedCopy;
 use super::work::ItemProgress;
@@ -29,10 +30,10 @@ use crate::auth::rights::{Action, Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::service::id_bytes;
 use crate::service::place::Place;
 use crate::service::tree::{StatRequest, entry_id, is_folder};
 use crate::service::user_path::UserPath;
-use crate::service::{command_of, id_bytes};
 
 /// The maximum number of attempts to move a source that keeps changing to another datasource.
 const MOVE_TRIES: usize = 8;
@@ -160,7 +161,9 @@ async fn begin(
     position.stepwise = endpoints.overwrite && endpoints.removal.is_none();
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
-    position.at = if is_folder(source) { stamp } else { 0 };
+    // Through a share, no instant before its creation can be read.
+    let since = endpoints.source.reach().map_or(0, |reach| reach.since);
+    position.at = if is_folder(source) { stamp.max(since) } else { 0 };
     position.work = ItemProgress::of(&source.sums.unwrap_or_else(|| FolderSums {
         bytes: source.size,
         files: 1,
@@ -326,8 +329,9 @@ async fn move_across(
                 position.taken = true;
                 running.set_position(position.clone());
                 running.save().await?;
-                delete_hidden_source(running, endpoints, position).await;
-                return Ok(());
+                let hidden = hidden_source_path(running.id(), position.item);
+                let group = endpoints.source.subject().group();
+                return leftovers::delete_after_work(running, group, hidden).await;
             }
             Err(failure) => {
                 let why =
@@ -343,14 +347,11 @@ async fn move_across(
             }
             Ok(SourceRemoval::Refused(failure)) => Some(failure),
         };
-        let mut builder = StagedCopy::new(running, endpoints, source);
-        builder.unlink(position).await?;
+        StagedCopy::new(running, endpoints, source).unlink(position).await?;
         if let Some(why) = why {
-            builder.discard().await;
             return Err(withdrawn(why, endpoints));
         }
     }
-    StagedCopy::new(running, endpoints, source).discard().await;
     Err(withdrawn(source_changed(), endpoints))
 }
 
@@ -398,7 +399,7 @@ async fn step_and_verify(
     what: tree_command::What,
     wanted: EntryId,
 ) -> Result<(), Failure> {
-    let taken = step_as(running, &endpoints.target, what, &running.commit_context()).await;
+    let taken = transfer_step(running, endpoints, what, &running.commit_context()).await;
     let Err(failure) = taken else { return Ok(()) };
     if !matches!(
         failure.code,
@@ -430,33 +431,46 @@ pub(super) async fn step_as<A: Action>(
     what: tree_command::What,
     context: &RequestContext,
 ) -> Result<Proposed, Failure> {
-    let service = running.service();
-    let what = command::What::Tree(TreeCommand { what: Some(what) });
+    let (service, what) = (running.service(), &what);
+    retried(
+        context,
+        |context| async move { service.propose_tree(proof, what.clone(), &context).await },
+    )
+    .await
+}
+
+/// Like [`step_as`], for a command that takes something from the source to the target.
+pub(super) async fn transfer_step(
+    running: &ClaimedJob,
+    endpoints: &TransferEndpoints,
+    what: tree_command::What,
+    context: &RequestContext,
+) -> Result<Proposed, Failure> {
+    let (service, to, what) = (running.service(), &endpoints.target, &what);
+    retried(context, |context| async move {
+        match &endpoints.removal {
+            Some(from) => service.propose_transfer(from, to, what.clone(), &context).await,
+            None => service.propose_transfer(&endpoints.source, to, what.clone(), &context).await,
+        }
+    })
+    .await
+}
+
+async fn retried<F: Future<Output = Result<Proposed, Failure>>>(
+    context: &RequestContext,
+    propose: impl Fn(RequestContext) -> F,
+) -> Result<Proposed, Failure> {
     let mut tries = 0;
     loop {
-        let deadline = Instant::now() + limits::JOB_STEP_WAIT;
-        let index =
-            proof.index_for_proposal(service.metadata(), service.now_micros(), deadline).await;
-        let failure = match index {
-            Ok(index) => {
-                // Hidden entries do not count against these quotas until they are linked.
-                let command = Command {
-                    quotas: proof.quotas(),
-                    ..command_of(proof.actor(), index, what.clone(), context)
-                };
-                match service.metadata().propose(proof.subject().group(), command, deadline).await {
-                    Ok(proposed) => return Ok(proposed),
-                    Err(error) => Failure::from(error),
-                }
+        match propose(context.until(Instant::now() + limits::JOB_STEP_WAIT)).await {
+            Err(failure)
+                if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy)
+                    && tries < limits::JOB_TRIES =>
+            {
+                tries += 1;
             }
-            Err(failure) => failure,
-        };
-        if !matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy)
-            || tries >= limits::JOB_TRIES
-        {
-            return Err(failure);
+            other => return other,
         }
-        tries += 1;
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }

@@ -42,10 +42,20 @@ impl Worker {
     }
 
     /// Runs jobs until `stop` is cancelled, then releases unfinished jobs for other nodes to
-    /// resume.
+    /// resume. The activity worker runs beside them.
     ///
     /// Public: each step of a job is authorized as the user who started the job.
     pub async fn run(self, stop: CancellationToken) {
+        let activities = Box::pin(crate::service::activity::worker::run(&self.service));
+        let shares = Box::pin(crate::service::sharing::sweep::run(&self.service));
+        tokio::join!(
+            self.run_jobs(stop.clone()),
+            stop.run_until_cancelled(activities),
+            stop.run_until_cancelled(shares)
+        );
+    }
+
+    async fn run_jobs(&self, stop: CancellationToken) {
         let mut changed = self.service.metadata().watch_system();
         let mut running: JoinSet<RecordId> = JoinSet::new();
         let mut mine = BTreeSet::new();
@@ -178,7 +188,7 @@ fn is_free(job: &JobRecord, now_micros: u64) -> bool {
 }
 
 /// Returns a context for commands that the cluster issues in its own name.
-pub(super) fn cluster_context(what: &str) -> RequestContext {
+pub(crate) fn cluster_context(what: &str) -> RequestContext {
     RequestContext::new(what.into(), std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST))
 }
 

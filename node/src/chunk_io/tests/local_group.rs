@@ -65,7 +65,10 @@ impl LocalGroup {
     /// Returns the current version of a file.
     pub(super) fn file(&self, name: &str) -> meta::ContentAnswer {
         let query = meta::ContentQuery { path: Some(path(name)), ..Default::default() };
-        match self.answer(&meta::Query { what: Some(meta::query::What::Content(query)) }).what {
+        match self
+            .answer(&meta::Query { what: Some(meta::query::What::Content(query)), reach: None })
+            .what
+        {
             Some(meta::answer::What::Content(content)) => content,
             other => panic!("{other:?}"),
         }

@@ -467,6 +467,7 @@ pub(super) fn request() -> ContentWriteRequest {
         actor: meta::Actor::default(),
         expected_length: None,
         want_md5: false,
+        is_part: false,
         request_id: String::new(),
         rights_index: 1,
     }

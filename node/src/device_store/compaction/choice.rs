@@ -24,7 +24,7 @@ struct SegmentCandidate {
 impl SegmentCandidate {
     /// Returns whether the segment is entirely dead, or more than half dead with enough space to
     /// reclaim.
-    fn is_worth_it(self, reclaimed_min: u64) -> bool {
+    fn is_worth_compacting(self, reclaimed_min: u64) -> bool {
         let freed = self.allocated_bytes.saturating_sub(self.kept_bytes);
         let is_dead = self.kept_bytes == 0 && !self.is_newest;
         is_dead || (freed > self.kept_bytes && freed >= reclaimed_min)
@@ -76,7 +76,7 @@ impl SegmentPicker {
             return Ok(begun.filter(can_begin).map(|candidate| candidate.number));
         }
         let worthy =
-            candidates.iter().filter(|candidate| candidate.is_worth_it(self.reclaimed_min));
+            candidates.iter().filter(|candidate| candidate.is_worth_compacting(self.reclaimed_min));
         Ok(worthy.filter(can_begin).map(|candidate| candidate.number).next())
     }
 
@@ -119,6 +119,7 @@ impl SegmentPicker {
         let is_begun = shared.segments.emptying() == Some(number);
         let again =
             self.candidates(shared).into_iter().find(|candidate| candidate.number == number);
-        !is_begun && again.is_some_and(|candidate| !candidate.is_worth_it(self.reclaimed_min))
+        !is_begun
+            && again.is_some_and(|candidate| !candidate.is_worth_compacting(self.reclaimed_min))
     }
 }

@@ -8,7 +8,7 @@
 use skep_placement::ids::{ChunkId, DatasourceId, Epoch, InstanceId, PgId, PoolId, Stamp};
 use skep_placement::profile::Code;
 
-use crate::device_store::fields::{Fields, put};
+use crate::device_store::fields::{DeviceFields, put};
 use crate::device_store::record::Location;
 use crate::device_store::shard::{ShardHeader, ShardKey};
 
@@ -33,7 +33,7 @@ fn put_name(bytes: &mut Vec<u8>, key: ShardKey) {
 
 fn decode_name(name: &[u8]) -> Option<ShardKey> {
     let name: &[u8; NAME_LENGTH] = name.try_into().ok()?;
-    let mut fields = Fields::new(name);
+    let mut fields = DeviceFields::new(name);
     Some(ShardKey { instance: InstanceId::from(fields.take()?), shard: fields.u8()? })
 }
 
@@ -122,7 +122,7 @@ impl IndexEntry {
     }
 
     pub(super) fn decode(key: ShardKey, value: &[u8]) -> Option<Self> {
-        let mut fields = Fields::new(value);
+        let mut fields = DeviceFields::new(value);
         let [version, data, parity, encrypted] = fields.take()?;
         if version != VERSION {
             return None;

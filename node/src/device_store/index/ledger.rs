@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use skep_placement::ids::{ClusterId, DeviceId, NodeId};
 
 use super::IndexEntry;
-use crate::device_store::fields::{Fields, put};
+use crate::device_store::fields::{DeviceFields, put};
 use crate::device_store::identity::DeviceIdentity;
 use crate::device_store::record::Location;
 
@@ -100,7 +100,7 @@ impl Ledger {
     }
 
     pub(super) fn decode_meta(value: &[u8], identity: DeviceIdentity) -> Option<Self> {
-        let mut fields = Fields::new(value);
+        let mut fields = DeviceFields::new(value);
         let version = fields.u16()?;
         let cluster = ClusterId(fields.take()?);
         let found = DeviceIdentity {
@@ -128,7 +128,7 @@ impl Ledger {
 
     pub(super) fn load_segment(&mut self, key: &[u8], value: &[u8]) -> Option<()> {
         let segment = u64::from_be_bytes(key.get(1..)?.try_into().ok()?);
-        let mut fields = Fields::new(value);
+        let mut fields = DeviceFields::new(value);
         let live = SegmentLive { records: fields.u64()?, bytes: fields.u64()? };
         self.segments.insert(segment, live);
         self.total.records += live.records;

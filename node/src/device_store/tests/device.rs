@@ -17,7 +17,7 @@ async fn shards_of_every_size_are_read_back() {
         assert_stored(&store, &shard(number, length)).await;
     }
     let usage = store.usage().expect("a usage");
-    assert_eq!((usage.state, usage.records, usage.writes), (DeviceState::Running, 9, 9));
+    assert_eq!((usage.state, usage.records, usage.writes), (DeviceStoreState::Running, 9, 9));
     assert_eq!(usage.live_bytes, lengths.iter().map(|length| u64::from(*length)).sum::<u64>());
     store.close().await.expect("closed");
     assert!(matches!(store.put(shard(50, 1)).await, Err(PutError::Closed)));
@@ -191,7 +191,7 @@ async fn full_device_rejects_writes_but_serves_reads() {
     store.put(shard(1, 100_000)).await.expect("stored");
     bench.files.plan().free_bytes = Some(1_050_000);
     assert_eq!(store.put(shard(2, 100_000)).await, Err(PutError::Full));
-    assert_eq!(store.usage().expect("a usage").state, DeviceState::Full);
+    assert_eq!(store.usage().expect("a usage").state, DeviceStoreState::Full);
     store.put(shard(3, 10_000)).await.expect("a shorter one has room");
     assert_stored(&store, &shard(1, 100_000)).await;
     bench.files.plan().free_bytes = Some(0);
@@ -208,11 +208,11 @@ async fn state_follows_the_free_space_without_a_write() {
     let state = || store.usage().expect("a usage").state;
     bench.files.plan().free_bytes = Some(1_000);
     assert_eq!(store.put(shard(1, 100_000)).await, Err(PutError::Full));
-    assert_eq!(state(), DeviceState::Full);
+    assert_eq!(state(), DeviceStoreState::Full);
     bench.files.plan().free_bytes = Some(1_000_000_000);
-    assert_eq!(state(), DeviceState::Running, "another program has freed the disk");
+    assert_eq!(state(), DeviceStoreState::Running, "another program has freed the disk");
     bench.files.plan().free_bytes = Some(1_000);
-    assert_eq!(state(), DeviceState::Full, "another program has filled the disk");
+    assert_eq!(state(), DeviceStoreState::Full, "another program has filled the disk");
 }
 
 #[tokio::test]
@@ -262,7 +262,7 @@ async fn failed_sync_makes_the_device_read_only() {
         matches!(read_all(&store, key(2)).await, Err(ReadError::NotFound)),
         "never acknowledged, never seen"
     );
-    assert!(matches!(store.usage().expect("a usage").state, DeviceState::Failed(_)));
+    assert!(matches!(store.usage().expect("a usage").state, DeviceStoreState::Failed(_)));
     assert!(matches!(bench.taken_events().as_slice(), [DeviceEvent::Failed { .. }]));
     assert!(matches!(store.close().await, Err(ChangeError::Failed { .. })));
     let store = bench.open();

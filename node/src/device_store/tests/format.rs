@@ -2,13 +2,13 @@
 
 use super::*;
 use crate::device_store::fences::Fences;
-use crate::device_store::record::{HEADER_LENGTH, Seed};
+use crate::device_store::record::{ChecksumSeed, HEADER_LENGTH};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn header(kind: RecordKind) -> (RecordHeader, Seed) {
+fn header(kind: RecordKind) -> (RecordHeader, ChecksumSeed) {
     let header = RecordHeader {
         kind,
         device: DeviceId(12),
@@ -18,7 +18,10 @@ fn header(kind: RecordKind) -> (RecordHeader, Seed) {
     };
     (
         header,
-        Seed { salt: 0x1122_3344_5566_7788, location: Location { segment: 4, offset: 12_288 } },
+        ChecksumSeed {
+            salt: 0x1122_3344_5566_7788,
+            location: Location { segment: 4, offset: 12_288 },
+        },
     )
 }
 
@@ -48,9 +51,9 @@ fn misplaced_or_modified_header_is_rejected() {
     let (header, seed) = header(RecordKind::Shard);
     let bytes = header.encode(seed);
     let elsewhere = [
-        Seed { salt: 1, ..seed },
-        Seed { location: Location { segment: 5, ..seed.location }, ..seed },
-        Seed { location: Location { offset: 16_384, ..seed.location }, ..seed },
+        ChecksumSeed { salt: 1, ..seed },
+        ChecksumSeed { location: Location { segment: 5, ..seed.location }, ..seed },
+        ChecksumSeed { location: Location { offset: 16_384, ..seed.location }, ..seed },
     ];
     assert!(
         elsewhere.iter().all(|seed| RecordHeader::decode(&bytes, *seed).is_none()),

@@ -1,7 +1,7 @@
 //! The compaction steps that run on the writer thread, which alone may append records and change
 //! the index.
 
-use super::{Fatal, StageChangeError, Writer};
+use super::{DeviceWriter, Fatal, StageChangeError};
 use crate::device_store::appender::AppendError;
 use crate::device_store::batch::WriterBatch;
 use crate::device_store::compaction::{CompactionStep, MovedRecord};
@@ -13,7 +13,7 @@ fn index_failed(error: IndexError) -> StageChangeError {
     StageChangeError::Fatal(Fatal::Index(error.to_string()))
 }
 
-impl Writer {
+impl DeviceWriter {
     /// Performs a compaction step. Returns `false` if the segment to forget is still in use.
     pub(super) fn compact(
         &mut self,

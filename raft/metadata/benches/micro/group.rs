@@ -82,7 +82,7 @@ impl Group {
     }
 
     pub(crate) fn query(&self, what: asked::What) -> Answer {
-        query::answer(&*self.store.snapshot(), KIND, &Query { what: Some(what) })
+        query::answer(&*self.store.snapshot(), KIND, &Query { what: Some(what), reach: None })
             .expect("memory does not fail")
     }
 

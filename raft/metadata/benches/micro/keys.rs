@@ -1,7 +1,7 @@
 //! Benchmarks encoding and decoding of state keys: a short one, those with names, and the longest.
 
 use skep_metadata::keys::{
-    CurrentKey, DeleteKey, Descending, HistoryKey, NameThen, StateKey, VersionKey,
+    CurrentKey, DeleteKey, Descending, HistoryKey, StateKey, TerminatedName, VersionKey,
 };
 use skep_micro::{Amount, Case};
 use skep_placement::ids::{BootNumber, EntryId, InstanceId, NodeId};
@@ -48,7 +48,7 @@ fn current(number: u64) -> CurrentKey {
 fn history(number: u64) -> HistoryKey {
     HistoryKey {
         parent: entry(number),
-        name: NameThen(file_name(number)),
+        name: TerminatedName(file_name(number)),
         until: Descending(number),
     }
 }

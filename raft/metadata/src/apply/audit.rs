@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
+use super::rights_change::{Statements, workspace_of};
 use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
 use crate::state::audit::{put, shortened};
 use crate::state::path::{self, Lookup};
@@ -14,22 +15,32 @@ use crate::state::{GroupKind, limits};
 use crate::store::StateError;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
-    AuditRecord, Command, Done, EntryPath, Rejection, RejectionCode, TreeBatch, TreeCommand,
-    command, tree_command,
+    AuditRecord, Command, Done, EntryKind, EntryPath, Rejection, RejectionCode, TreeBatch,
+    TreeCommand, command, tree_command,
 };
+
+/// Notes the rights that a command may change. Returns `None` if the command is not audited.
+pub(super) fn before(
+    transaction: &Transaction<'_>,
+    command: &Command,
+) -> Result<Option<Statements>, StateError> {
+    if transaction.actor().login.is_empty() && transaction.client_address().is_empty() {
+        return Ok(None);
+    }
+    Statements::of(transaction.state(), command).map(Some)
+}
 
 /// Writes the audit record of a completed command. A successful batch gets one record per change.
 pub(super) fn record_outcome(
     transaction: &mut Transaction<'_>,
     command: &Command,
     outcome: &Outcome,
+    before: Option<Statements>,
 ) -> Result<(), StateError> {
-    if transaction.actor().login.is_empty() && transaction.client_address().is_empty() {
-        return Ok(());
-    }
+    let Some(before) = before else { return Ok(()) };
     match outcome {
         Outcome::Done(done) if done.replayed => {}
-        Outcome::Done(done) => record_success(transaction, command, done)?,
+        Outcome::Done(done) => record_success(transaction, command, done, &before)?,
         Outcome::Rejection(rejection) => record_rejection(transaction, command, rejection)?,
         Outcome::SessionOpened(_)
         | Outcome::SessionExpired(_)
@@ -43,17 +54,29 @@ fn record_success(
     transaction: &mut Transaction<'_>,
     command: &Command,
     done: &Done,
+    before: &Statements,
 ) -> Result<(), StateError> {
-    let entry =
-        |done: &Done| done.entry.as_ref().map(|entry| entry.entry.clone()).unwrap_or_default();
+    let result = |done: &Done| {
+        let entry = done.entry.as_ref();
+        AuditRecord {
+            entry: entry.map(|entry| entry.entry.clone()).unwrap_or_default(),
+            bytes: entry
+                .filter(|entry| entry.kind() == EntryKind::File)
+                .map_or(0, |file| file.size),
+            created: done.created,
+            outcome: "done".to_owned(),
+            ..AuditRecord::default()
+        }
+    };
     if let Some(batch) = batch(command) {
         for (step, done) in batch.steps.iter().zip(&done.steps) {
             if let Some(about) = about_step(step) {
-                write_record(transaction, about, entry(done), None)?;
+                write_record(transaction, command, about, result(done))?;
             }
         }
     } else if let Some(about) = about(command) {
-        write_record(transaction, about, entry(done), None)?;
+        let detail = shortened(before.until(&Statements::of(transaction.state(), command)?));
+        write_record(transaction, command, about, AuditRecord { detail, ..result(done) })?;
     }
     Ok(())
 }
@@ -65,8 +88,8 @@ fn record_rejection(
     command: &Command,
     rejection: &Rejection,
 ) -> Result<(), StateError> {
-    if transaction.kind() == GroupKind::System
-        && matches!(rejection.code(), RejectionCode::Stale | RejectionCode::RightsStale)
+    if matches!(rejection.code(), RejectionCode::RightsStale | RejectionCode::TooFrequent)
+        || (transaction.kind() == GroupKind::System && rejection.code() == RejectionCode::Stale)
     {
         // The gateway reads the state again and retries, and the retry is audited instead.
         return Ok(());
@@ -79,8 +102,13 @@ fn record_rejection(
         .or_else(|| about(command))
         .or_else(|| about_upload(command));
     let Some(about) = about else { return Ok(()) };
-    let entry = entry_id_at(transaction, about.path)?;
-    write_record(transaction, about, entry, Some(rejection))
+    let result = AuditRecord {
+        entry: entry_id_at(transaction, about.path)?,
+        outcome: code_name(rejection.code()).to_owned(),
+        detail: shortened(rejection.detail.clone()),
+        ..AuditRecord::default()
+    };
+    write_record(transaction, command, about, result)
 }
 
 fn batch(command: &Command) -> Option<&TreeBatch> {
@@ -121,16 +149,17 @@ fn readable(
     Ok(if names.is_empty() { subject } else { subject.replace(&hex(&base.0), &names.join("/")) })
 }
 
+/// Completes `result` with the caller and the request, and stores it.
 fn write_record(
     transaction: &mut Transaction<'_>,
+    command: &Command,
     about: AuditDescription<'_>,
-    entry: Bytes,
-    rejection: Option<&Rejection>,
+    result: AuditRecord,
 ) -> Result<(), StateError> {
-    let (outcome, detail) = match rejection {
-        Some(rejection) => (code_name(rejection.code()), rejection.detail.as_str()),
-        None => ("done", ""),
-    };
+    let mut origin = command.origin.clone();
+    if let (Some(origin), Some(workspace)) = (&mut origin, workspace_of(command)) {
+        origin.workspace.clone_from(workspace);
+    }
     let subject = readable(transaction, about.subject, about.path)?;
     let record = AuditRecord {
         stamp: transaction.stamp(),
@@ -139,11 +168,9 @@ fn write_record(
         request_id: transaction.request_id().to_owned(),
         action: about.action.to_owned(),
         subject: shortened(subject),
-        entry,
-        outcome: outcome.to_owned(),
-        detail: shortened(detail.to_owned()),
         rights_index: transaction.rights_index(),
-        count: 0,
+        origin,
+        ..result
     };
     put(transaction, &record)
 }

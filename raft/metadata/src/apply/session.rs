@@ -46,7 +46,11 @@ pub(super) fn apply(
     if proposal.number - session.lowest_unanswered >= limits::SESSION_WINDOW {
         return Ok(outcome(transaction, What::Busy(true)));
     }
-    let answer = execute(transaction, command)?;
+    let answer = if transaction.is_full() {
+        outcome(transaction, What::Busy(true))
+    } else {
+        execute(transaction, command)?
+    };
     // The command may have closed its own session. No retry can read the outcome then.
     if transaction.get(&key)?.is_some() {
         transaction.put(&kept, &answer);
@@ -78,6 +82,7 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
     transaction.keep();
     let totals = transaction.totals();
     transaction.set_caller(command)?;
+    let before = audit::before(transaction, command)?;
     let what = match execute_once(transaction, command) {
         Ok(what) => what,
         Err(Stop::Refused(rejection)) => {
@@ -87,7 +92,7 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
         }
         Err(Stop::Failed(error)) => return Err(error),
     };
-    audit::record_outcome(transaction, command, &what)?;
+    audit::record_outcome(transaction, command, &what, before)?;
     transaction.keep();
     Ok(outcome(transaction, what))
 }

@@ -5,9 +5,10 @@
 
 use super::{delete_entry, folder, move_entry, note, put_file, version};
 use crate::state::rejection::{Stop, invalid, refuse};
+use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents};
-use crate::state::{limits, lock, path, precondition, root};
+use crate::state::{limits, lock, precondition, reach, root};
 use crate::wire::meta::v1::batch_step::What;
 use crate::wire::meta::v1::{BatchStep, Done, HoldsStill, RejectionCode, TreeBatch};
 
@@ -27,7 +28,10 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &TreeBatch) -> R
             Some(What::CreateFolder(_) | What::PutFile(_)) => transaction.enable_folder_cache(),
             _ => transaction.disable_folder_cache(),
         }
-        let mut done = step(transaction, command).map_err(|stop| at(stop, place))?;
+        let done = transaction.as_step(place, |transaction| {
+            step(transaction, command).map(|done| reach::hide_totals(transaction, done))
+        });
+        let mut done = done.map_err(|stop| at(stop, place))?;
         transaction.check_size().map_err(|stop| at(stop, place))?;
         // The outcome is stored, and must not repeat all notes of an entry for each step.
         if let Some(entry) = &mut done.entry {
@@ -54,16 +58,19 @@ fn step(transaction: &mut Transaction<'_>, step: &BatchStep) -> Result<Done, Sto
 }
 
 fn holds_still(transaction: &mut Transaction<'_>, command: &HoldsStill) -> Result<Done, Stop> {
-    let located = path::find(transaction.state(), command.path.as_ref())?;
+    let located = reach::find(transaction, command.path.as_ref())?;
     precondition::check(transaction, command.condition.as_ref(), located.as_ref(), None)?;
     match &located {
         Some(located) if command.removable => {
             lock::check_removal(transaction, located)?;
             root::check_removal(transaction, located)?;
+            // A job that moves a folder would lose whatever it may not copy.
+            reach::check_below(transaction, located, bits::DOWNLOAD, "downloaded")?;
         }
         Some(located) if command.changeable => lock::check_change(transaction, located)?,
         None if command.changeable || command.removable => {
             let target = tree::target(transaction, command.path.as_ref(), Parents::MUST_EXIST)?;
+            target.check_visible(transaction)?;
             lock::check_new_member(transaction, &target.folder)?;
         }
         Some(_) | None => {}

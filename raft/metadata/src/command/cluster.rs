@@ -100,7 +100,13 @@ fn add_workspaces(transaction: &mut Transaction<'_>, command: &InitCluster) -> R
         } else {
             (workspace.clone(), vec![tree_root])
         };
-        let root = WorkspaceRoot { datasource: datasource.0, entry, folder_per_user, above };
+        let root = WorkspaceRoot {
+            datasource: datasource.0,
+            entry,
+            folder_per_user,
+            above,
+            ..WorkspaceRoot::default()
+        };
         let record = WorkspaceRecord {
             id: workspace.clone(),
             slug: slug.to_owned(),

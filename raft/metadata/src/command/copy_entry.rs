@@ -8,15 +8,16 @@ use std::rc::Rc;
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{ContentId, EntryId};
 
-use super::move_entry::{check_apart, replace};
+use super::move_entry::{check_not_nested, replace};
 use super::recycle::Bin;
 use super::{note, put_file};
 use crate::keys::{CurrentKey, Descending, VersionKey};
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid, refuse};
+use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
-use crate::state::{content, entry, limits, lock, path, precondition, read};
+use crate::state::{content, entry, limits, lock, precondition, reach, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{CopyEntry, CurrentRecord, Done, RejectionCode, VersionRecord};
 
@@ -25,16 +26,19 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
     if command.seed.len() != 16 {
         return Err(invalid(format!("the seed has {} bytes, not 16", command.seed.len())));
     }
-    let source = path::existing(transaction.state(), command.from.as_ref())?;
+    let source =
+        transaction.as_source(|transaction| reach::existing(transaction, command.from.as_ref()))?;
+    transaction.as_source(|transaction| reach::check(transaction, &source, bits::DOWNLOAD))?;
     precondition::check(transaction, command.condition.as_ref(), Some(&source), None)?;
     let target = tree::target(transaction, command.to.as_ref(), Parents::MUST_EXIST)?;
+    target.check_visible(transaction)?;
     precondition::check(
         transaction,
         command.target_condition.as_ref(),
         target.existing.as_ref(),
         Some(&target.folder),
     )?;
-    check_apart(&source, &target)?;
+    check_not_nested(&source, &target)?;
     if !command.shallow {
         let entries = tree::weight(transaction, &source)?.entries();
         if entries > limits::ENTRIES_TOUCHED_MAX {
@@ -55,6 +59,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
             ));
         }
         lock::check_removal(transaction, existing)?;
+        reach::check(transaction, &target.folder, bits::ADD)?;
         let bin =
             command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin });
         final_path = replace(transaction, existing, bin, &command.recycle_note_json)?;
@@ -64,30 +69,35 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
     let copy = copy_one(transaction, &command.seed, &source.current, &target)?;
     let mut count = 1;
     if !command.shallow && source.is_folder() {
-        count += copy_below(transaction, &command.seed, source.entry, copy.clone())?;
+        count += copy_below(transaction, &command.seed, &source, copy.clone())?;
     }
     let shown = entry::show(transaction.state(), &copy, false)?;
     Ok(Done { entry: Some(shown), created, count, final_path, ..Done::default() })
 }
 
-/// Copies the descendants of `folder` into `copy`. Returns the number of entries copied.
+/// Copies those descendants of `folder` that the caller may download into `copy`. Returns the
+/// number of entries copied.
 fn copy_below(
     transaction: &mut Transaction<'_>,
     seed: &[u8],
-    folder: EntryId,
+    folder: &Located,
     copy: Located,
 ) -> Result<u64, Stop> {
     let mut count = 0;
-    let mut open = vec![(folder, Rc::new(copy))];
-    while let Some((folder, copy)) = open.pop() {
+    let mut open = vec![(folder.entry, transaction.source_sight().trail(folder)?, Rc::new(copy))];
+    while let Some((folder, trail, copy)) = open.pop() {
         let members = read::rows::<CurrentKey>(transaction.state(), &[&folder], Direction::Forward);
         for (key, current) in members.collect::<Result<Vec<_>, StateError>>()? {
+            let trail = transaction.source_sight().member(&trail, &key.name.0, &current)?;
+            if !trail.allows(bits::READING) {
+                continue;
+            }
             let target = Target { folder: Rc::clone(&copy), name: key.name.0, existing: None };
             let made = copy_one(transaction, seed, &current, &target)?;
             transaction.check_size()?;
             count += 1;
             if made.is_folder() {
-                open.push((read::stored_id(&current.entry, "an entry id")?, Rc::new(made)));
+                open.push((read::stored_id(&current.entry, "an entry id")?, trail, Rc::new(made)));
             }
         }
     }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, GroupId, NodeId, PoolId, RecordId};
 
 use super::{node, placement, policy};
-use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, LimitsKey, NameRest};
+use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, LimitsKey, TrailingName};
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
 use crate::state::transaction::Transaction;
 use crate::state::{cluster, limits, read};
@@ -69,7 +69,7 @@ pub(super) fn add(
         );
         return Err(refuse(RejectionCode::NameInvalid, detail));
     }
-    let by_name = DatasourceByNameKey { name: NameRest(new.name.to_owned()) };
+    let by_name = DatasourceByNameKey { name: TrailingName(new.name.to_owned()) };
     if transaction.get(&by_name)?.is_some() {
         return Err(refuse(
             RejectionCode::AlreadyExists,

@@ -6,7 +6,7 @@ use super::recycle::{self, Bin, Recycled};
 use crate::keys::CurrentKey;
 use crate::state::rejection::{Stop, refuse, text};
 use crate::state::transaction::Transaction;
-use crate::state::{entry, limits, lock, path, precondition, read, root, tree};
+use crate::state::{entry, limits, lock, precondition, reach, read, root, tree};
 use crate::store::Direction;
 use crate::wire::meta::v1::{Change, DeleteEntry, Done, RejectionCode};
 
@@ -15,7 +15,7 @@ pub(super) fn apply(
     transaction: &mut Transaction<'_>,
     command: &DeleteEntry,
 ) -> Result<Done, Stop> {
-    let located = path::existing(transaction.state(), command.path.as_ref())?;
+    let located = reach::existing(transaction, command.path.as_ref())?;
     if located.entry == EntryId::ROOT {
         return Err(refuse(RejectionCode::Root, "the root of a tree cannot be deleted"));
     }

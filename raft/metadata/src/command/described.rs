@@ -1,10 +1,12 @@
 //! Describes commands for the audit log, as an action and a subject.
 
+use super::people_described as people;
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
     BatchStep, ClusterCommand, Command, ContentCommand, DeleteEntry, EntryPath, IdentityCommand,
-    JobCommand, MoveEntry, SetMeta, TreeCommand, WorkspaceCommand, batch_step, cluster_command,
-    content_command, identity_command, job_command, tree_command, workspace_command,
+    JobCommand, MoveEntry, SetMeta, TreeCommand, WorkspaceCommand, WorkspaceRecord, batch_step,
+    cluster_command, content_command, identity_command, job_command, tree_command,
+    workspace_command,
 };
 
 /// The action that a command performs, and its subject.
@@ -59,6 +61,8 @@ pub(crate) fn about(command: &Command) -> Option<AuditDescription<'_>> {
         What::Identity(IdentityCommand { what: Some(what) }) => identity(what),
         What::Workspace(WorkspaceCommand { what: Some(what) }) => workspace(what),
         What::Job(JobCommand { what: Some(what) }) => job(what),
+        What::People(command) => super::chat::described(command)
+            .map(|(action, subject)| AuditDescription::other(action, subject)),
         What::OpenSession(_)
         | What::CloseSessions(_)
         | What::PruneMeta(_)
@@ -160,6 +164,9 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
             AuditDescription::entry("refresh-lock", command.path.as_ref())
         }
         What::RemoveLock(command) => AuditDescription::entry("unlock", command.path.as_ref()),
+        What::TakeDownload(command) => {
+            AuditDescription::entry("link-download", command.path.as_ref())
+        }
         What::SetDatasourceQuota(_) => AuditDescription::other("set-quota", String::new()),
         What::EmptyBins(_)
         | What::ExpireLocks(_)
@@ -168,6 +175,7 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         | What::PruneHistory(_)
         | What::IndexNotes(_)
         | What::ReleaseRoot(_)
+        | What::ForgetDownloads(_)
         | What::ReapEntries(_) => {
             return None;
         }
@@ -202,6 +210,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
             "put-policy",
             command.policy.as_ref().map_or_else(String::new, |policy| policy.uuid.clone()),
         ),
+        What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),
         What::PutJoinToken(_) => AuditDescription::other("make-join-token", String::new()),
         What::UseJoinToken(_) => AuditDescription::other("withdraw-join-token", String::new()),
@@ -225,17 +234,33 @@ fn identity(what: &identity_command::What) -> Option<AuditDescription<'static>> 
             "put-user",
             command.user.as_ref().map_or_else(String::new, |user| user.login.clone()),
         ),
+        What::SaveUser(save) => AuditDescription::other("put-user", people::saved_user(save)),
+        What::PutUserGroup(put) => AuditDescription::other("put-user-group", people::group(put)),
+        What::DeleteUserGroup(of) => AuditDescription::other("delete-user-group", hex(&of.group)),
+        What::PutRole(command) => AuditDescription::other("put-role", people::role(command)),
+        What::DeleteRole(command) => AuditDescription::other("delete-role", hex(&command.role)),
+        What::SetRoles(command) => AuditDescription::other("set-roles", people::roles(command)),
+        What::SetMembers(set) => AuditDescription::other("set-members", people::members(set)),
         What::DeleteUser(command) => AuditDescription::other("delete-user", hex(&command.user)),
         What::SetPassword(command) => AuditDescription::other("set-password", hex(&command.user)),
+        What::PutGrants(command) => {
+            AuditDescription::other("change-grants", super::grant::described(command))
+        }
         What::PutGrant(command) => AuditDescription::other(
             "grant",
             format!("{} on {}", hex(&command.user), hex(&command.workspace)),
         ),
-        What::PutToken(command) => AuditDescription::other(
-            "make-token",
-            command.token.as_ref().map_or_else(String::new, |token| token.label.clone()),
-        ),
+        What::PutToken(command) => super::sign_in::about_token(command.token.as_ref()?)?,
+        What::SignIn(command) => super::sign_in::about(command)?,
         What::DeleteToken(command) => AuditDescription::other("delete-token", hex(&command.id)),
+        What::PutPolicyGroup(command) => AuditDescription::other(
+            "put-security-policy",
+            command.group.as_ref().map_or_else(String::new, |group| group.uuid.clone()),
+        ),
+        What::DeletePolicyGroup(command) => {
+            AuditDescription::other("delete-security-policy", command.uuid.clone())
+        }
+        What::PutAuditSettings(_) => AuditDescription::other("put-audit-settings", String::new()),
         // The request that used the token has a more informative audit record.
         What::ExtendToken(_) => return None,
         What::ExpireTokens(_) | What::NoteRefusal(_) => return None,
@@ -252,6 +277,22 @@ fn workspace(what: &workspace_command::What) -> Option<AuditDescription<'static>
         What::DeleteWorkspace(command) => {
             AuditDescription::other("delete-workspace", hex(&command.workspace))
         }
+        What::PutShare(command) => share(command.workspace.as_ref()?, command.changed_at_was),
+        What::ChangeMembers(command) => {
+            AuditDescription::other("update-cell", hex(&command.workspace))
+        }
+        What::DeleteShare(command) => {
+            let action = if command.is_link { "delete-link" } else { "delete-cell" };
+            AuditDescription::other(action, hex(&command.workspace))
+        }
+        What::MarkShare(_) => return None,
+        What::HandOver(command) if command.heir.is_empty() => {
+            AuditDescription::other("hand-over", format!("{} to nobody", hex(&command.user)))
+        }
+        What::HandOver(command) => AuditDescription::other(
+            "hand-over",
+            format!("{} to {}", hex(&command.user), hex(&command.heir)),
+        ),
         What::PutNamespace(command) => AuditDescription::other(
             "put-namespace",
             command.namespace.as_ref().map_or_else(String::new, |namespace| namespace.name.clone()),
@@ -260,6 +301,17 @@ fn workspace(what: &workspace_command::What) -> Option<AuditDescription<'static>
             AuditDescription::other("delete-namespace", command.name.clone())
         }
     })
+}
+
+/// Names a share by its label. Its id and slug are drawn again when a creation is retried.
+fn share(share: &WorkspaceRecord, changed_at_was: u64) -> AuditDescription<'static> {
+    let action = match (&share.link, changed_at_was) {
+        (None, 0) => "create-cell",
+        (None, _) => "update-cell",
+        (Some(_), 0) => "create-link",
+        (Some(_), _) => "update-link",
+    };
+    AuditDescription::other(action, share.label.clone())
 }
 
 fn job(what: &job_command::What) -> Option<AuditDescription<'static>> {

@@ -17,6 +17,7 @@ pub(super) fn create(
     let entry_id: EntryId = id(&command.entry, "entry id")?;
     let parents = Parents { recursive: command.recursive, ids: &command.parents };
     let target = tree::target(transaction, command.path.as_ref(), parents)?;
+    target.check_visible(transaction)?;
     let (located, created) = match target.existing {
         Some(existing) if existing.is_folder() && command.existing_ok => (existing, false),
         Some(_) => {

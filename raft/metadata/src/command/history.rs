@@ -11,7 +11,7 @@ use skep_placement::ids::EntryId;
 use super::prune;
 use crate::keys::{
     ByIdKey, ChangeKey, CurrentKey, Descending, FeedBeginKey, FolderNameKey, GoneKey,
-    HistoryHorizonKey, HistoryKey, NameThen, ReapKey, SumsKey,
+    HistoryHorizonKey, HistoryKey, ReapKey, SumsKey, TerminatedName,
 };
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid};
@@ -79,7 +79,7 @@ fn drop_change(
     if change.superseded
         && let Some(place) = left.or(change.to.as_ref())
     {
-        let (parent, name) = (parent_of(place)?, NameThen(place.name.clone()));
+        let (parent, name) = (parent_of(place)?, TerminatedName(place.name.clone()));
         transaction.delete(&HistoryKey { parent, name, until: Descending(change.stamp) });
     }
     let leaves = matches!(change.kind(), ChangeKind::Moved | ChangeKind::Deleted);

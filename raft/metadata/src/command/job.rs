@@ -50,6 +50,9 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
         changed_at: stamp,
         rights_index: transaction.rights_index(),
         from: transaction.client_address().to_owned(),
+        scopes: given.scopes.clone(),
+        facts: given.facts.clone(),
+        token: given.token.clone(),
         ..JobRecord::default()
     };
     write(transaction, &key, None, &job);

@@ -14,9 +14,10 @@ use crate::keys::{Counter, LockExpiryKey, LockKey};
 use crate::state::lock::{self, StoredLock, is_live, is_owner};
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
+use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::bytes_of;
-use crate::state::{entry, limits, precondition, read};
+use crate::state::{entry, limits, precondition, reach, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     Done, EntryPath, ExpireLocks, LockKind, LockRecord, NewContent, PutFile, RefreshLock,
@@ -28,12 +29,12 @@ use crate::wire::meta::v1::{
 pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Result<Done, Stop> {
     check_form(transaction, command)?;
     let token: [u8; 16] = id(&command.token, "lock token")?;
-    let found = path::find(transaction.state(), command.path.as_ref())?;
+    let found = reach::find(transaction, command.path.as_ref())?;
     precondition::check(transaction, command.condition.as_ref(), found.as_ref(), None)?;
     let (located, created) = match found {
         Some(located) => (located, false),
         None if command.entry.is_empty() => {
-            (path::existing(transaction.state(), command.path.as_ref())?, false)
+            (reach::existing(transaction, command.path.as_ref())?, false)
         }
         None => (make_file(transaction, command)?, true),
     };
@@ -43,6 +44,7 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
             "the root of a tree cannot be locked: lock a folder in it",
         ));
     }
+    check_rights(transaction, &located, command)?;
     let key = LockKey { entry: located.entry, token };
     let here = live_on(transaction, &located)?;
     if let Some(same) = same_lock(transaction, &here, &key, command)? {
@@ -53,7 +55,7 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
         return done(transaction, &located, lock, created);
     }
     if let Some(held) = conflict(transaction, &located, command)? {
-        return Err(refuse(RejectionCode::Locked, lock::described(transaction.state(), &held)?));
+        return Err(refuse(RejectionCode::Locked, lock::described(transaction.sight(), &held)?));
     }
     if here.len() >= limits::LOCKS_PER_ENTRY_MAX {
         let detail = format!("this entry already has the maximum of {} locks", here.len());
@@ -85,6 +87,18 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
     lock::put(transaction, &key, &lock)?;
     lock::record_change(transaction, &located, &lock);
     done(transaction, &located, lock, created)
+}
+
+fn check_rights(
+    transaction: &Transaction<'_>,
+    located: &Located,
+    command: &SetLock,
+) -> Result<(), Stop> {
+    reach::check(transaction, located, bits::CHANGE)?;
+    if command.deep {
+        reach::check_below(transaction, located, bits::CHANGE, "locked")?;
+    }
+    Ok(())
 }
 
 fn check_form(transaction: &Transaction<'_>, command: &SetLock) -> Result<(), Stop> {
@@ -134,7 +148,7 @@ fn make_file(transaction: &mut Transaction<'_>, command: &SetLock) -> Result<Loc
         ..PutFile::default()
     };
     put_file::put(transaction, &put)?;
-    path::existing(transaction.state(), command.path.as_ref())
+    reach::existing(transaction, command.path.as_ref())
 }
 
 /// Returns the live locks on an entry, and removes the expired ones.
@@ -167,7 +181,7 @@ fn same_lock(
             (lock.shared, lock.deep, lock.kind) == (command.shared, command.deep, command.kind)
         };
         if !is_owner(&held.1, transaction.actor()) {
-            return Err(refuse(RejectionCode::Locked, lock::described(transaction.state(), held)?));
+            return Err(refuse(RejectionCode::Locked, lock::described(transaction.sight(), held)?));
         }
         return if same(&held.1) {
             Ok(Some(held.clone()))
@@ -244,12 +258,13 @@ pub(super) fn remove(
         if !command.anybodys && !is_owner(&held.1, transaction.actor()) {
             return Err(refuse(
                 RejectionCode::Forbidden,
-                lock::described(transaction.state(), &held)?,
+                lock::described(transaction.sight(), &held)?,
             ));
         }
         return release(transaction, &located, &[held]);
     }
-    let located = path::existing(transaction.state(), command.path.as_ref())?;
+    let located = reach::existing(transaction, command.path.as_ref())?;
+    reach::check(transaction, &located, bits::CHANGE)?;
     let kind = command.kind();
     if kind == LockKind::Unspecified && !command.anybodys {
         return Err(invalid("specify the token or the kind of the lock to release"));
@@ -266,7 +281,7 @@ pub(super) fn remove(
         {
             return Err(refuse(
                 RejectionCode::Locked,
-                lock::described(transaction.state(), other)?,
+                lock::described(transaction.sight(), other)?,
             ));
         }
         held.retain(|(_, lock)| is_owner(lock, transaction.actor()));
@@ -298,7 +313,7 @@ fn by_token(
     token: &[u8],
 ) -> Result<(Located, StoredLock), Stop> {
     let token: [u8; 16] = id(token, "lock token")?;
-    let located = path::existing(transaction.state(), path)?;
+    let located = reach::existing(transaction, path)?;
     let held = lock::in_scope(transaction.state(), &located, transaction.stamp())?
         .into_iter()
         .find(|(key, _)| key.token == token);
@@ -313,6 +328,7 @@ fn by_token(
     } else {
         locate_locked(transaction, held.0.entry)?
     };
+    reach::check(transaction, &located, bits::CHANGE)?;
     Ok((located, held))
 }
 

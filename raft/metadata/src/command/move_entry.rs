@@ -7,16 +7,18 @@ use skep_placement::ids::EntryId;
 use super::note;
 use super::recycle::{self, Bin};
 use crate::state::feed::{self, TreeChange};
-use crate::state::path::{self, Located};
+use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, refuse, text};
+use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
-use crate::state::{entry, limits, lock, precondition, root};
+use crate::state::{entry, limits, lock, precondition, reach, root};
 use crate::wire::meta::v1::{Change, ChangeKind, Done, MoveEntry, RejectionCode};
 
 /// Moves an entry to a path.
 pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> Result<Done, Stop> {
-    let source = path::existing(transaction.state(), command.from.as_ref())?;
+    let source =
+        transaction.as_source(|transaction| reach::existing(transaction, command.from.as_ref()))?;
     if source.entry == EntryId::ROOT {
         return Err(refuse(RejectionCode::Root, "the root of a tree cannot be moved"));
     }
@@ -27,6 +29,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     }
     precondition::check(transaction, command.condition.as_ref(), Some(&source), None)?;
     let target = tree::target(transaction, command.to.as_ref(), Parents::MUST_EXIST)?;
+    target.check_visible(transaction)?;
     precondition::check(
         transaction,
         command.target_condition.as_ref(),
@@ -37,9 +40,10 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         let shown = entry::show(transaction.state(), &source, false)?;
         return Ok(Done { entry: Some(shown), ..Done::default() });
     }
-    check_apart(&source, &target)?;
+    check_not_nested(&source, &target)?;
     tree::check_depth(&target.folder, tree::weight(transaction, &source)?)?;
-    lock::check_removal(transaction, &source)?;
+    transaction.as_source(|transaction| lock::check_removal(transaction, &source))?;
+    reach::check_move(transaction, &source, &target.folder, &target.name)?;
     let mut final_path = String::new();
     if let Some(existing) = &target.existing {
         if !command.overwrite {
@@ -49,6 +53,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
             ));
         }
         lock::check_removal(transaction, existing)?;
+        reach::check(transaction, &target.folder, bits::ADD)?;
         let bin =
             command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin });
         final_path = replace(transaction, existing, bin, &command.recycle_note_json)?;
@@ -58,6 +63,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     // Recycling may have created a bin, but the locations of `source` and `target` are still valid.
     let moved =
         tree::relink(transaction, &source, &target.folder, &target.name, Change::MovedAway)?;
+    reach::check_arrival(transaction, &moved, Some(&source))?;
     if command.restore {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;
         feed::record_note_change(
@@ -76,7 +82,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
 }
 
 /// Rejects a target that is the source itself, or a descendant or ancestor of it.
-pub(super) fn check_apart(source: &Located, target: &Target) -> Result<(), Stop> {
+pub(super) fn check_not_nested(source: &Located, target: &Target) -> Result<(), Stop> {
     if target.folder.is_within(source.entry) {
         return Err(refuse(
             RejectionCode::IntoItself,

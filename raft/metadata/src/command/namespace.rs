@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{compare_and_set, rights_revision};
-use crate::keys::{NameRest, NamespaceKey};
+use crate::keys::{NamespaceKey, TrailingName};
 use crate::state::namespace::{built_in_of, name_fault};
 use crate::state::rejection::{Stop, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
@@ -27,7 +27,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutNamespace) -> 
         return Err(built_in_is_read_only(&given.name));
     }
     check(given)?;
-    let key = NamespaceKey { name: NameRest(given.name.clone()) };
+    let key = NamespaceKey { name: TrailingName(given.name.clone()) };
     let was = transaction.get(&key)?;
     let changed_at = was.as_ref().map(|was| was.changed_at);
     compare_and_set::check(
@@ -72,7 +72,7 @@ pub(super) fn delete(
         return Err(built_in_is_read_only(&command.name));
     }
     text(&command.name, "name", limits::NAME_BYTES_MAX)?;
-    let key = NamespaceKey { name: NameRest(command.name.clone()) };
+    let key = NamespaceKey { name: TrailingName(command.name.clone()) };
     if transaction.get(&key)?.is_none() {
         return Err(not_found(&command.name));
     }
@@ -89,7 +89,7 @@ fn change_tags(
     remove: bool,
 ) -> Result<Done, Stop> {
     text(&given.name, "name", limits::NAME_BYTES_MAX)?;
-    let key = NamespaceKey { name: NameRest(given.name.clone()) };
+    let key = NamespaceKey { name: TrailingName(given.name.clone()) };
     let stored = transaction.get(&key)?;
     let mut record = match (stored, built_in_of(&given.name)) {
         (Some(record), _) => record,

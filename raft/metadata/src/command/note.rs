@@ -11,13 +11,14 @@ use skep_placement::ids::EntryId;
 
 use super::{note_index, recycle};
 use crate::keys::{
-    ByIdKey, CurrentKey, EntryMetaKey, MetaValueKey, NameRest, NameThen, NoteUserKey, UserNoteKey,
+    ByIdKey, CurrentKey, EntryMetaKey, MetaValueKey, NoteUserKey, TerminatedName, TrailingName,
+    UserNoteKey,
 };
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
-use crate::state::{entry, limits, lock, path, read, tree};
+use crate::state::{entry, limits, lock, reach, read, tree};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     ByIdRecord, Change, ChangeKind, CurrentRecord, Done, EntryMetaRecord, RejectionCode, SetMeta,
@@ -26,7 +27,7 @@ use crate::wire::meta::v1::{
 
 /// Writes or deletes a note.
 pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetMeta) -> Result<Done, Stop> {
-    let located = path::existing(transaction.state(), command.path.as_ref())?;
+    let located = reach::existing(transaction, command.path.as_ref())?;
     text(&command.namespace, "namespace", limits::NAME_BYTES_MAX)?;
     text(&command.json, "note", limits::NOTE_BYTES_MAX)?;
     if command.namespace.is_empty() {
@@ -94,7 +95,7 @@ pub(super) fn write(
     namespace: &str,
     json: Option<String>,
 ) -> Result<(), StateError> {
-    let key = EntryMetaKey { entry, namespace: NameRest(namespace.to_owned()) };
+    let key = EntryMetaKey { entry, namespace: TrailingName(namespace.to_owned()) };
     if let Some(was) = transaction.get(&key)? {
         transaction.delete(&by_value(entry, namespace, &was.json));
     }
@@ -103,7 +104,7 @@ pub(super) fn write(
             let author = Some(transaction.actor().clone());
             let changed_at = transaction.stamp();
             transaction.put(&key, &EntryMetaRecord { json, author, changed_at });
-            mark_as_noted(transaction, entry)?;
+            mark_has_notes(transaction, entry)?;
         }
         None => transaction.delete(&key),
     }
@@ -111,7 +112,7 @@ pub(super) fn write(
 }
 
 /// Clears an entry's `unnoted` flag, so that readers scan for its notes.
-fn mark_as_noted(transaction: &mut Transaction<'_>, entry: EntryId) -> Result<(), StateError> {
+fn mark_has_notes(transaction: &mut Transaction<'_>, entry: EntryId) -> Result<(), StateError> {
     let key = ByIdKey { entry };
     if let Some(record) = transaction.get(&key)?.filter(|record| record.unnoted) {
         transaction.put(&key, &ByIdRecord { unnoted: false, ..record });
@@ -147,7 +148,7 @@ pub(super) fn copy(
         }
         note.changed_at = transaction.stamp();
         transaction.put(&EntryMetaKey { entry: copy, namespace: key.namespace }, &note);
-        mark_as_noted(transaction, copy)?;
+        mark_has_notes(transaction, copy)?;
     }
     Ok(())
 }
@@ -159,10 +160,16 @@ fn set_own(
     command: &SetMeta,
 ) -> Result<Done, Stop> {
     let user = id(&command.user, "user id")?;
-    let key =
-        UserNoteKey { user, namespace: NameThen(command.namespace.clone()), entry: located.entry };
-    let of_entry =
-        NoteUserKey { entry: located.entry, user, namespace: NameRest(command.namespace.clone()) };
+    let key = UserNoteKey {
+        user,
+        namespace: TerminatedName(command.namespace.clone()),
+        entry: located.entry,
+    };
+    let of_entry = NoteUserKey {
+        entry: located.entry,
+        user,
+        namespace: TrailingName(command.namespace.clone()),
+    };
     if command.json.is_empty() {
         transaction.delete(&key);
         transaction.delete(&of_entry);
@@ -200,7 +207,7 @@ pub(super) fn forget_all(
     for (key, ()) in of_users.collect::<Result<Vec<_>, StateError>>()? {
         transaction.delete(&UserNoteKey {
             user: key.user,
-            namespace: NameThen(key.namespace.0.clone()),
+            namespace: TerminatedName(key.namespace.0.clone()),
             entry,
         });
         transaction.delete(&key);
@@ -214,7 +221,7 @@ pub(crate) fn by_value(entry: EntryId, namespace: &str, json: &str) -> MetaValue
     hasher.update(json.as_bytes());
     let hash = hasher.hash();
     let (first, _) = hash.split_first_chunk::<16>().expect("a hash has 32 bytes");
-    MetaValueKey { namespace: NameThen(namespace.to_owned()), hash: *first, entry }
+    MetaValueKey { namespace: TerminatedName(namespace.to_owned()), hash: *first, entry }
 }
 
 /// Sets the modification time.
@@ -222,7 +229,7 @@ pub(super) fn set_times(
     transaction: &mut Transaction<'_>,
     command: &SetTimes,
 ) -> Result<Done, Stop> {
-    let mut located = path::existing(transaction.state(), command.path.as_ref())?;
+    let mut located = reach::existing(transaction, command.path.as_ref())?;
     let Some((parent, name)) = located.place.clone() else {
         return Err(refuse(RejectionCode::Root, "the root of a tree has no modification time"));
     };

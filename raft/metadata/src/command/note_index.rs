@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::note::by_value;
-use crate::keys::{EntryMetaKey, NameRest, NoteIndexKey, StateKey};
+use crate::keys::{EntryMetaKey, NoteIndexKey, StateKey, TrailingName};
 use crate::state::rejection::{Stop, invalid};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -49,7 +49,7 @@ pub(super) fn step(transaction: &mut Transaction<'_>, command: &IndexNotes) -> R
         return Ok(Done { cursor: last.to_bytes(), ..done });
     }
     for namespace in incomplete {
-        let key = NoteIndexKey { namespace: NameRest(namespace) };
+        let key = NoteIndexKey { namespace: TrailingName(namespace) };
         let record = read::expect(transaction.state(), &key)?;
         // Another scan, with a different set of namespaces, may have started in the meantime.
         if record.since <= begun {
@@ -69,7 +69,7 @@ fn begin(transaction: &mut Transaction<'_>, namespaces: &[String]) -> Result<u64
     }
     let known: BTreeSet<&String> = there.iter().map(|(key, _)| &key.namespace.0).collect();
     for namespace in namespaces.iter().filter(|namespace| !known.contains(namespace)) {
-        let key = NoteIndexKey { namespace: NameRest(namespace.clone()) };
+        let key = NoteIndexKey { namespace: TrailingName(namespace.clone()) };
         transaction.put(&key, &NoteIndexRecord { since: stamp, complete: false });
     }
     Ok(stamp)
@@ -111,5 +111,5 @@ pub(super) fn is_indexed_on_write(
     transaction: &Transaction<'_>,
     namespace: &str,
 ) -> Result<bool, StateError> {
-    Ok(transaction.get(&NoteIndexKey { namespace: NameRest(namespace.to_owned()) })?.is_some())
+    Ok(transaction.get(&NoteIndexKey { namespace: TrailingName(namespace.to_owned()) })?.is_some())
 }

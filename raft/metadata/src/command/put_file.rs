@@ -9,7 +9,7 @@ use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target, Weight};
-use crate::state::{content, entry, limits, precondition};
+use crate::state::{content, entry, limits, precondition, reach};
 use crate::wire::meta::v1::{
     ByIdRecord, Change, ChangeKind, CurrentRecord, Done, EntryKind, PutFile, RejectionCode,
     VersionRecord,
@@ -19,7 +19,12 @@ use crate::wire::meta::v1::{
 pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Result<Done, Stop> {
     check_form(command)?;
     let parents = Parents { recursive: command.recursive, ids: &command.parents };
-    let target = tree::target(transaction, command.path.as_ref(), parents)?;
+    let mut target = tree::target(transaction, command.path.as_ref(), parents)?;
+    if command.keep_both && target.existing.take().is_some() {
+        let folder = target.folder.entry;
+        target.name = super::recycle::free_name(transaction, folder, &target.name, false)?;
+    }
+    target.check_visible(transaction)?;
     if target.existing.as_ref().is_some_and(Located::is_folder) {
         return Err(refuse(RejectionCode::IsAFolder, format!("{:?} is a folder", target.name)));
     }
@@ -96,6 +101,7 @@ pub(super) fn new_file(
     tree::add(transaction, &chain, Weight::file(version.size))?;
     let made = Located::linked(target.folder.entry, &target.name, current, chain)?;
     feed::record_change(transaction, TreeChange::in_place(ChangeKind::Created, &made, false));
+    reach::check_arrival(transaction, &made, None)?;
     Ok(made)
 }
 
@@ -134,6 +140,7 @@ pub(super) fn add_version(
         transaction,
         TreeChange::in_place(ChangeKind::NewVersion, &changed, superseded),
     );
+    reach::check_arrival(transaction, &changed, None)?;
     Ok(changed)
 }
 

@@ -8,14 +8,12 @@ use skep_placement::ids::{EntryId, Stamp};
 
 use crate::keys::{ByIdKey, CurrentKey, RecycledKey, StateKey};
 use crate::state::path::{self, Located};
+use crate::state::reach::BIN;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read, root, tree};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{Change, Done, EmptyBins, EntryPath, RejectionCode};
-
-/// The folder name of a recycle bin.
-const BIN: &str = "recycle_bin";
 
 /// The namespace of the note that records the original location.
 pub(super) const NOTE: &str = "pydio:recycle_restore";
@@ -71,10 +69,12 @@ pub(super) fn recycle(
     };
     let wanted = located.place.as_ref().map_or("", |(_, name)| name);
     let name = free_name(transaction, bin.entry, wanted, located.is_folder())?;
+    let origin = origin(transaction, located, &root)?;
     let moved = tree::relink(transaction, located, &bin, &name, why)?;
     let (by_id, mut record) = tree::by_id(transaction, moved.entry)?;
     // This must follow `relink`, which removes the entry from the recycle queue.
     record.recycled_at = transaction.stamp();
+    record.recycled_from = origin;
     transaction.put(&by_id, &record);
     transaction.put(&RecycledKey { since: Stamp(record.recycled_at), entry: moved.entry }, &());
     super::note::write(
@@ -84,6 +84,24 @@ pub(super) fn recycle(
         (!note.is_empty()).then(|| note.to_owned()),
     )?;
     Ok(Recycled::Moved(Box::new(moved)))
+}
+
+/// Returns the folders whose protection an entry keeps in the bin of `root`. If it comes from
+/// another bin, they include those that it was first deleted from.
+fn origin(
+    transaction: &Transaction<'_>,
+    located: &Located,
+    root: &Located,
+) -> Result<Vec<bytes::Bytes>, Stop> {
+    let mut folders = Vec::new();
+    for entry in located.chain_with_self().into_iter().filter(|entry| !root.is_within(*entry)) {
+        folders.extend(transaction.get(&ByIdKey { entry })?.unwrap_or_default().recycled_from);
+        folders.extend((entry != located.entry).then(|| tree::bytes_of(entry)));
+    }
+    if u32::try_from(folders.len()).is_ok_and(|count| count <= 2 * limits::FOLDER_DEPTH_MAX) {
+        return Ok(folders);
+    }
+    Err(refuse(RejectionCode::LimitReached, "it was in too many bins; delete it permanently"))
 }
 
 /// Permanently deletes entries that have been in a bin too long, and the oldest entries of bins
@@ -152,7 +170,7 @@ pub(super) fn path_in_bin(moved: &Located) -> String {
 
 /// Returns `name` if it is unused, or else adds ` (2)` or a higher number. Exponential search keeps
 /// the number of lookups small even if many names are taken.
-fn free_name(
+pub(super) fn free_name(
     transaction: &Transaction<'_>,
     folder: EntryId,
     name: &str,

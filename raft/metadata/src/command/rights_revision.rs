@@ -1,19 +1,26 @@
-//! Rejects system group commands that were authorized before the latest change of rights.
+//! Rejects commands that were authorized before the latest change of rights.
 //!
 //! A gateway authorizes a request against a snapshot, and the command is applied slightly later.
-//! Invariant: a user's command takes effect only if no rights changed in between. Otherwise the
-//! gateway authorizes it again and retries, so only a user who really lost the right notices.
+//! If it is rejected, the gateway authorizes it again and retries, so only a user who really lost
+//! the right notices.
+//!
+//! Invariants:
+//! - In the system group, a user's command takes effect only if no rights changed in between.
+//! - In a datasource, nothing that was authorized before a revocation is applied after a command
+//!   that was authorized with knowledge of it.
 
-use crate::keys::RightsRevisionKey;
+use crate::keys::{RightsRateKey, RightsRevisionKey};
+use crate::state::limits;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
-use crate::wire::meta::v1::RejectionCode;
+use crate::wire::meta::v1::{RejectionCode, RightsRate};
 
 /// Records that the current command changes access rights. Creating an object on which no one has
 /// rights yet does not count.
 pub(super) fn raise(transaction: &mut Transaction<'_>) {
     let index = transaction.position().index;
     transaction.put(&RightsRevisionKey {}, &index);
+    transaction.note_change_of_rights();
 }
 
 /// Rejects a user's command that was authorized before the latest change of rights. Internal and
@@ -31,4 +38,38 @@ pub(super) fn check(transaction: &Transaction<'_>) -> Result<(), Stop> {
         transaction.rights_index()
     );
     Err(refuse(RejectionCode::RightsStale, detail))
+}
+
+/// Rejects a datasource command that was authorized at an older revision than an earlier command,
+/// and otherwise records its revision. The revision 0 is exempt.
+pub(super) fn advance(transaction: &mut Transaction<'_>, revision: u64) -> Result<(), Stop> {
+    if revision == 0 {
+        return Ok(());
+    }
+    let highest = transaction.get(&RightsRevisionKey {})?.unwrap_or(0);
+    if revision < highest {
+        let detail = format!("authorized at revision {revision}, but rights changed at {highest}");
+        return Err(refuse(RejectionCode::RightsStale, detail));
+    }
+    if revision > highest {
+        transaction.put(&RightsRevisionKey {}, &revision);
+    }
+    Ok(())
+}
+
+/// Limits how often users change rights, because each change makes the commands in flight retry.
+/// It counts by the clock, since stamps almost stand still while they are ahead of it.
+pub(super) fn check_rate(transaction: &mut Transaction<'_>) -> Result<(), Stop> {
+    let second = transaction.clock() / 1_000_000;
+    if !transaction.has_changed_rights() || transaction.actor().user.is_empty() || second == 0 {
+        return Ok(());
+    }
+    let rate = transaction.get(&RightsRateKey {})?.filter(|rate| rate.second == second);
+    let changes = rate.map_or(0, |rate| rate.changes) + 1;
+    if changes > limits::RIGHTS_CHANGES_PER_SECOND_MAX {
+        let detail = "rights are being changed too often; try again in a second";
+        return Err(refuse(RejectionCode::TooFrequent, detail));
+    }
+    transaction.put(&RightsRateKey {}, &RightsRate { second, changes });
+    Ok(())
 }

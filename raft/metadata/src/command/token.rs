@@ -1,4 +1,4 @@
-//! Authentication tokens: sign-in sessions and personal tokens.
+//! Stores tokens, which authenticate requests, and tickets, which are exchanged for tokens.
 //!
 //! Invariants: a token is indexed by hash, id, user and (if it expires) expiry, and these rows are
 //! written and deleted together. A user never has more tokens than one command can delete.
@@ -14,6 +14,7 @@ use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     DeleteToken, Done, ExpireTokens, ExtendToken, PutToken, RejectionCode, TokenKind, TokenRecord,
+    UserRecord,
 };
 
 /// The maximum number of scopes per token.
@@ -24,6 +25,21 @@ const SCOPES_MAX: usize = 64;
 /// Changing a password or disabling an account therefore also fails the sign-ins in flight.
 pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutToken) -> Result<Done, Stop> {
     let given = required(command.token.as_ref(), "token")?;
+    if matches!(given.kind(), TokenKind::Access | TokenKind::Document) && !given.family.is_empty() {
+        let tokens = all_of(transaction, id(&given.user, "user id")?)?;
+        if !tokens.iter().any(|token| token.family == given.family) {
+            return Err(refuse(RejectionCode::TokenExpired, "the session has ended"));
+        }
+    }
+    add(transaction, given, command.lifetime_seconds)
+}
+
+/// Stores a token or a ticket. It never expires if `lifetime_seconds` is 0.
+pub(super) fn add(
+    transaction: &mut Transaction<'_>,
+    given: &TokenRecord,
+    lifetime_seconds: u64,
+) -> Result<Done, Stop> {
     let key = TokenKey { hash: id(&given.hash, "hash of the token")? };
     let token: RecordId = id(&given.id, "token id")?;
     let (user_key, user) = user::existing(transaction, &given.user)?;
@@ -35,12 +51,11 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutToken) -> Resu
         return Err(refuse(RejectionCode::AlreadyExists, "the token already exists"));
     }
     make_room(transaction, user_key.user, given.kind())?;
+    if matches!(given.kind(), TokenKind::Session | TokenKind::Code) {
+        note_first_sign_in(transaction, &given.user)?;
+    }
     let record = TokenRecord {
-        expires_at: if command.lifetime_seconds == 0 {
-            0
-        } else {
-            transaction.stamp_in(command.lifetime_seconds)
-        },
+        expires_at: if lifetime_seconds == 0 { 0 } else { transaction.stamp_in(lifetime_seconds) },
         created_at: transaction.stamp(),
         ..given.clone()
     };
@@ -55,11 +70,33 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutToken) -> Resu
     Ok(Done { created: true, number: record.expires_at, ..Done::default() })
 }
 
+/// Records that the user has taken over the account from the person who created it.
+pub(super) fn note_first_sign_in(
+    transaction: &mut Transaction<'_>,
+    user: &[u8],
+) -> Result<(), Stop> {
+    let (key, user) = user::existing(transaction, user)?;
+    if user.first_sign_in == 0 {
+        let now = transaction.stamp();
+        transaction.put(&key, &UserRecord { first_sign_in: now, changed_at: now, ..user });
+    }
+    Ok(())
+}
+
 fn check(given: &TokenRecord) -> Result<(), Stop> {
     if given.kind() == TokenKind::Unspecified {
         return Err(invalid("the token kind is not specified"));
     }
     text(&given.label, "label", limits::TEXT_BYTES_MAX)?;
+    if !given.family.is_empty() {
+        id::<RecordId>(&given.family, "session id")?;
+    }
+    let details = given.ticket.iter().flat_map(|of| {
+        [&of.redirect_uri, &of.code_challenge, &of.nonce, &of.oauth_scope, &of.email]
+    });
+    for detail in details.chain([&given.client, &given.address, &given.user_agent]) {
+        text(detail, "detail of the token", limits::TEXT_BYTES_MAX)?;
+    }
     if given.scopes.len() > SCOPES_MAX {
         return Err(invalid(format!("a token has at most {SCOPES_MAX} scopes")));
     }
@@ -91,8 +128,11 @@ fn make_room(
         );
         return Err(refuse(RejectionCode::LimitReached, detail));
     }
-    if kind == TokenKind::Session && alike.len() >= limits::SESSIONS_PER_USER_MAX {
-        alike.sort_by_key(|token| token.created_at);
+    if kind != TokenKind::Personal && alike.len() >= limits::SESSIONS_PER_USER_MAX {
+        // Spent refresh tokens go first, so that a busy client does not sign out the others.
+        alike.sort_by_key(|token| {
+            (token.ticket.as_ref().is_none_or(|details| details.spent_at == 0), token.created_at)
+        });
         alike
             .iter()
             .take(limits::SESSIONS_EVICTED)
@@ -168,13 +208,21 @@ pub(super) fn end(
     user: RecordId,
     with_personal: bool,
 ) -> Result<(), StateError> {
-    for hash in hashes_of(transaction, user)? {
-        let record = read::expect(transaction.state(), &TokenKey { hash })?;
-        if with_personal || record.kind() == TokenKind::Session {
+    for record in all_of(transaction, user)? {
+        if with_personal || record.kind() != TokenKind::Personal {
             remove(transaction, &record)?;
         }
     }
     Ok(())
+}
+
+/// Returns all tokens and tickets of a user.
+pub(super) fn all_of(
+    transaction: &Transaction<'_>,
+    user: RecordId,
+) -> Result<Vec<TokenRecord>, StateError> {
+    let hashes = hashes_of(transaction, user)?.into_iter();
+    hashes.map(|hash| read::expect(transaction.state(), &TokenKey { hash })).collect()
 }
 
 fn hashes_of(transaction: &Transaction<'_>, user: RecordId) -> Result<Vec<[u8; 32]>, StateError> {
@@ -182,7 +230,11 @@ fn hashes_of(transaction: &Transaction<'_>, user: RecordId) -> Result<Vec<[u8; 3
     tokens.map(|row| read::stored_id(&row?.1, "a token's hash")).collect()
 }
 
-fn remove(transaction: &mut Transaction<'_>, record: &TokenRecord) -> Result<(), StateError> {
+/// Deletes a token with its index rows.
+pub(super) fn remove(
+    transaction: &mut Transaction<'_>,
+    record: &TokenRecord,
+) -> Result<(), StateError> {
     let hash = read::stored_id(&record.hash, "a token's hash")?;
     let token = read::stored_id(&record.id, "a token id")?;
     transaction.delete(&TokenKey { hash });

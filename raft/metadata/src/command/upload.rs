@@ -23,6 +23,10 @@ pub(super) fn open(transaction: &mut Transaction<'_>, command: &OpenUpload) -> R
     if !matches!(command.job.len(), 0 | 16) {
         return Err(invalid("the upload's job id is malformed"));
     }
+    check_progress(&command.progress)?;
+    if !command.progress.is_empty() {
+        check_resumable_count(transaction)?;
+    }
     let content = ContentId(transaction.next(Counter::Content)?);
     let expires_at = transaction.stamp_in(command.lease_seconds);
     let upload = UploadRecord {
@@ -32,6 +36,7 @@ pub(super) fn open(transaction: &mut Transaction<'_>, command: &OpenUpload) -> R
         begun: command.begun,
         job: command.job.clone(),
         parts: 0,
+        progress: command.progress.clone(),
     };
     transaction.put(
         &ContentKey { content },
@@ -69,6 +74,7 @@ pub(super) fn append(
             limits::MANIFEST_PART_CHUNKS
         )));
     }
+    check_progress(&command.progress)?;
     content::append(transaction, content, &mut record, &command.chunks)?;
     if record.size > limits::CONTENT_BYTES_MAX {
         return Err(refuse(
@@ -78,13 +84,14 @@ pub(super) fn append(
     }
     if let Some(upload) = &mut record.upload {
         upload.parts += 1;
+        upload.progress = command.progress.clone();
     }
     extend(transaction, content, &mut record, command.lease_seconds);
     transaction.put(&ContentKey { content }, &record);
     Ok(Done { number: content.0, count: record.size, ..Done::default() })
 }
 
-/// Renews the lease.
+/// Renews the lease. The outcome's cursor is the upload's progress.
 pub(super) fn renew(
     transaction: &mut Transaction<'_>,
     command: &RenewUpload,
@@ -94,7 +101,8 @@ pub(super) fn renew(
     let mut record = content::open_upload(transaction, content)?;
     extend(transaction, content, &mut record, command.lease_seconds);
     transaction.put(&ContentKey { content }, &record);
-    Ok(Done { number: content.0, ..Done::default() })
+    let cursor = record.upload.map(|upload| upload.progress).unwrap_or_default();
+    Ok(Done { number: content.0, cursor, ..Done::default() })
 }
 
 fn extend(
@@ -154,6 +162,30 @@ pub(super) fn expire(
         count += 1;
     }
     Ok(Done { count, ..Done::default() })
+}
+
+/// Limits resumable uploads, because they outlive their requests and hold storage meanwhile.
+fn check_resumable_count(transaction: &Transaction<'_>) -> Result<(), Stop> {
+    let too_many =
+        || refuse(RejectionCode::LimitReached, "too many uploads are open; finish or abort some");
+    if transaction.totals().uploads_open >= limits::UPLOADS_OPEN_MAX {
+        return Err(too_many());
+    }
+    let mut own = 0;
+    for row in read::rows::<UploadExpiryKey>(transaction.state(), &[], Direction::Forward) {
+        let record = read::expect(transaction.state(), &ContentKey { content: row?.0.content })?;
+        let resumable = record.upload.filter(|upload| !upload.progress.is_empty());
+        let owner = resumable.and_then(|upload| upload.owner);
+        own += u64::from(owner.is_some_and(|owner| owner.user == transaction.actor().user));
+    }
+    if own >= limits::RESUMABLE_UPLOADS_PER_USER_MAX { Err(too_many()) } else { Ok(()) }
+}
+
+fn check_progress(progress: &[u8]) -> Result<(), Stop> {
+    if progress.len() > limits::UPLOAD_PROGRESS_BYTES_MAX {
+        return Err(invalid("the upload's progress is too long"));
+    }
+    Ok(())
 }
 
 fn check_lease(seconds: u64) -> Result<(), Stop> {

@@ -9,12 +9,15 @@
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
-use super::{compare_and_set, grant, rights_revision, token};
-use crate::keys::{Counter, CounterKey, NameRest, UserByLoginKey, UserKey};
+use super::{compare_and_set, grant, membership, rights_revision, token};
+use crate::keys::{Counter, CounterKey, TrailingName, UserByLoginKey, UserKey};
+use crate::state::people::profile_of;
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{cluster, limits};
-use crate::wire::meta::v1::{DeleteUser, Done, PutUser, RejectionCode, SetPassword, UserRecord};
+use crate::wire::meta::v1::{
+    DeleteUser, Done, PutUser, RejectionCode, SaveUser, SetPassword, UserRecord,
+};
 
 /// The maximum number of attributes per user.
 const ATTRIBUTES_MAX: usize = 256;
@@ -40,11 +43,14 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         password_phc: was.password_phc.clone(),
         revision: was.revision + u64::from(stronger),
         created_at: was.created_at,
+        first_sign_in: was.first_sign_in,
+        profile: profile_of(given).into(),
         ..given.clone()
     };
     check(transaction, &user, key.user)?;
+    membership::index_user(transaction, Some(&was), &user)?;
     if user.login != was.login {
-        transaction.delete(&UserByLoginKey { login: NameRest(was.login.clone()) });
+        transaction.delete(&UserByLoginKey { login: TrailingName(was.login.clone()) });
     }
     count_administrators(transaction, Some(&was), Some(&user))?;
     if stronger {
@@ -54,11 +60,25 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
     Ok(Done::default())
 }
 
+/// Saves a user together with the user's roles or password.
+pub(super) fn save(transaction: &mut Transaction<'_>, command: &SaveUser) -> Result<Done, Stop> {
+    let done = put(transaction, required(command.user.as_ref(), "user")?)?;
+    if let Some(roles) = &command.roles {
+        membership::set_roles(transaction, roles)?;
+    }
+    if let Some(password) = &command.password {
+        set_password(transaction, password)?;
+    }
+    Ok(done)
+}
+
 /// Creates a user at revision 1.
 pub(super) fn add(transaction: &mut Transaction<'_>, given: UserRecord) -> Result<(), Stop> {
     let user_id = id(&given.id, "user id")?;
-    let user = UserRecord { revision: 1, created_at: transaction.stamp(), ..given };
+    let profile = profile_of(&given).into();
+    let user = UserRecord { revision: 1, created_at: transaction.stamp(), profile, ..given };
     check(transaction, &user, user_id)?;
+    membership::index_user(transaction, None, &user)?;
     count_administrators(transaction, None, Some(&user))?;
     write(transaction, user, user_id);
     Ok(())
@@ -87,7 +107,7 @@ fn check(transaction: &Transaction<'_>, user: &UserRecord, user_id: RecordId) ->
         text(name, "name of an attribute", limits::NAME_BYTES_MAX)?;
         text(value, "attribute", limits::TEXT_BYTES_MAX)?;
     }
-    match transaction.get(&UserByLoginKey { login: NameRest(user.login.clone()) })? {
+    match transaction.get(&UserByLoginKey { login: TrailingName(user.login.clone()) })? {
         Some(owner) if owner.as_ref() != user_id.0.as_slice() => Err(refuse(
             RejectionCode::AlreadyExists,
             format!("a user {:?} already exists", user.login),
@@ -98,7 +118,7 @@ fn check(transaction: &Transaction<'_>, user: &UserRecord, user_id: RecordId) ->
 
 fn write(transaction: &mut Transaction<'_>, user: UserRecord, user_id: RecordId) {
     transaction.put(
-        &UserByLoginKey { login: NameRest(user.login.clone()) },
+        &UserByLoginKey { login: TrailingName(user.login.clone()) },
         &Bytes::copy_from_slice(&user_id.0),
     );
     transaction
@@ -135,10 +155,13 @@ pub(super) fn delete(
     command: &DeleteUser,
 ) -> Result<Done, Stop> {
     let (key, user) = existing(transaction, &command.user)?;
+    super::hand_over::check_none_left(transaction, key.user)?;
     count_administrators(transaction, Some(&user), None)?;
+    membership::forget_user(transaction, &user)?;
     grant::delete_of_user(transaction, key.user)?;
     token::end(transaction, key.user, true)?;
-    transaction.delete(&UserByLoginKey { login: NameRest(user.login) });
+    super::sign_in::forget_user(transaction, key.user);
+    transaction.delete(&UserByLoginKey { login: TrailingName(user.login) });
     transaction.delete(&key);
     rights_revision::raise(transaction);
     Ok(Done::default())
@@ -162,6 +185,8 @@ pub(super) fn set_password(
     }
     token::end(transaction, key.user, command.end_tokens)?;
     user.password_phc.clone_from(&command.password_phc);
+    // Only a password that the user chose counts as changed.
+    user.must_change_password &= command.revision_was == 0;
     user.revision += 1;
     let number = user.revision;
     rights_revision::raise(transaction);

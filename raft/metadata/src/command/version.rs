@@ -6,16 +6,19 @@
 use skep_placement::ids::{ContentId, EntryId, VersionId};
 
 use super::put_file;
-use crate::keys::{Descending, VersionByIdKey, VersionKey};
+use crate::keys::{ByIdKey, Descending, VersionByIdKey, VersionKey};
 use crate::state::feed::{self, TreeChange};
-use crate::state::path::{self, Located};
+use crate::state::path::Located;
+use crate::state::reach::{self, Sight};
 use crate::state::rejection::{Stop, id, refuse, text};
+use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take};
 use crate::state::tree::{self, Parents};
 use crate::state::{content, entry, history, limits, lock, precondition, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    ChangeKind, DeleteVersion, DescribeVersion, Done, RejectionCode, UseVersion, VersionRecord,
+    ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, UseVersion,
+    VersionRecord,
 };
 
 /// The namespace under which the feed reports version changes that do not replace the current
@@ -32,6 +35,7 @@ pub(super) fn use_again(
     let used = used(transaction, command)?;
     let parents = Parents { recursive: command.recursive, ids: &command.parents };
     let target = tree::target(transaction, command.path.as_ref(), parents)?;
+    target.check_visible(transaction)?;
     if target.existing.as_ref().is_some_and(Located::is_folder) {
         return Err(refuse(RejectionCode::IsAFolder, format!("{:?} is a folder", target.name)));
     }
@@ -73,11 +77,36 @@ pub(super) fn use_again(
 /// the path.
 fn used(transaction: &Transaction<'_>, command: &UseVersion) -> Result<VersionRecord, Stop> {
     if !command.of_entry.is_empty() {
-        return find(transaction, id(&command.of_entry, "entry id")?, &command.of_version)
-            .map(|(_, version)| version);
+        let (sight, entry) = (transaction.source_sight(), id(&command.of_entry, "entry id")?);
+        let (_, version) = find(sight, entry, &command.of_version)?;
+        check_source(sight, entry, &version)?;
+        return Ok(version);
     }
     let located = file(transaction, command.path.as_ref())?;
     find_of(transaction, &located, &command.of_version).map(|(_, version)| version)
+}
+
+/// Checks that the caller may download a version of a file, which may have been deleted.
+fn check_source(sight: Sight<'_>, entry: EntryId, version: &VersionRecord) -> Result<(), Stop> {
+    if sight.reach.is_none() {
+        return Ok(());
+    }
+    let file = read::expect(sight.state, &ByIdKey { entry })?;
+    let record = CurrentRecord {
+        entry: tree::bytes_of(entry),
+        kind: file.kind,
+        size: version.size,
+        mtime: version.mtime,
+        ..CurrentRecord::default()
+    };
+    let trail = sight.with_record(sight.last_trail(entry)?, &file.name, &record)?;
+    if !trail.allows(bits::READ) {
+        return Err(no_version(id(&version.version, "version id")?));
+    }
+    if !trail.allows(bits::DOWNLOAD) {
+        return Err(refuse(RejectionCode::Forbidden, "this needs the right to download"));
+    }
+    Ok(())
 }
 
 /// Sets a version's description.
@@ -114,6 +143,7 @@ pub(super) fn delete(
             "this is the current version: revert to another one first, or delete the file",
         ));
     }
+    reach::check_destruction(transaction, &located)?;
     drop_version(transaction, &key, &version)?;
     feed::record_note_change(
         transaction,
@@ -141,7 +171,7 @@ fn file(
     transaction: &Transaction<'_>,
     path: Option<&crate::wire::meta::v1::EntryPath>,
 ) -> Result<Located, Stop> {
-    let located = path::existing(transaction.state(), path)?;
+    let located = reach::existing(transaction, path)?;
     if located.is_folder() {
         return Err(refuse(RejectionCode::IsAFolder, "a folder has no versions"));
     }
@@ -155,12 +185,12 @@ fn find_of(
     located: &Located,
     version: &[u8],
 ) -> Result<(VersionKey, VersionRecord), Stop> {
-    let found = find(transaction, located.entry, version);
+    let found = find(transaction.sight(), located.entry, version);
     let unknown = matches!(
         &found,
         Err(Stop::Refused(rejection)) if rejection.code() == RejectionCode::VersionNotFound
     );
-    if unknown && history::had_version(transaction.state(), located, version)? {
+    if unknown && history::had_version(&transaction.sight(), located, version)? {
         return Err(refuse(
             RejectionCode::Pruned,
             "it was deleted, or pruned by the versioning policy",
@@ -171,18 +201,18 @@ fn find_of(
 
 /// Finds a version by id, even if its file has been deleted.
 fn find(
-    transaction: &Transaction<'_>,
+    sight: Sight<'_>,
     entry: EntryId,
     version: &[u8],
 ) -> Result<(VersionKey, VersionRecord), Stop> {
     let version: VersionId = id(version, "version id")?;
-    let Some(number) = transaction.get(&VersionByIdKey { entry, version })? else {
-        return Err(refuse(
-            RejectionCode::VersionNotFound,
-            format!("there is no version {version}; it may have been deleted or pruned"),
-        ));
-    };
-    let key = VersionKey { entry, number: Descending(number) };
-    let record = read::expect(transaction.state(), &key)?;
-    Ok((key, record))
+    let number = read::get(sight.state, &VersionByIdKey { entry, version })?;
+    let key = VersionKey { entry, number: Descending(number.ok_or_else(|| no_version(version))?) };
+    let record = read::expect(sight.state, &key)?;
+    if sight.shows_version(entry, &record)? { Ok((key, record)) } else { Err(no_version(version)) }
+}
+
+fn no_version(version: VersionId) -> Stop {
+    let detail = format!("there is no version {version}; it may have been deleted or pruned");
+    refuse(RejectionCode::VersionNotFound, detail)
 }

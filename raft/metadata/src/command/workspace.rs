@@ -3,11 +3,14 @@
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, EntryId};
 
-use super::{compare_and_set, grant, rights_revision};
-use crate::keys::{DatasourceKey, NameRest, WorkspaceBySlugKey, WorkspaceKey};
+use super::{compare_and_set, grant, link, rights_revision};
+use crate::keys::{
+    DatasourceKey, OwnedKey, OwnedKind, TrailingName, WorkspaceByRootKey, WorkspaceBySlugKey,
+    WorkspaceKey,
+};
 use crate::state::rejection::{Stop, id, invalid, refuse, refuse_at, required, text};
 use crate::state::transaction::Transaction;
-use crate::state::{cluster, limits, overlap, read};
+use crate::state::{cluster, limits, overlap, read, rights};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     DeleteWorkspace, Done, Permission, PutWorkspace, RejectionCode, WorkspaceRecord, WorkspaceScope,
@@ -25,10 +28,14 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> 
         changed_at,
         command.changed_at_was,
     )?;
+    if given.link.as_ref() != was.as_ref().and_then(|was| was.link.as_ref()) {
+        return Err(invalid("the settings of a link can be changed only as a share"));
+    }
     let has_new_roots = was.as_ref().is_none_or(|was| was.roots != given.roots);
     let opens_the_same = |was: &WorkspaceRecord| {
         was.roots == given.roots
             && was.owner == given.owner
+            && was.scope == given.scope
             && was.default_permission == given.default_permission
     };
     if was.as_ref().is_some_and(|was| !opens_the_same(was)) {
@@ -44,10 +51,13 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> 
 /// Rejects a workspace that shares files with another one, whose users could then read and change
 /// them.
 fn check_overlap(transaction: &Transaction<'_>, given: &WorkspaceRecord) -> Result<(), Stop> {
-    let all = read::rows::<WorkspaceKey>(transaction.state(), &[], Direction::Forward)
-        .collect::<Result<Vec<_>, StateError>>()?;
-    match all.iter().find(|(_, other)| other.id != given.id && overlap::do_overlap(other, given)) {
-        Some((_, other)) => Err(refuse(
+    let (state, owner) = (transaction.state(), rights::ROOT_GROUP);
+    let all =
+        read::rows::<OwnedKey>(state, &[&owner, &OwnedKind::AdminWorkspace], Direction::Forward)
+            .map(|row| read::expect(state, &WorkspaceKey { workspace: row?.0.id }))
+            .collect::<Result<Vec<_>, StateError>>()?;
+    match all.iter().find(|other| other.id != given.id && overlap::do_overlap(other, given)) {
+        Some(other) => Err(refuse(
             RejectionCode::Overlap,
             format!("the workspace {:?} and {:?}", other.slug, given.slug),
         )),
@@ -63,7 +73,7 @@ pub(super) fn write(
 ) -> Result<bool, Stop> {
     let key = WorkspaceKey { workspace: id(&given.id, "workspace id")? };
     check(transaction, &given)?;
-    let by_slug = WorkspaceBySlugKey { slug: NameRest(given.slug.clone()) };
+    let by_slug = WorkspaceBySlugKey { slug: TrailingName(given.slug.clone()) };
     if transaction.get(&by_slug)?.is_some_and(|owner| owner != given.id) {
         return Err(refuse(
             RejectionCode::AlreadyExists,
@@ -71,9 +81,15 @@ pub(super) fn write(
         ));
     }
     if let Some(was) = was.as_ref().filter(|was| was.slug != given.slug) {
-        transaction.delete(&WorkspaceBySlugKey { slug: NameRest(was.slug.clone()) });
+        transaction.delete(&WorkspaceBySlugKey { slug: TrailingName(was.slug.clone()) });
     }
+    if let Some(was) = &was {
+        WorkspaceByRootKey::of(was)?.iter().for_each(|root| transaction.delete(root));
+    }
+    WorkspaceByRootKey::of(&given)?.iter().for_each(|root| transaction.put(root, &()));
     let stamp = transaction.stamp();
+    link::index(transaction, was.as_ref(), Some(&given))?;
+    super::owned::index_workspace(transaction, was.as_ref(), Some(&given));
     let created = was.is_none();
     let record = WorkspaceRecord {
         created_at: was.map_or(stamp, |was| was.created_at),
@@ -103,6 +119,9 @@ fn check(transaction: &Transaction<'_>, workspace: &WorkspaceRecord) -> Result<(
     }
     if Permission::try_from(workspace.default_permission).is_err() {
         return Err(invalid("the default permission is unknown"));
+    }
+    if workspace.id == rights::DENIALS.0.as_slice() {
+        return Err(invalid("this workspace id is reserved"));
     }
     if !matches!(workspace.owner.len(), 0 | 16) {
         return Err(invalid("the owner id is malformed"));
@@ -142,8 +161,11 @@ pub(super) fn delete(
     command: &DeleteWorkspace,
 ) -> Result<Done, Stop> {
     let (key, record) = existing(transaction, &command.workspace)?;
+    WorkspaceByRootKey::of(&record)?.iter().for_each(|root| transaction.delete(root));
     grant::delete_of_workspace(transaction, key.workspace)?;
-    transaction.delete(&WorkspaceBySlugKey { slug: NameRest(record.slug) });
+    link::index(transaction, Some(&record), None)?;
+    super::owned::index_workspace(transaction, Some(&record), None);
+    transaction.delete(&WorkspaceBySlugKey { slug: TrailingName(record.slug) });
     transaction.delete(&key);
     rights_revision::raise(transaction);
     Ok(Done::default())

@@ -2,7 +2,7 @@
 
 use skep_placement::ids::DatasourceId;
 
-use super::{NameRest, state_key};
+use super::{TrailingName, state_key};
 use crate::wire::meta::v1::DatasourceRecord;
 
 state_key!(
@@ -17,6 +17,6 @@ state_key!(
     /// Maps a datasource's name to its id.
     DatasourceByNameKey {
         /// The datasource's unique name.
-        name: NameRest,
+        name: TrailingName,
     } in Meta, DatasourceByName holds u64
 );

@@ -2,7 +2,7 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{NameRest, state_key};
+use super::{TrailingName, state_key};
 use crate::wire::meta::v1::EntryMetaRecord;
 
 state_key!(
@@ -11,6 +11,6 @@ state_key!(
         /// The id of the entry.
         entry: EntryId,
         /// The note's namespace.
-        namespace: NameRest,
+        namespace: TrailingName,
     } in Tree, EntryMeta holds EntryMetaRecord
 );

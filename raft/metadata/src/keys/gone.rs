@@ -2,7 +2,7 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{NameRest, state_key};
+use super::{TrailingName, state_key};
 use crate::wire::meta::v1::GoneRecord;
 
 state_key!(
@@ -11,7 +11,7 @@ state_key!(
         /// The id of the parent folder.
         parent: EntryId,
         /// The name within the folder.
-        name: NameRest,
+        name: TrailingName,
     } in Tree, Gone holds GoneRecord
 );
 
@@ -19,6 +19,6 @@ impl GoneKey {
     /// Creates the key for a name in a folder.
     #[must_use]
     pub fn new(parent: EntryId, name: &str) -> Self {
-        Self { parent, name: NameRest(name.to_owned()) }
+        Self { parent, name: TrailingName(name.to_owned()) }
     }
 }

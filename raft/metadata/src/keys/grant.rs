@@ -1,4 +1,4 @@
-//! `grant/user/workspace`: grants, with a reverse index by workspace.
+//! `grant/role/workspace`: grants, with a reverse index by workspace.
 
 use skep_placement::ids::RecordId;
 
@@ -6,9 +6,9 @@ use super::state_key;
 use crate::wire::meta::v1::GrantRecord;
 
 state_key!(
-    /// The key of a user's permission on a workspace.
+    /// The key of a role's rights in a workspace, or of its denials.
     GrantKey {
-        /// The id of the user.
+        /// The id of the user, user group, role or team.
         user: RecordId,
         /// The id of the workspace.
         workspace: RecordId,
@@ -20,7 +20,7 @@ state_key!(
     GrantByWorkspaceKey {
         /// The id of the workspace.
         workspace: RecordId,
-        /// The id of the user.
+        /// The id of the user, user group, role or team.
         user: RecordId,
     } in Meta, GrantByWorkspace holds ()
 );

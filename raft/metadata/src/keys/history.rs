@@ -2,7 +2,7 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{Descending, NameThen, state_key};
+use super::{Descending, TerminatedName, state_key};
 use crate::wire::meta::v1::HistoryRecord;
 
 state_key!(
@@ -11,7 +11,7 @@ state_key!(
         /// The id of the parent folder.
         parent: EntryId,
         /// The name within the folder.
-        name: NameThen,
+        name: TerminatedName,
         /// The stamp of the change that superseded the record.
         until: Descending,
     } in Tree, History holds HistoryRecord

@@ -3,13 +3,13 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{NameThen, state_key};
+use super::{TerminatedName, state_key};
 
 state_key!(
     /// Indexes an entry by the value of one of its notes.
     MetaValueKey {
         /// The note's namespace.
-        namespace: NameThen,
+        namespace: TerminatedName,
         /// The first half of the value's BLAKE3 hash.
         hash: [u8; 16],
         /// The id of the entry.

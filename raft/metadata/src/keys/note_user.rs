@@ -3,7 +3,7 @@
 
 use skep_placement::ids::{EntryId, RecordId};
 
-use super::{NameRest, state_key};
+use super::{TrailingName, state_key};
 
 state_key!(
     /// Indexes a private note by entry. The value is empty.
@@ -13,6 +13,6 @@ state_key!(
         /// The id of the user.
         user: RecordId,
         /// The note's namespace.
-        namespace: NameRest,
+        namespace: TrailingName,
     } in Tree, NoteUser holds ()
 );

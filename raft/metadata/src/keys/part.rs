@@ -110,9 +110,9 @@ impl<const LENGTH: usize> KeyPart for [u8; LENGTH] {
 
 /// A name that is the last part of its key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct NameRest(pub String);
+pub struct TrailingName(pub String);
 
-impl KeyPart for NameRest {
+impl KeyPart for TrailingName {
     fn write(&self, bytes: &mut BytesMut) {
         bytes.put_slice(self.0.as_bytes());
     }
@@ -125,9 +125,9 @@ impl KeyPart for NameRest {
 
 /// A NUL-terminated name, which other parts can follow. It must not contain NUL.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct NameThen(pub String);
+pub struct TerminatedName(pub String);
 
-impl KeyPart for NameThen {
+impl KeyPart for TerminatedName {
     fn write(&self, bytes: &mut BytesMut) {
         assert!(
             !self.0.as_bytes().contains(&0),

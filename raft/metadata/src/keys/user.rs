@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
-use super::{NameRest, state_key};
+use super::{TrailingName, state_key};
 use crate::wire::meta::v1::UserRecord;
 
 state_key!(
@@ -18,6 +18,6 @@ state_key!(
     /// Maps a login to the user id.
     UserByLoginKey {
         /// The user's unique login.
-        login: NameRest,
+        login: TrailingName,
     } in Meta, UserByLogin holds Bytes
 );

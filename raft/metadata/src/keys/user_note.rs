@@ -2,7 +2,7 @@
 
 use skep_placement::ids::{EntryId, RecordId};
 
-use super::{NameThen, state_key};
+use super::{TerminatedName, state_key};
 use crate::wire::meta::v1::EntryMetaRecord;
 
 state_key!(
@@ -11,7 +11,7 @@ state_key!(
         /// The id of the user.
         user: RecordId,
         /// The note's namespace.
-        namespace: NameThen,
+        namespace: TerminatedName,
         /// The id of the entry.
         entry: EntryId,
     } in Tree, UserNote holds EntryMetaRecord

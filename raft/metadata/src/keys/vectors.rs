@@ -21,7 +21,7 @@ const CHUNK: ChunkId = ChunkId(INSTANCE);
 #[test]
 fn keys_of_groups_are_frozen() {
     let (ab, drawn) = ("ab".repeat(16), "000000000000000100000000000000020000000000000003");
-    let name = || NameRest("né".to_owned());
+    let name = || TrailingName("né".to_owned());
     let vectors = [
         (hex(&AppliedIndexKey {}), "02".to_owned()),
         (hex(&StampKey {}), "03".to_owned()),
@@ -30,6 +30,8 @@ fn keys_of_groups_are_frozen() {
         (hex(&CounterKey { which: Counter::Session }), "0602".to_owned()),
         (hex(&RightsIndexKey {}), "07".to_owned()),
         (hex(&RightsRevisionKey {}), "64".to_owned()),
+        (hex(&LinkByHashKey { hash: TrailingName("ab".to_owned()) }), "5f6162".to_owned()),
+        (hex(&DownloadCountKey { link: RecordId([0xab; 16]) }), format!("3c{ab}")),
         (hex(&SessionKey { session: 258 }), "080000000000000102".to_owned()),
         (
             hex(&AnswerKey { session: 1, number: 2 }),
@@ -40,7 +42,7 @@ fn keys_of_groups_are_frozen() {
         (
             hex(&HistoryKey {
                 parent: ENTRY,
-                name: NameThen("n".to_owned()),
+                name: TerminatedName("n".to_owned()),
                 until: Descending(1),
             }),
             format!("11{ab}6e00fffffffffffffffe"),
@@ -84,7 +86,7 @@ fn keys_of_groups_are_frozen() {
 #[test]
 fn keys_of_feeds_locks_and_indexes_are_frozen() {
     let ab = "ab".repeat(16);
-    let name = || NameRest("né".to_owned());
+    let name = || TrailingName("né".to_owned());
     let vectors = [
         (
             hex(&IdempotentKey { key: [1; 32], step: [2; 32] }),
@@ -110,11 +112,19 @@ fn keys_of_feeds_locks_and_indexes_are_frozen() {
         (hex(&CounterKey { which: Counter::Fence }), "0604".to_owned()),
         (hex(&ReapKey { since: Stamp(9), entry: ENTRY }), format!("190000000000000009{ab}")),
         (
-            hex(&MetaValueKey { namespace: NameThen("n".to_owned()), hash: [3; 16], entry: ENTRY }),
+            hex(&MetaValueKey {
+                namespace: TerminatedName("n".to_owned()),
+                hash: [3; 16],
+                entry: ENTRY,
+            }),
             format!("1a6e00{}{ab}", "03".repeat(16)),
         ),
         (
-            hex(&UserNoteKey { user: RECORD, namespace: NameThen("n".to_owned()), entry: ENTRY }),
+            hex(&UserNoteKey {
+                user: RECORD,
+                namespace: TerminatedName("n".to_owned()),
+                entry: ENTRY,
+            }),
             format!("1b{}6e00{ab}", "cd".repeat(16)),
         ),
         (hex(&FeedBeginKey {}), "1c".to_owned()),
@@ -144,7 +154,7 @@ fn keys_of_feeds_locks_and_indexes_are_frozen() {
 #[test]
 fn keys_of_the_system_are_frozen() {
     let (cd, eight) = ("cd".repeat(16), |number: u64| format!("{number:016x}"));
-    let name = || NameRest("n".to_owned());
+    let name = || TrailingName("n".to_owned());
     let vectors = [
         (hex(&ClusterKey {}), "40".to_owned()),
         (hex(&NodeKey { node: NodeId(1) }), format!("41{}", eight(1))),
@@ -176,6 +186,15 @@ fn keys_of_the_system_are_frozen() {
         ),
         (hex(&PolicyKey { policy: RECORD }), format!("56{cd}")),
         (hex(&NamespaceKey { name: name() }), "576e".to_owned()),
+        (hex(&PolicyGroupKey { uuid: name() }), "616e".to_owned()),
+        (hex(&FactorsKey { user: RECORD }), format!("62{cd}")),
+        (hex(&OidcKey {}), "63".to_owned()),
+        (hex(&SignInRulesKey {}), "73".to_owned()),
+        (hex(&MailSettingsKey {}), "74".to_owned()),
+        (hex(&MailKey { due_at: Stamp(5), mail: RECORD }), format!("75{}{cd}", eight(5))),
+        (hex(&MailCountKey { user: RECORD }), format!("76{cd}")),
+        (hex(&PolicyDigestKey {}), "78".to_owned()),
+        (hex(&AuditSettingsKey {}), "79".to_owned()),
     ];
     for (found, frozen) in vectors {
         assert_eq!(found, frozen);
@@ -219,11 +238,12 @@ proptest! {
         let [gone, other] = keys.clone().map(|(parent, name, _)| GoneKey::new(parent, &name));
         holds(&gone, &other);
         let [note, other] =
-            keys.clone().map(|(entry, name, _)| EntryMetaKey { entry, namespace: NameRest(name) });
+            keys.clone()
+                .map(|(entry, name, _)| EntryMetaKey { entry, namespace: TrailingName(name) });
         holds(&note, &other);
         let [history, other] = keys.map(|(parent, name, stamp)| HistoryKey {
             parent,
-            name: NameThen(name),
+            name: TerminatedName(name),
             until: Descending(stamp),
         });
         holds(&history, &other);

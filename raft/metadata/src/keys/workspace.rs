@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
-use super::{NameRest, state_key};
+use super::{TrailingName, state_key};
 use crate::wire::meta::v1::WorkspaceRecord;
 
 state_key!(
@@ -18,6 +18,6 @@ state_key!(
     /// Maps a slug to the workspace id.
     WorkspaceBySlugKey {
         /// The workspace's unique name in URLs.
-        slug: NameRest,
+        slug: TrailingName,
     } in Meta, WorkspaceBySlug holds Bytes
 );

@@ -3,35 +3,35 @@
 
 use skep_placement::ids::{ContentId, VersionId};
 
-use super::{Found, absent, look_up, past};
+use super::{Found, absence, absent, look_up_at, past};
 use crate::keys::{self, ChunkKey, ContentKey, Descending, VersionByIdKey, VersionKey};
 use crate::state::path::Located;
+use crate::state::reach::Sight;
 use crate::state::{chunk, content, entry, history, limits, manifest, read};
 use crate::store::{Family, ReadState, StateError};
 use crate::wire::meta::v1::{
     Absence, ContentAnswer, ContentQuery, ContentRecord, PlacedChunk, VersionRecord,
 };
 
-pub(super) fn content(state: &dyn ReadState, query: &ContentQuery) -> Result<Found, StateError> {
+pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, StateError> {
+    let state = sight.state;
     let mut answer = ContentAnswer::default();
     let content = if query.content == 0 {
-        let found = if query.at == 0 {
-            look_up(state, query.path.as_ref())?
-        } else {
-            past::look_up(state, query.path.as_ref(), query.at)?
-        };
-        let located = match found {
-            Ok(located) => located,
+        let (located, trail) = match look_up_at(sight, query.path.as_ref(), query.at)? {
+            Ok(found) => found,
             Err(absence) => return Ok(Found::Absence(absence)),
         };
         let depth = query.path.as_ref().map_or(0, |path| path.names.len());
         if located.is_folder() {
             return Ok(absent(depth));
         }
+        if !trail.allows(sight.content_needs()) {
+            return Ok(Found::Absence(Absence { forbidden: true, ..absence(depth) }));
+        }
         let wanted = if query.at == 0 { &query.version } else { &located.current.version };
-        let Some(version) = version(state, &located, wanted, query.at != 0)? else {
+        let Some(version) = version(sight, &located, wanted, query.at != 0)? else {
             let depth = u64::try_from(depth).unwrap_or(u64::MAX);
-            let pruned = query.at != 0 || history::had_version(state, &located, wanted)?;
+            let pruned = query.at != 0 || history::had_version(sight, &located, wanted)?;
             return Ok(Found::Absence(Absence {
                 depth,
                 unavailable_version: true,
@@ -79,11 +79,12 @@ pub(super) fn content(state: &dyn ReadState, query: &ContentQuery) -> Result<Fou
 }
 
 fn version(
-    state: &dyn ReadState,
+    sight: &Sight<'_>,
     located: &Located,
     wanted: &[u8],
     is_past: bool,
 ) -> Result<Option<VersionRecord>, StateError> {
+    let state = sight.state;
     if !is_past && (wanted.is_empty() || wanted == located.current.version.as_ref()) {
         let number = Descending(located.current.version_number);
         return read::expect(state, &VersionKey { entry: located.entry, number }).map(Some);
@@ -92,7 +93,9 @@ fn version(
     let Some(number) = read::get(state, &VersionByIdKey { entry: located.entry, version })? else {
         return Ok(None);
     };
-    read::expect(state, &VersionKey { entry: located.entry, number: Descending(number) }).map(Some)
+    let key = VersionKey { entry: located.entry, number: Descending(number) };
+    let version = read::expect(state, &key)?;
+    Ok((is_past || sight.shows_version(located.entry, &version)?).then_some(version))
 }
 
 /// Fills in the chunks that cover the range.

@@ -13,16 +13,19 @@ use super::past::{self, NameState};
 use super::{Found, absent, not_a_folder, path_bytes};
 use crate::keys::{ByIdKey, SumsKey, VersionByIdKey};
 use crate::state::path::{self, Located, Lookup};
+use crate::state::reach::Sight;
+use crate::state::rights::bits;
 use crate::state::{entry, limits, read};
-use crate::store::{ReadState, StateError};
+use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
 
 /// The maximum number of differences listed in one answer.
 const LISTED_MAX: usize = 10_000;
 
-pub(super) fn diff(state: &dyn ReadState, query: &DiffQuery) -> Result<Found, StateError> {
-    let was = match past::look_up(state, query.path.as_ref(), query.at)? {
-        Ok(was) => was,
+pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateError> {
+    let state = sight.state;
+    let was = match past::look_up(sight, query.path.as_ref(), query.at)? {
+        Ok((was, _)) => was,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
     let names = query.path.as_ref().map_or(&[][..], |path| &path.names);
@@ -31,20 +34,20 @@ pub(super) fn diff(state: &dyn ReadState, query: &DiffQuery) -> Result<Found, St
         .as_ref()
         .map_or(EntryId::ROOT, |path| EntryId::try_from(path.base.as_ref()).unwrap_or_default());
     let is = match query.until {
-        0 => match path::look_up(state, base, names)? {
+        0 => match sight.look_up(base, names, bits::READ)? {
             Lookup::Found(is) => Some(is),
             Lookup::Missing { .. } => None,
             Lookup::NoBase => return Ok(absent(0)),
             Lookup::NotAFolder { at } => return Ok(Found::Absence(not_a_folder(at + 1))),
         },
-        until => match past::look_up(state, query.path.as_ref(), until)? {
-            Ok(is) => Some(is),
+        until => match past::look_up(sight, query.path.as_ref(), until)? {
+            Ok((is, _)) => Some(is),
             Err(absence) if names.is_empty() => return Ok(Found::Absence(absence)),
             Err(_absence) => None,
         },
     };
     let mut walk = DiffWalk {
-        state,
+        sight: *sight,
         at: query.at,
         until: query.until,
         root: is.as_ref().map_or(EntryId::ROOT, |is| is.entry),
@@ -65,7 +68,7 @@ pub(super) fn diff(state: &dyn ReadState, query: &DiffQuery) -> Result<Found, St
     if let Some(is) = &is {
         let place = is.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
         walk.page.folder = Some(if query.until == 0 {
-            entry::show(state, is, false)?
+            sight.present(entry::show(state, is, false)?, &sight.trail(is)?)
         } else {
             past::show(place, &is.current)?
         });
@@ -79,11 +82,18 @@ pub(super) fn diff(state: &dyn ReadState, query: &DiffQuery) -> Result<Found, St
         // Callers recognize an incomplete list by a total that no answer can list.
         walk.page.total = walk.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
     }
+    if sight.reach.is_some() {
+        // The count includes hidden names.
+        walk.page.looked_at = 0;
+    }
     Ok(Found::Diff(walk.page))
 }
 
+/// A folder, and the record that a name has in it.
+type FolderMember = (EntryId, Option<CurrentRecord>);
+
 struct DiffWalk<'a> {
-    state: &'a dyn ReadState,
+    sight: Sight<'a>,
     at: u64,
     /// The instant of the newer side of the comparison (`is`), or 0 for the present.
     until: u64,
@@ -112,7 +122,7 @@ impl DiffWalk<'_> {
     }
 
     fn compare_itself(&mut self, folder: EntryId) -> Result<(), StateError> {
-        let state = self.state;
+        let state = self.sight.state;
         for row in past::names(state, folder, "") {
             let (name, row) = row?;
             self.page.looked_at += 1;
@@ -124,14 +134,15 @@ impl DiffWalk<'_> {
             let unchanged = is.as_ref().is_some_and(|is| is.changed_at <= self.at);
             let was =
                 if unchanged { is.clone() } else { past::member(state, folder, &name, self.at)? };
-            self.member(name, was, is)?;
+            self.member(name, (folder, was), (folder, is))?;
         }
         Ok(())
     }
 
     fn compare_two(&mut self, then: EntryId, now: EntryId) -> Result<(), StateError> {
-        let mut then = past::members(self.state, then, "", self.at).peekable();
-        let mut now = past::members(self.state, now, "", self.until).peekable();
+        let folders = (then, now);
+        let mut then = past::members(self.sight.state, then, "", self.at).peekable();
+        let mut now = past::members(self.sight.state, now, "", self.until).peekable();
         loop {
             let order = match (then.peek(), now.peek()) {
                 (None, None) => return Ok(()),
@@ -144,15 +155,16 @@ impl DiffWalk<'_> {
             self.page.looked_at += 1;
             let name =
                 was.as_ref().or(is.as_ref()).map(|(name, _)| name.clone()).unwrap_or_default();
-            self.member(name, was.map(|(_, was)| was), is.map(|(_, is)| is))?;
+            let (was, is) = (was.map(|(_, was)| was), is.map(|(_, is)| is));
+            self.member(name, (folders.0, was), (folders.1, is))?;
         }
     }
 
     fn member(
         &mut self,
         name: String,
-        was: Option<CurrentRecord>,
-        is: Option<CurrentRecord>,
+        was: FolderMember,
+        is: FolderMember,
     ) -> Result<(), StateError> {
         if self.names.len() >= limits::DIFF_DEPTH_MAX
             || self.paths_bytes >= limits::PAGE_PATHS_BYTES
@@ -160,10 +172,27 @@ impl DiffWalk<'_> {
             self.is_truncated = true;
             return Ok(());
         }
+        if was.1 == is.1 && !is.1.as_ref().is_some_and(is_folder) {
+            return Ok(());
+        }
+        let (was, is) = (self.visible(&name, was, self.at)?, self.visible(&name, is, self.until)?);
         self.names.push(name);
         self.pair(was, is)?;
         self.names.pop();
         Ok(())
+    }
+
+    /// Returns a member's record unless it is hidden. The walk enters only visible folders, so
+    /// their former locations need not be judged again.
+    fn visible(
+        &self,
+        name: &str,
+        (folder, record): FolderMember,
+        at: u64,
+    ) -> Result<Option<CurrentRecord>, StateError> {
+        let Some(record) = record else { return Ok(None) };
+        let trail = self.sight.member_at(&self.sight.last_trail(folder)?, name, &record, at)?;
+        Ok(trail.allows(self.sight.listing_needs()).then_some(record))
     }
 
     fn pair(
@@ -180,7 +209,8 @@ impl DiffWalk<'_> {
                     read::stored_id(&was.entry, "an entry id")?,
                     read::stored_id(&is.entry, "an entry id")?,
                 );
-                let sums = read::get(self.state, &SumsKey { folder: now })?.unwrap_or_default();
+                let sums =
+                    read::get(self.sight.state, &SumsKey { folder: now })?.unwrap_or_default();
                 let may_differ_below = then != now || sums.changed_at > self.at;
                 let is_reported_whole = self.is_reported_whole();
                 if was.mtime != is.mtime || (is_reported_whole && may_differ_below) {
@@ -213,7 +243,7 @@ impl DiffWalk<'_> {
             return Ok(true);
         }
         let entry = read::stored_id(&is.entry, "an entry id")?;
-        let is_new = read::get(self.state, &ByIdKey { entry })?
+        let is_new = read::get(self.sight.state, &ByIdKey { entry })?
             .is_some_and(|record| record.created_at > self.at);
         Ok(is_new && self.moved_to(was)?.is_none())
     }
@@ -249,11 +279,11 @@ impl DiffWalk<'_> {
 
     /// Reports all former descendants of a folder that no longer exists.
     fn all_below(&mut self, folder: EntryId) -> Result<(), StateError> {
-        let state = self.state;
+        let state = self.sight.state;
         for row in past::members(state, folder, "", self.at) {
             let (name, was) = row?;
             self.page.looked_at += 1;
-            self.member(name, Some(was), None)?;
+            self.member(name, (folder, Some(was)), (folder, None))?;
         }
         Ok(())
     }
@@ -262,8 +292,8 @@ impl DiffWalk<'_> {
     /// qualifies if its version is unchanged.
     fn moved_to(&self, was: &CurrentRecord) -> Result<Option<Located>, StateError> {
         let entry = read::stored_id(&was.entry, "an entry id")?;
-        let located =
-            path::locate(self.state, entry)?.filter(|located| located.chain.contains(&self.root));
+        let located = path::locate(self.sight.state, entry)?
+            .filter(|located| located.chain.contains(&self.root));
         Ok(located.filter(|located| is_folder(was) || located.current.version == was.version))
     }
 
@@ -281,7 +311,7 @@ impl DiffWalk<'_> {
             Some(was) if !is_folder(was) => {
                 let version: VersionId = read::stored_id(&was.version, "a version id")?;
                 let entry = read::stored_id(&was.entry, "an entry id")?;
-                read::get(self.state, &VersionByIdKey { entry, version })?.is_none()
+                read::get(self.sight.state, &VersionByIdKey { entry, version })?.is_none()
             }
             Some(_) | None => false,
         };

@@ -4,19 +4,22 @@ use std::collections::BTreeMap;
 
 use skep_placement::ids::EntryId;
 
-use super::{Found, look_up_folder, page};
+use super::{Found, look_up_within, page};
 use crate::keys::{AppliedIndexKey, AuditKey, ByIdKey, ChangeKey, FeedBeginKey, FolderNameKey};
+use crate::state::reach::Sight;
 use crate::state::read;
+use crate::state::rights::bits;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
-    AuditLine, AuditPage, AuditQuery, ChangeRecord, ChangesPage, ChangesQuery, EntryPlace,
-    FeedChange,
+    AuditLine, AuditPage, AuditQuery, ChangeRecord, ChangesPage, ChangesQuery, CurrentRecord,
+    EntryPlace, FeedChange,
 };
 
-pub(super) fn changes(state: &dyn ReadState, query: &ChangesQuery) -> Result<Found, StateError> {
+pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, StateError> {
+    let state = sight.state;
     let within = match &query.within {
         None => None,
-        Some(path) => match look_up_folder(state, Some(path))? {
+        Some(path) => match look_up_within(sight, path)? {
             Ok(folder) => Some(folder.entry),
             Err(absence) => return Ok(Found::Absence(absence)),
         },
@@ -43,11 +46,52 @@ pub(super) fn changes(state: &dyn ReadState, query: &ChangesQuery) -> Result<Fou
         }
         let (key, change): (ChangeKey, ChangeRecord) = row?;
         (answer.last_index, answer.last_sub) = (key.index, key.sub);
-        if let Some(shown) = show(&mut names, within, key, change)? {
+        if let Some(change) = visible_part(sight, change)?
+            && let Some(shown) = show(&mut names, within, key, change)?
+        {
             answer.changes.push(shown);
         }
     }
     Ok(Found::Changes(answer))
+}
+
+/// Removes the locations of a change that the caller may not read, so that a move across the edge
+/// of the reach looks like a creation or deletion. Returns `None` if nothing remains.
+fn visible_part(
+    sight: &Sight<'_>,
+    mut change: ChangeRecord,
+) -> Result<Option<ChangeRecord>, StateError> {
+    if sight.reach.is_none() {
+        return Ok(Some(change));
+    }
+    if change.stamp < sight.since() {
+        return Ok(None);
+    }
+    if change.entry == EntryId::ROOT.0.as_slice() {
+        return Ok(sight.shows_id(EntryId::ROOT)?.then_some(change));
+    }
+    let record = CurrentRecord {
+        entry: change.entry.clone(),
+        kind: change.entry_kind,
+        size: change.size,
+        mtime: change.mtime,
+        ..CurrentRecord::default()
+    };
+    for side in [&mut change.to, &mut change.from] {
+        let Some(place) = side.as_ref() else { continue };
+        let chain = place.chain.iter().map(|folder| read::stored_id(folder, "an entry id"));
+        let chain = chain.collect::<Result<Vec<EntryId>, StateError>>()?;
+        let mut trail = sight.member(&sight.along(&chain)?, &place.name, &record)?;
+        if trail.is_recycled() {
+            // An entry that has been restored no longer records where it was deleted from.
+            let entry = read::stored_id(&record.entry, "an entry id")?;
+            trail.rights &= sight.last_trail(entry)?.rights;
+        }
+        if chain.first() != Some(&EntryId::ROOT) || !trail.allows(bits::READ) {
+            *side = None;
+        }
+    }
+    Ok((change.to.is_some() || change.from.is_some()).then_some(change))
 }
 
 /// Presents a change relative to the folder `within`, or to the whole tree. Returns `None` if the
@@ -135,6 +179,9 @@ impl FolderNames<'_> {
 }
 
 pub(super) fn audit(state: &dyn ReadState, query: &AuditQuery) -> Result<Found, StateError> {
+    if let Some(search) = &query.search {
+        return super::audit_search::search(state, query, search);
+    }
     let limit = page(query.limit);
     let after = AuditKey { index: query.after_index, sub: query.after_sub };
     let rows = read::rows_after::<AuditKey>(state, &[], &after).take(limit + 1);
@@ -149,5 +196,5 @@ pub(super) fn audit(state: &dyn ReadState, query: &AuditQuery) -> Result<Found, 
         .collect::<Result<Vec<_>, StateError>>()?;
     let more = lines.len() > limit;
     lines.truncate(limit);
-    Ok(Found::Audit(AuditPage { lines, more }))
+    Ok(Found::Audit(AuditPage { lines, more, progress: None }))
 }

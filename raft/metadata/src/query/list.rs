@@ -1,20 +1,30 @@
 //! Lists the members of a folder, in byte order of their names.
 
-use super::{Found, look_up_folder, not_a_folder, page, past};
+use super::{Found, look_up_at, not_a_folder, page, past, visible};
 use crate::keys::{CurrentKey, StampKey};
+use crate::state::path::Located;
+use crate::state::reach::Sight;
 use crate::state::{entry, limits, read};
 use crate::store::{Direction, ReadState, StateError};
-use crate::wire::meta::v1::{CurrentRecord, EntryKind, EntryPage, FolderSums, ListQuery};
+use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryPage, FolderSums, ListQuery};
 use skep_placement::ids::EntryId;
 
-pub(super) fn list(state: &dyn ReadState, query: &ListQuery) -> Result<Found, StateError> {
-    if query.at != 0 {
-        return list_past(state, query);
-    }
-    let folder = match look_up_folder(state, query.path.as_ref())? {
-        Ok(folder) => folder,
+pub(super) fn list(sight: &Sight<'_>, query: &ListQuery) -> Result<Found, StateError> {
+    let state = sight.state;
+    let (folder, trail) = match look_up_at(sight, query.path.as_ref(), query.at)? {
+        Ok(found) => found,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
+    if !folder.is_folder() {
+        let depth = query.path.as_ref().map_or(0, |path| path.names.len());
+        return Ok(Found::Absence(not_a_folder(depth)));
+    }
+    if sight.reach.is_some() && (query.at != 0 || sight.may_hide_members(&trail)?) {
+        return visible::list(sight, &folder, &trail, query);
+    }
+    if query.at != 0 {
+        return list_past(state, &folder, query);
+    }
     let is_any = query.kind == i32::from(EntryKind::Unspecified);
     let wanted = |current: &CurrentRecord| is_any || current.kind == query.kind;
     let mut skip = query.skip;
@@ -45,23 +55,34 @@ pub(super) fn list(state: &dyn ReadState, query: &ListQuery) -> Result<Found, St
             page.more = true;
             break;
         }
-        let mut shown =
-            entry::show_record(state, Some((folder.entry, &name)), &current, query.with_meta)?;
-        if query.with_meta && !query.user.is_empty() {
-            shown.meta.extend(entry::own_note(
-                state,
-                read::stored_id(&current.entry, "an entry id")?,
-                &query.user,
-            )?);
-        }
+        let shown = show_member(state, (folder.entry, &name), &current, query)?;
         noted_bytes += shown.meta.iter().map(|note| note.json.len()).sum::<usize>();
-        page.entries.push(shown);
+        page.entries.push(sight.present(shown, &sight.member(&trail, &name, &current)?));
     }
     if query.count_total {
         let sums = page.folder.as_ref().and_then(|folder| folder.sums).unwrap_or_default();
         page.total = count(state, folder.entry, &sums, query)?;
     }
+    page.folder = page.folder.map(|folder| sight.present(folder, &trail));
     Ok(Found::List(page))
+}
+
+/// Builds the client view of a member, with the notes that the query asks for.
+pub(super) fn show_member(
+    state: &dyn ReadState,
+    place: (EntryId, &str),
+    current: &CurrentRecord,
+    query: &ListQuery,
+) -> Result<Entry, StateError> {
+    if query.at != 0 {
+        return past::show(Some(place), current);
+    }
+    let mut shown = entry::show_record(state, Some(place), current, query.with_meta)?;
+    if query.with_meta && !query.user.is_empty() {
+        let entry = read::stored_id(&current.entry, "an entry id")?;
+        shown.meta.extend(entry::own_note(state, entry, &query.user)?);
+    }
+    Ok(shown)
 }
 
 /// Counts a folder's current members of the requested kind.
@@ -110,16 +131,11 @@ fn count_one(page: &mut EntryPage, name: &str) {
 
 /// Lists a folder at a past instant. If it is unchanged since then, uses the faster ways of
 /// skipping and counting current members.
-fn list_past(state: &dyn ReadState, query: &ListQuery) -> Result<Found, StateError> {
-    let folder = match past::look_up(state, query.path.as_ref(), query.at)? {
-        Ok(folder) if folder.is_folder() => folder,
-        Ok(_) => {
-            return Ok(Found::Absence(not_a_folder(
-                query.path.as_ref().map_or(0, |path| path.names.len()),
-            )));
-        }
-        Err(absence) => return Ok(Found::Absence(absence)),
-    };
+fn list_past(
+    state: &dyn ReadState,
+    folder: &Located,
+    query: &ListQuery,
+) -> Result<Found, StateError> {
     let is_any = query.kind == i32::from(EntryKind::Unspecified);
     let wanted = |current: &CurrentRecord| is_any || current.kind == query.kind;
     let mut skip = query.skip;

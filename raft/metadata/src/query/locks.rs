@@ -7,12 +7,14 @@ use skep_placement::ids::EntryId;
 use super::{Found, look_up};
 use crate::keys::{ByIdKey, LockKey, StampKey};
 use crate::state::lock::{self, is_live};
+use crate::state::reach::Sight;
 use crate::state::read;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{HeldLock, LockRecord, LocksPage, LocksQuery};
 
-pub(super) fn locks(state: &dyn ReadState, query: &LocksQuery) -> Result<Found, StateError> {
-    let located = match look_up(state, query.path.as_ref())? {
+pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, StateError> {
+    let state = sight.state;
+    let located = match look_up(sight, query.path.as_ref())? {
         Ok(located) => located,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
@@ -23,10 +25,12 @@ pub(super) fn locks(state: &dyn ReadState, query: &LocksQuery) -> Result<Found, 
             lock::below(state, &located)?.into_iter().filter(|(_, lock)| is_live(lock, stamp)),
         );
     }
-    let locks = held
-        .into_iter()
-        .map(|(key, lock)| shown(state, &key, lock))
-        .collect::<Result<Vec<HeldLock>, StateError>>()?;
+    let mut locks = Vec::new();
+    for (key, lock) in held {
+        if sight.shows_id(key.entry)? {
+            locks.push(shown(state, &key, lock)?);
+        }
+    }
     Ok(Found::Locks(LocksPage { locks }))
 }
 

@@ -2,18 +2,19 @@
 
 use skep_placement::ids::{EntryId, RecordId};
 
-use super::{Found, absent, look_up_folder, page, path_bytes};
+use super::{Found, absent, look_up_within, page, path_bytes};
 use crate::command::by_value;
-use crate::keys::{ByIdKey, EntryMetaKey, MetaValueKey, NameRest, NameThen, UserNoteKey};
+use crate::keys::{ByIdKey, EntryMetaKey, MetaValueKey, TerminatedName, TrailingName, UserNoteKey};
 use crate::state::path::{self, Located};
+use crate::state::reach::Sight;
 use crate::state::{entry, limits, read};
-use crate::store::{Direction, ReadState, StateError};
+use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{EntryMetaRecord, FoundMeta, MetaPage, MetaQuery};
 
-pub(super) fn meta(state: &dyn ReadState, query: &MetaQuery) -> Result<Found, StateError> {
+pub(super) fn meta(sight: &Sight<'_>, query: &MetaQuery) -> Result<Found, StateError> {
     let within = match &query.within {
         None => EntryId::ROOT,
-        Some(path) => match look_up_folder(state, Some(path))? {
+        Some(path) => match look_up_within(sight, path)? {
             Ok(folder) => folder.entry,
             Err(absence) => return Ok(Found::Absence(absence)),
         },
@@ -22,7 +23,7 @@ pub(super) fn meta(state: &dyn ReadState, query: &MetaQuery) -> Result<Found, St
     if query.namespace.contains('\0') {
         return Ok(Found::Meta(MetaPage::default()));
     }
-    let mut search = NoteSearch { state, within, page: MetaPage::default(), page_bytes: 0 };
+    let mut search = NoteSearch { sight: *sight, within, page: MetaPage::default(), page_bytes: 0 };
     if !query.entries.is_empty() {
         search.of_entries(query)?;
     } else if let Ok(user) = RecordId::try_from(query.user.as_ref()) {
@@ -38,7 +39,7 @@ pub(super) fn meta(state: &dyn ReadState, query: &MetaQuery) -> Result<Found, St
 }
 
 struct NoteSearch<'a> {
-    state: &'a dyn ReadState,
+    sight: Sight<'a>,
     within: EntryId,
     page: MetaPage,
     /// The size of the paths and values in the page.
@@ -52,21 +53,24 @@ impl NoteSearch<'_> {
             let Ok(entry) = EntryId::try_from(wanted.as_ref()) else { continue };
             let mut notes = Vec::new();
             if query.namespace.is_empty() {
-                for row in read::rows::<EntryMetaKey>(self.state, &[&entry], Direction::Forward) {
+                for row in
+                    read::rows::<EntryMetaKey>(self.sight.state, &[&entry], Direction::Forward)
+                {
                     let (key, record) = row?;
                     notes.push((key.namespace.0, record, RecordId::default()));
                 }
             } else {
-                let key = EntryMetaKey { entry, namespace: NameRest(query.namespace.clone()) };
+                let key = EntryMetaKey { entry, namespace: TrailingName(query.namespace.clone()) };
                 notes.extend(
-                    read::get(self.state, &key)?
+                    read::get(self.sight.state, &key)?
                         .map(|record| (query.namespace.clone(), record, RecordId::default())),
                 );
             }
             if let Ok(user) = RecordId::try_from(query.user.as_ref()) {
-                let key = UserNoteKey { user, namespace: NameThen(query.namespace.clone()), entry };
+                let key =
+                    UserNoteKey { user, namespace: TerminatedName(query.namespace.clone()), entry };
                 notes.extend(
-                    read::get(self.state, &key)?
+                    read::get(self.sight.state, &key)?
                         .map(|record| (query.namespace.clone(), record, user)),
                 );
             }
@@ -86,10 +90,10 @@ impl NoteSearch<'_> {
 
     /// Finds a user's private notes in a namespace.
     fn of_user(&mut self, query: &MetaQuery, user: RecordId) -> Result<(), StateError> {
-        let namespace = NameThen(query.namespace.clone());
+        let namespace = TerminatedName(query.namespace.clone());
         let after = EntryId::try_from(query.after.as_ref()).ok();
         let limit = page(query.limit);
-        let state = self.state;
+        let state = self.sight.state;
         let first = UserNoteKey {
             user,
             namespace: namespace.clone(),
@@ -118,15 +122,19 @@ impl NoteSearch<'_> {
         let after = EntryId::try_from(query.after.as_ref()).ok();
         let first = by_value(after.unwrap_or(EntryId([0; 16])), &query.namespace, &query.json);
         let limit = page(query.limit);
-        let rows =
-            read::rows_from::<MetaValueKey>(self.state, &[&first.namespace, &first.hash], &first);
+        let rows = read::rows_from::<MetaValueKey>(
+            self.sight.state,
+            &[&first.namespace, &first.hash],
+            &first,
+        );
         let rows =
             rows.filter(|row| row.as_ref().map_or(true, |(key, ())| Some(key.entry) != after));
         for (count, row) in rows.enumerate() {
             let (key, ()) = row?;
             let note =
-                EntryMetaKey { entry: key.entry, namespace: NameRest(query.namespace.clone()) };
-            let record = read::get(self.state, &note)?.filter(|record| record.json == query.json);
+                EntryMetaKey { entry: key.entry, namespace: TrailingName(query.namespace.clone()) };
+            let record =
+                read::get(self.sight.state, &note)?.filter(|record| record.json == query.json);
             if let (Some(record), Some(located)) = (record, self.locate_within(key.entry)?) {
                 self.found(&located, query.namespace.clone(), record, RecordId::default())?;
             }
@@ -141,22 +149,22 @@ impl NoteSearch<'_> {
     /// Finds the entries that have any indexed note in a namespace. The cursor is a value hash
     /// followed by an entry id.
     fn of_namespace(&mut self, query: &MetaQuery) -> Result<(), StateError> {
-        let namespace = NameThen(query.namespace.clone());
+        let namespace = TerminatedName(query.namespace.clone());
         let after = query.after.split_first_chunk::<16>();
         let after = after.and_then(|(hash, entry)| Some((*hash, EntryId::try_from(entry).ok()?)));
         let (hash, entry) = after.unwrap_or_default();
         let first = MetaValueKey { namespace: namespace.clone(), hash, entry };
         let limit = page(query.limit);
-        let rows = read::rows_from::<MetaValueKey>(self.state, &[&namespace], &first);
+        let rows = read::rows_from::<MetaValueKey>(self.sight.state, &[&namespace], &first);
         let rows = rows.filter(|row| {
             row.as_ref().map_or(true, |(key, ())| Some((key.hash, key.entry)) != after)
         });
         for (count, row) in rows.enumerate() {
             let (key, ()) = row?;
             let note =
-                EntryMetaKey { entry: key.entry, namespace: NameRest(query.namespace.clone()) };
+                EntryMetaKey { entry: key.entry, namespace: TrailingName(query.namespace.clone()) };
             if let (Some(record), Some(located)) =
-                (read::get(self.state, &note)?, self.locate_within(key.entry)?)
+                (read::get(self.sight.state, &note)?, self.locate_within(key.entry)?)
             {
                 self.found(&located, query.namespace.clone(), record, RecordId::default())?;
             }
@@ -168,9 +176,10 @@ impl NoteSearch<'_> {
         Ok(())
     }
 
-    /// Locates an entry if it is linked within the queried folder.
+    /// Locates an entry if it is linked within the queried folder and the caller may read it.
     fn locate_within(&self, entry: EntryId) -> Result<Option<Located>, StateError> {
-        Ok(path::locate(self.state, entry)?.filter(|located| located.is_within(self.within)))
+        let Some(located) = path::locate(self.sight.state, entry)? else { return Ok(None) };
+        Ok((located.is_within(self.within) && self.sight.shows(&located)?).then_some(located))
     }
 
     fn found(
@@ -187,14 +196,15 @@ impl NoteSearch<'_> {
             .map_or(located.chain.len(), |at| at + 1);
         let mut names = Vec::new();
         for folder in located.chain.iter().skip(at) {
-            names.push(read::expect(self.state, &ByIdKey { entry: *folder })?.name);
+            names.push(read::expect(self.sight.state, &ByIdKey { entry: *folder })?.name);
         }
         if located.entry != self.within {
             names.extend(located.place.as_ref().map(|(_, name)| name.clone()));
         }
         let user =
             if user == RecordId::default() { bytes::Bytes::new() } else { user.0.to_vec().into() };
-        let shown = Some(entry::show(self.state, located, false)?);
+        let shown = entry::show(self.sight.state, located, false)?;
+        let shown = Some(self.sight.present(shown, &self.sight.trail(located)?));
         let entry = located.entry.0.to_vec().into();
         self.page_bytes += path_bytes(&names) + record.json.len();
         self.page.found.push(FoundMeta {

@@ -11,11 +11,13 @@ use skep_placement::ids::EntryId;
 
 use super::{absence, not_a_folder};
 use crate::keys::{
-    self, ByIdKey, CurrentKey, Descending, GoneKey, HistoryHorizonKey, HistoryKey, NameThen,
-    StateKey, SumsKey,
+    self, ByIdKey, CurrentKey, Descending, GoneKey, HistoryHorizonKey, HistoryKey, StateKey,
+    SumsKey, TerminatedName,
 };
 use crate::state::path::Located;
+use crate::state::reach::{Sight, Trail};
 use crate::state::read;
+use crate::state::rights::bits;
 use crate::store::{LastRow, ReadState, StateError};
 use crate::wire::meta::v1::{
     Absence, ByIdRecord, CurrentRecord, Entry, EntryKind, EntryPath, FolderSums, GoneRecord,
@@ -25,8 +27,8 @@ use prost::Message;
 
 /// Returns `None` if the history reaches back to `at`, and otherwise an absence that reports the
 /// horizon.
-pub(super) fn reaches(state: &dyn ReadState, at: u64) -> Result<Option<Absence>, StateError> {
-    let horizon = read::get(state, &HistoryHorizonKey {})?.unwrap_or(0);
+pub(super) fn reaches(sight: &Sight<'_>, at: u64) -> Result<Option<Absence>, StateError> {
+    let horizon = read::get(sight.state, &HistoryHorizonKey {})?.unwrap_or(0).max(sight.since());
     Ok((at < horizon).then(|| Absence { horizon, ..absence(0) }))
 }
 
@@ -55,7 +57,7 @@ fn superseded(
     if name.contains('\0') {
         return Ok(None);
     }
-    let name = NameThen(name.to_owned());
+    let name = TerminatedName(name.to_owned());
     let prefix = keys::prefix::<HistoryKey>(&[&parent, &name]);
     let end = HistoryKey { parent, name, until: Descending(at) }.to_bytes();
     let Some((_, value)) = history(&prefix, &end)? else { return Ok(None) };
@@ -176,27 +178,37 @@ pub(super) fn names<'a>(
 /// Resolves a path at a past instant. The base, such as a workspace root, is identified by id
 /// regardless of where it was then.
 pub(super) fn look_up(
-    state: &dyn ReadState,
+    sight: &Sight<'_>,
     path: Option<&EntryPath>,
     at: u64,
-) -> Result<Result<Located, Absence>, StateError> {
-    if let Some(absence) = reaches(state, at)? {
+) -> Result<Result<(Located, Trail), Absence>, StateError> {
+    if let Some(absence) = reaches(sight, at)? {
         return Ok(Err(absence));
     }
     let Some(path) = path else { return Ok(Err(absence(0))) };
     let Ok(base) = EntryId::try_from(path.base.as_ref()) else { return Ok(Err(absence(0))) };
-    let Some(mut here) = base_at(state, base, at)? else { return Ok(Err(absence(0))) };
+    let Some(mut here) = base_at(sight.state, base, at)? else { return Ok(Err(absence(0))) };
+    let mut trail = sight.last_trail(base)?;
+    if let Some((_, name)) = &here.place {
+        trail = sight.with_record(trail, name, &here.current)?;
+    }
+    // An absence reports only the depth of the last folder that the caller may read.
+    let mut known = 0;
     for (depth, name) in path.names.iter().enumerate() {
-        if !here.is_folder() {
-            return Ok(Err(not_a_folder(depth)));
+        if trail.allows(bits::READ) {
+            known = depth;
+            if !here.is_folder() {
+                return Ok(Err(not_a_folder(depth)));
+            }
         }
-        let Some(current) = member(state, here.entry, name, at)? else {
-            return Ok(Err(absence(depth)));
+        let Some(current) = member(sight.state, here.entry, name, at)? else {
+            return Ok(Err(absence(known)));
         };
+        trail = sight.member_at(&trail, name, &current, at)?;
         let chain = here.chain_with_self();
         here = Located::linked(here.entry, name, current, chain)?;
     }
-    Ok(Ok(here))
+    Ok(if trail.allows(bits::READ) { Ok((here, trail)) } else { Err(absence(known)) })
 }
 
 fn base_at(state: &dyn ReadState, base: EntryId, at: u64) -> Result<Option<Located>, StateError> {
@@ -286,6 +298,7 @@ pub(super) fn show(
         meta: Vec::new(),
         etag,
         created_at: 0,
+        rights: None,
     })
 }
 

@@ -119,13 +119,13 @@ impl PruneEstimator<'_> {
 
     /// Returns the numbers of the versions that would be dropped.
     fn plan(&self, entry: EntryId, record: &ByIdRecord) -> Result<Vec<u64>, StateError> {
-        let is_taken_apart =
+        let is_reaped =
             record.reaped || (record.unlinked_at != 0 && record.unlinked_at <= self.reaped_until);
         // A permanently deleted file keeps its last version until it is reaped.
-        let ended_at = if is_taken_apart { record.unlinked_at } else { 0 };
+        let ended_at = if is_reaped { record.unlinked_at } else { 0 };
         let mut versions = policy_versions(self.state, entry, ended_at)?;
         let mut numbers =
-            if is_taken_apart { self.rules.dropped_on_reap(&versions) } else { Vec::new() };
+            if is_reaped { self.rules.dropped_on_reap(&versions) } else { Vec::new() };
         versions.retain(|version| !numbers.contains(&version.number));
         numbers.extend(self.rules.plan(&versions, self.now).dropped);
         Ok(numbers)

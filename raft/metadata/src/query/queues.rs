@@ -48,14 +48,14 @@ fn placed_chunk(chunk: ChunkId, record: ChunkRecord) -> PlacedChunk {
 }
 
 /// Rows of one kind with their keys.
-type Rows<K> = Vec<(K, <K as StateKey>::Record)>;
+type QueueRows<K> = Vec<(K, <K as StateKey>::Record)>;
 
 /// Returns a page of rows, and whether more follow.
 fn rows_after<K: StateKey>(
     state: &dyn ReadState,
     after: &K,
     limit: u32,
-) -> Result<(Rows<K>, bool), StateError> {
+) -> Result<(QueueRows<K>, bool), StateError> {
     let limit = page(limit);
     let mut rows = read::rows_after(state, &[], after)
         .take(limit + 1)

@@ -2,12 +2,14 @@
 
 use super::{Found, absent, look_up, page};
 use crate::keys::{Descending, VersionKey};
+use crate::state::reach::Sight;
 use crate::state::{entry, read};
-use crate::store::{ReadState, StateError};
+use crate::store::StateError;
 use crate::wire::meta::v1::{VersionPage, VersionRecord, VersionsQuery};
 
-pub(super) fn versions(state: &dyn ReadState, query: &VersionsQuery) -> Result<Found, StateError> {
-    let located = match look_up(state, query.path.as_ref())? {
+pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found, StateError> {
+    let state = sight.state;
+    let located = match look_up(sight, query.path.as_ref())? {
         Ok(located) => located,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
@@ -20,7 +22,14 @@ pub(super) fn versions(state: &dyn ReadState, query: &VersionsQuery) -> Result<F
     let rows = read::rows_from(state, &[&located.entry], &from).map(
         |row: Result<(VersionKey, VersionRecord), StateError>| row.map(|(_, version)| version),
     );
-    let mut versions = rows.take(limit + 1).collect::<Result<Vec<VersionRecord>, StateError>>()?;
+    let mut versions = Vec::new();
+    for version in rows.take(limit + 1) {
+        let version = version?;
+        if !sight.shows_version(located.entry, &version)? {
+            break;
+        }
+        versions.push(version);
+    }
     let more = versions.len() > limit;
     versions.truncate(limit);
     Ok(Found::Versions(VersionPage {

@@ -7,8 +7,9 @@
 use skep_placement::ids::EntryId;
 
 use super::past::Members;
-use super::{Found, look_up_folder, not_a_folder, page, past, path_bytes};
+use super::{Found, look_up_at, not_a_folder, page, past, path_bytes};
 use crate::keys::CurrentKey;
+use crate::state::reach::{Sight, Trail};
 use crate::state::{entry, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, WalkEntry, WalkPage, WalkQuery};
@@ -16,25 +17,32 @@ use crate::wire::meta::v1::{CurrentRecord, EntryKind, WalkEntry, WalkPage, WalkQ
 /// A folder whose members are being walked.
 struct FolderCursor<'a> {
     folder: EntryId,
+    trail: Trail,
     /// The name of the last member visited.
     after: String,
     left: Members<'a>,
 }
 
 impl<'a> FolderCursor<'a> {
-    fn new(state: &'a dyn ReadState, folder: EntryId, after: &str, at: u64) -> Self {
-        Self { folder, after: after.to_owned(), left: past::members(state, folder, after, at) }
+    fn new(
+        state: &'a dyn ReadState,
+        (folder, trail): (EntryId, Trail),
+        after: &str,
+        at: u64,
+    ) -> Self {
+        Self {
+            folder,
+            trail,
+            after: after.to_owned(),
+            left: past::members(state, folder, after, at),
+        }
     }
 }
 
-pub(super) fn walk(state: &dyn ReadState, query: &WalkQuery) -> Result<Found, StateError> {
-    let found = if query.at == 0 {
-        look_up_folder(state, query.path.as_ref())?
-    } else {
-        past::look_up(state, query.path.as_ref(), query.at)?
-    };
-    let folder = match found {
-        Ok(folder) if folder.is_folder() => folder,
+pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateError> {
+    let state = sight.state;
+    let folder = match look_up_at(sight, query.path.as_ref(), query.at)? {
+        Ok((folder, trail)) if folder.is_folder() => (folder.entry, trail),
         Ok(_) => {
             return Ok(Found::Absence(not_a_folder(
                 query.path.as_ref().map_or(0, |path| path.names.len()),
@@ -43,11 +51,16 @@ pub(super) fn walk(state: &dyn ReadState, query: &WalkQuery) -> Result<Found, St
         Err(absence) => return Ok(Found::Absence(absence)),
     };
     let limit = page(query.limit);
-    let mut open = resume(state, folder.entry, query)?;
+    let mut open = resume(sight, folder, query)?;
     let mut answer = WalkPage::default();
     let mut paths_bytes = 0;
     while let Some(mut here) = open.pop() {
         let Some((name, current)) = here.left.next().transpose()? else { continue };
+        let trail = sight.member_at(&here.trail, &name, &current, query.at)?;
+        if !trail.allows(sight.listing_needs()) {
+            open.push(here);
+            continue;
+        }
         if answer.entries.len() == limit || paths_bytes >= limits::PAGE_PATHS_BYTES {
             answer.more = true;
             break;
@@ -62,9 +75,9 @@ pub(super) fn walk(state: &dyn ReadState, query: &WalkQuery) -> Result<Found, St
         open.push(here);
         let names: Vec<String> = open.iter().map(|open| open.after.clone()).collect();
         paths_bytes += path_bytes(&names);
-        answer.entries.push(WalkEntry { names, entry: Some(shown) });
+        answer.entries.push(WalkEntry { names, entry: Some(sight.present(shown, &trail)) });
         if let Some(folder) = folder_of(&current)? {
-            open.push(FolderCursor::new(state, folder, "", query.at));
+            open.push(FolderCursor::new(state, (folder, trail), "", query.at));
         }
     }
     Ok(Found::Walk(answer))
@@ -72,22 +85,26 @@ pub(super) fn walk(state: &dyn ReadState, query: &WalkQuery) -> Result<Found, St
 
 /// Rebuilds the stack of folders along the last visited path, as far as they still exist.
 fn resume<'a>(
-    state: &'a dyn ReadState,
-    folder: EntryId,
+    sight: &Sight<'a>,
+    folder: (EntryId, Trail),
     query: &WalkQuery,
 ) -> Result<Vec<FolderCursor<'a>>, StateError> {
+    let state = sight.state;
     let mut open = Vec::new();
     let mut here = Some(folder);
     for name in &query.after {
-        let Some(folder) = here else { return Ok(open) };
-        open.push(FolderCursor::new(state, folder, name, query.at));
+        let Some((folder, trail)) = here else { return Ok(open) };
+        open.push(FolderCursor::new(state, (folder, trail.clone()), name, query.at));
         let current = if query.at == 0 {
             read::get(state, &CurrentKey::new(folder, name))?
         } else {
             past::member(state, folder, name, query.at)?
         };
         here = match current {
-            Some(current) => folder_of(&current)?,
+            Some(current) => {
+                let trail = sight.member_at(&trail, name, &current, query.at)?;
+                folder_of(&current)?.zip(trail.allows(sight.listing_needs()).then_some(trail))
+            }
             None => None,
         };
     }

@@ -1,17 +1,48 @@
 //! Stores and prunes audit records. `apply::audit` builds the records of commands. Gateways submit
-//! the records of requests that they denied without proposing a command.
+//! the records of requests that they denied without proposing a command, and of reads.
 
-use crate::keys::{AuditKey, Counter, CounterKey};
+pub mod event;
+
+use crate::keys::{AuditKey, AuditSettingsKey, Counter, CounterKey};
 use crate::state::rejection::{Stop, invalid};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{AuditRecord, Done, NoteRefusal, PruneMeta};
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{AuditReads, AuditRecord, AuditSettings, Done, NoteRefusal, PruneMeta};
 
 /// The length in bytes beyond which subjects and details are truncated.
 const SUBJECT_BYTES_MAX: usize = 1_024;
 
-/// Records requests that gateways denied locally.
+impl SystemView {
+    /// Returns the settings of the audit log that are in force.
+    ///
+    /// # Errors
+    /// The store failed or is corrupt.
+    pub fn audit_settings(&self) -> Result<AuditSettings, StateError> {
+        let default =
+            AuditSettings { days: limits::AUDIT_DAYS_DEFAULT, reads: AuditReads::Downloads.into() };
+        Ok(read::get(self.state(), &AuditSettingsKey {})?.unwrap_or(default))
+    }
+}
+
+/// Stores the settings of the audit log.
+pub(crate) fn put_settings(
+    transaction: &mut Transaction<'_>,
+    settings: &AuditSettings,
+) -> Result<Done, Stop> {
+    if !limits::AUDIT_DAYS.contains(&settings.days) {
+        let (least, most) = limits::AUDIT_DAYS.into_inner();
+        return Err(invalid(format!("audit lines must be kept for {least} to {most} days")));
+    }
+    if settings.reads() == AuditReads::Unspecified {
+        return Err(invalid("the audited reads must be none, downloads or all"));
+    }
+    transaction.put(&AuditSettingsKey {}, settings);
+    Ok(Done::default())
+}
+
+/// Records what gateways did without a command: refusals and reads.
 pub(crate) fn refusals(
     transaction: &mut Transaction<'_>,
     command: &NoteRefusal,
@@ -39,7 +70,10 @@ pub(crate) fn refusals(
 /// Returns the number dropped.
 pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> Result<u64, Stop> {
     let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).min(limits::PAGE_MAX);
-    let oldest = transaction.clock().saturating_sub(limits::AUDIT_SECONDS * 1_000_000);
+    let days =
+        if command.audit_days == 0 { limits::AUDIT_DAYS_DEFAULT } else { command.audit_days };
+    let retention = u64::from(days).saturating_mul(24 * 3_600 * 1_000_000);
+    let oldest = transaction.clock().saturating_sub(retention);
     let rows = read::rows::<AuditKey>(transaction.state(), &[], Direction::Forward).take(limit);
     let count = |which| transaction.get(&CounterKey { which }).map(|count| count.unwrap_or(0));
     let lines = count(Counter::AuditWritten)?.saturating_sub(count(Counter::AuditPruned)?);

@@ -17,12 +17,13 @@ struct CachedRecord<V> {
 #[derive(Debug)]
 pub(crate) struct Decoded<K, V> {
     held: BTreeMap<K, CachedRecord<V>>,
-    undo: Vec<(K, Option<CachedRecord<V>>)>,
+    /// The value of each changed record at the savepoint. A batch can change one record many times.
+    undo: BTreeMap<K, Option<CachedRecord<V>>>,
 }
 
 impl<K, V> Default for Decoded<K, V> {
     fn default() -> Self {
-        Self { held: BTreeMap::new(), undo: Vec::new() }
+        Self { held: BTreeMap::new(), undo: BTreeMap::new() }
     }
 }
 
@@ -39,13 +40,13 @@ impl<K: Ord + Copy, V: Copy> Decoded<K, V> {
 
     pub(crate) fn set(&mut self, key: K, record: V) {
         let before = self.held.insert(key, CachedRecord { record, is_changed: true });
-        self.undo.push((key, before));
+        self.undo.entry(key).or_insert(before);
     }
 
     /// Evicts a record, so that reads fall through to the underlying state.
     pub(crate) fn forget(&mut self, key: K) {
         if let Some(before) = self.held.remove(&key) {
-            self.undo.push((key, Some(before)));
+            self.undo.entry(key).or_insert(Some(before));
         }
     }
 
@@ -56,7 +57,7 @@ impl<K: Ord + Copy, V: Copy> Decoded<K, V> {
 
     /// Undoes all changes since the last savepoint.
     pub(crate) fn roll_back(&mut self) {
-        while let Some((key, before)) = self.undo.pop() {
+        while let Some((key, before)) = self.undo.pop_last() {
             match before {
                 Some(before) => self.held.insert(key, before),
                 None => self.held.remove(&key),
@@ -86,6 +87,7 @@ mod tests {
         decoded.set(3, 30);
         decoded.forget(2);
         decoded.forget(4);
+        assert_eq!(decoded.undo.len(), 3, "a record is remembered once, however often it changes");
         assert_eq!((decoded.get(1), decoded.get(2), decoded.get(3)), (Some(12), None, Some(30)));
         decoded.roll_back();
         assert_eq!((decoded.get(1), decoded.get(2), decoded.get(3)), (Some(10), Some(20), None));

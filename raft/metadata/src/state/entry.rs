@@ -2,7 +2,9 @@
 
 use skep_placement::ids::{EntryId, RecordId, VersionId};
 
-use crate::keys::{ByIdKey, EntryMetaKey, NameThen, StampKey, SumsKey, TotalsKey, UserNoteKey};
+use crate::keys::{
+    ByIdKey, EntryMetaKey, StampKey, SumsKey, TerminatedName, TotalsKey, UserNoteKey,
+};
 use crate::state::path::Located;
 use crate::state::{lock, namespace, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -60,6 +62,7 @@ pub(crate) fn show_record(
         },
         etag,
         created_at: 0,
+        rights: None,
     })
 }
 
@@ -111,7 +114,8 @@ pub(crate) fn own_note(
     user: &[u8],
 ) -> Result<Option<EntryMeta>, StateError> {
     let Ok(user) = RecordId::try_from(user) else { return Ok(None) };
-    let key = UserNoteKey { user, namespace: NameThen(namespace::BOOKMARK.to_owned()), entry };
+    let key =
+        UserNoteKey { user, namespace: TerminatedName(namespace::BOOKMARK.to_owned()), entry };
     Ok(read::get(state, &key)?
         .map(|record| EntryMeta { namespace: namespace::BOOKMARK.to_owned(), json: record.json }))
 }

@@ -8,6 +8,7 @@
 
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rejection::{Stop, invalid, refuse};
+use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{entry, limits, lock};
 use crate::store::StateError;
@@ -66,7 +67,11 @@ fn holds(transaction: &Transaction<'_>, list: &StateList) -> Result<bool, Stop> 
 fn about(transaction: &Transaction<'_>, path: Option<&EntryPath>) -> Result<ListResource, Stop> {
     let Some(path) = path else { return Ok(ListResource::Nothing) };
     let (base, names) = path::checked(Some(path))?;
-    Ok(match path::look_up(transaction.state(), base, names)? {
+    let mut found = transaction.sight().look_up(base, names, bits::READ)?;
+    if matches!(found, Lookup::NoBase) {
+        found = transaction.source_sight().look_up(base, names, bits::READ)?;
+    }
+    Ok(match found {
         Lookup::Found(located) => ListResource::Entry(located),
         Lookup::Missing { at, folder } if at + 1 == names.len() => ListResource::Free(folder),
         Lookup::Missing { .. } | Lookup::NoBase | Lookup::NotAFolder { .. } => {

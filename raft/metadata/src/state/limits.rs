@@ -25,6 +25,12 @@ pub(crate) const INLINE_BYTES_MAX: usize = 4 << 10;
 pub(crate) const SEAL_BYTES: usize = 12 + 16;
 /// The maximum size of a content that is committed in one command, without an upload.
 pub(crate) const CHUNK_LIST_BYTES_MAX: u64 = 64 << 20;
+/// The number of open uploads in a group at which new resumable ones are refused.
+pub(crate) const UPLOADS_OPEN_MAX: u64 = 4_096;
+/// The maximum number of resumable uploads that one user has open in a group.
+pub(crate) const RESUMABLE_UPLOADS_PER_USER_MAX: u64 = 16;
+/// The maximum length of a resumable upload's progress.
+pub(crate) const UPLOAD_PROGRESS_BYTES_MAX: usize = 8 << 10;
 /// The maximum size of a content.
 pub(crate) const CONTENT_BYTES_MAX: u64 = 1 << 50;
 /// The maximum number of chunks in a manifest part, and in one append to an upload.
@@ -61,7 +67,7 @@ pub(crate) const PAST_SETS_MAX: usize = 256;
 /// The maximum number of placement groups that a pool can be split into.
 pub(crate) const PLACEMENT_GROUPS_MAX: u32 = 16_384;
 /// The maximum number of roots per workspace.
-pub(crate) const WORKSPACE_ROOTS_MAX: usize = 64;
+pub const WORKSPACE_ROOTS_MAX: usize = 64;
 /// The maximum number of items per page.
 pub const PAGE_MAX: usize = 1_000;
 /// The maximum number of chunks in one answer.
@@ -71,8 +77,8 @@ pub(crate) const CHUNKS_ANSWERED_MAX: usize = 1_024;
 pub(crate) const CLOCK_MAX: u64 = 1 << 62;
 /// The retention period for the results of idempotent requests.
 pub(crate) const IDEMPOTENT_SECONDS: u64 = 24 * 3_600;
-/// The retention period for audit records.
-pub(crate) const AUDIT_SECONDS: u64 = 90 * 24 * 3_600;
+/// The default retention period for audit records.
+pub(crate) const AUDIT_DAYS_DEFAULT: u32 = 90;
 /// The default maximum number of audit records per group. The oldest are dropped first.
 pub(crate) const AUDIT_LINES_MAX: u64 = 10_000_000;
 /// The maximum number of steps in a batch: two for each entry that a command may touch, plus one
@@ -113,3 +119,111 @@ pub(crate) const NAMESPACE_POLICIES_MAX: usize = 64;
 pub(crate) const TAGS_MAX: usize = 10_000;
 /// The maximum length of a tag.
 pub(crate) const TAG_BYTES_MAX: usize = 128;
+/// The maximum number of tokens that one ticket is exchanged for.
+pub(crate) const SUCCESSORS_MAX: usize = 2;
+/// The time for which a spent refresh token still works.
+pub(crate) const REFRESH_GRACE_SECONDS: u64 = 30;
+/// The maximum number of second factors per user.
+pub(crate) const FACTORS_MAX: usize = 4;
+/// The number of recovery codes that a user gets.
+pub const RECOVERY_CODES: usize = 10;
+/// The number of wrong codes in a row that closes the second step of signing in.
+pub(crate) const WRONG_CODES_MAX: u32 = 10;
+/// The time for which the second step stays closed.
+pub(crate) const SECOND_STEP_CLOSED_SECONDS: u64 = 600;
+/// The maximum number of valid password resets, and of valid invitations, per user.
+pub(crate) const MAILED_TICKETS_MAX: usize = 3;
+/// The maximum number of mails that wait to be sent.
+pub(crate) const MAILS_QUEUED_MAX: u64 = 4_000;
+/// The maximum size of an encoded mail.
+pub(crate) const MAIL_BYTES_MAX: usize = 32 << 10;
+/// The maximum number of mails that one user can cause in an hour.
+pub(crate) const MAILS_PER_HOUR_MAX: u64 = 100;
+/// The time between the first two attempts to send a mail.
+pub(crate) const MAIL_RETRY_SECONDS: u64 = 60;
+/// The number of attempts after which the time between them stops growing.
+pub(crate) const MAIL_RETRY_DOUBLINGS: u32 = 6;
+/// The maximum number of cells that a user can create.
+pub(crate) const CELLS_PER_USER_MAX: u64 = 1_000;
+/// The maximum number of public links that a user can create.
+pub(crate) const LINKS_PER_USER_MAX: u64 = 10_000;
+/// The minimum length of the hash in a link's URL.
+pub(crate) const LINK_HASH_BYTES_MIN: usize = 12;
+/// The maximum length of the hash in a link's URL.
+pub(crate) const LINK_HASH_BYTES_MAX: usize = 64;
+/// The retention periods for audit records that administrators can choose, in days.
+pub(crate) const AUDIT_DAYS: std::ops::RangeInclusive<u32> = 30..=3_650;
+/// The maximum number of audit records that one search query reads.
+pub(crate) const AUDIT_LINES_READ_MAX: u64 = 10_000;
+/// The maximum number of stored policy groups.
+pub(crate) const POLICY_GROUPS_MAX: u64 = 256;
+/// The maximum encoded size of a policy group.
+pub(crate) const POLICY_GROUP_BYTES_MAX: usize = 64 << 10;
+/// The maximum number of rules in a policy group.
+pub(crate) const POLICY_RULES_MAX: usize = 64;
+/// The maximum number of conditions in a rule.
+pub(crate) const POLICY_CONDITIONS_MAX: usize = 16;
+/// The maximum number of subjects, of resources and of actions in a rule.
+pub(crate) const POLICY_LIST_MAX: usize = 64;
+/// The maximum length of a pattern in a rule.
+pub(crate) const PATTERN_BYTES_MAX: usize = 1 << 10;
+/// The maximum memory that a compiled pattern takes.
+pub(crate) const PATTERN_COMPILED_BYTES_MAX: usize = 512 << 10;
+/// The maximum number of patterns on files that a process keeps compiled.
+pub(crate) const PATTERNS_CACHED: usize = 1_024;
+/// The maximum number of revisions of the security policies that a process keeps compiled.
+pub(crate) const RULE_SETS_CACHED: usize = 4;
+/// The maximum number of stored resource policies per object.
+pub const RESOURCE_POLICIES_MAX: usize = 64;
+/// The maximum number of user groups.
+pub(crate) const USER_GROUPS_MAX: u64 = 10_000;
+/// The maximum depth at which user groups nest.
+pub(crate) const USER_GROUP_DEPTH_MAX: usize = 16;
+/// The maximum number of roles and teams together.
+pub(crate) const ROLES_MAX: u64 = 110_000;
+/// The maximum number of roles of a user, of teams of a user, and of roles of a profile.
+pub const ROLES_PER_USER_MAX: usize = 64;
+/// The maximum number of users who are given one role or added to one team.
+pub const ROLE_MEMBERS_MAX: usize = 10_000;
+/// The maximum number of users that one command adds to a team, removes from it, or notifies.
+pub const USERS_NAMED_MAX: usize = 1_000;
+/// The maximum number of teams that one user creates.
+pub(crate) const TEAMS_PER_OWNER_MAX: u64 = 256;
+/// The number of external users that one user may create, unless the sharing rules say otherwise.
+pub(crate) const EXTERNALS_PER_USER: u32 = 20;
+/// The maximum length of a chat message or comment.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 8 << 10;
+/// The maximum number of messages that are ever posted in one room.
+pub(crate) const MESSAGES_PER_ROOM_MAX: u64 = 1_000_000;
+/// The maximum number of messages that one user posts to a datasource within a second.
+pub(crate) const MESSAGES_PER_SECOND_MAX: u32 = 10;
+/// The number of messages in a page.
+pub(crate) const MESSAGES_PAGE: usize = 100;
+/// The maximum number of users that one message mentions.
+pub const MENTIONS_MAX: usize = 20;
+/// The number of notices that a datasource keeps for one user.
+pub(crate) const INBOX_ROWS_MAX: u64 = 1_000;
+/// The maximum number of watches of one user in a datasource.
+pub(crate) const WATCHES_PER_USER_MAX: u64 = 10_000;
+/// The maximum number of watches on one entry.
+pub(crate) const WATCHES_PER_ENTRY_MAX: u64 = 1_000;
+/// The number of a datasource's latest changes in which the activity of an entry is searched.
+pub(crate) const RECENT_CHANGES_SEARCHED: usize = 20_000;
+/// The maximum number of commands with which users change rights in one second.
+pub(crate) const RIGHTS_CHANGES_PER_SECOND_MAX: u32 = 50;
+/// The maximum number of grants that one command changes.
+pub const GRANTS_CHANGED_MAX: usize = 1_000;
+/// The maximum number of grants in a cell.
+pub(crate) const GRANTS_PER_CELL_MAX: u64 = 1_000;
+/// The maximum number of grants in an admin workspace. One command can delete them all.
+pub(crate) const GRANTS_PER_WORKSPACE_MAX: u64 = ENTRIES_TOUCHED_MAX;
+/// The maximum number of inner entries with other rights in one grant.
+pub(crate) const GRANT_ROWS_MAX: usize = 256;
+/// The maximum number of entries that are denied to one role.
+pub(crate) const DENIALS_PER_ROLE_MAX: usize = 1_024;
+/// The number of roles, grants and rows at which a cache of rights is emptied.
+pub(crate) const RIGHTS_CACHED_MAX: usize = 65_536;
+/// The maximum number of users who are examined to find out who has a right.
+pub(crate) const HOLDERS_EXAMINED_MAX: usize = 10_000;
+/// The maximum number of entries that one command inspects for rules on the properties of files.
+pub(crate) const ENTRIES_INSPECTED_MAX: u64 = 50_000;

@@ -20,8 +20,10 @@ use skep_placement::ids::{EntryId, Stamp};
 use crate::keys::{ByIdKey, LockBelowKey, LockExpiryKey, LockKey};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
+use crate::state::reach::{self, Sight};
 use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
+use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::command::What;
@@ -30,31 +32,34 @@ use crate::wire::meta::v1::{Actor, ChangeKind, Command, LockKind, LockRecord, Re
 /// A lock's key and record.
 pub(crate) type StoredLock = (LockKey, LockRecord);
 
-/// Checks that locks allow the caller to change an entry's content, notes, mtime or versions.
+/// Checks that rights and locks allow changing an entry's content, notes, mtime or versions.
 pub(crate) fn check_change(
     transaction: &mut Transaction<'_>,
     located: &Located,
 ) -> Result<(), Stop> {
+    reach::check(transaction, located, bits::READ | bits::CHANGE)?;
     let Some(mut covering) = deep_above(transaction, &located.chain)? else { return Ok(()) };
     covering.extend(on(transaction.state(), located.entry)?);
     pass(transaction, &covering)
 }
 
-/// Checks that locks allow the caller to add a member to a folder.
+/// Checks that rights and locks allow adding a member to a folder.
 pub(crate) fn check_new_member(
     transaction: &mut Transaction<'_>,
     folder: &Located,
 ) -> Result<(), Stop> {
+    reach::check(transaction, folder, bits::ADD)?;
     let Some(mut covering) = deep_above(transaction, &folder.chain)? else { return Ok(()) };
     covering.extend(on(transaction.state(), folder.entry)?);
     pass(transaction, &covering)
 }
 
-/// Checks that locks allow the caller to move or delete an entry and its descendants.
+/// Checks that rights and locks allow moving or deleting an entry and its descendants.
 pub(crate) fn check_removal(
     transaction: &mut Transaction<'_>,
     located: &Located,
 ) -> Result<(), Stop> {
+    reach::check_removal(transaction, located)?;
     let Some(mut covering) = deep_above(transaction, &located.chain)? else { return Ok(()) };
     if let Some((parent, _)) = &located.place {
         covering
@@ -210,9 +215,12 @@ pub(crate) fn chain(lock: &LockRecord) -> Result<Vec<EntryId>, StateError> {
 }
 
 /// Describes a lock's holder, kind, entry and expiry for an error message. Never reveals the token.
-pub(crate) fn described(state: &dyn ReadState, held: &StoredLock) -> Result<String, StateError> {
+pub(crate) fn described(sight: Sight<'_>, held: &StoredLock) -> Result<String, StateError> {
     let (key, lock) = held;
-    let name = read::get(state, &ByIdKey { entry: key.entry })?
+    if !sight.shows_id(key.entry)? {
+        return Ok(format!("a lock prevents this until {}", utc(lock.expires_at / 1_000_000)));
+    }
+    let name = read::get(sight.state, &ByIdKey { entry: key.entry })?
         .map(|record| record.name)
         .unwrap_or_default();
     let who = lock.owner.as_ref().map_or("", |owner| owner.login.as_str());
@@ -293,7 +301,7 @@ fn pass(transaction: &mut Transaction<'_>, covering: &[StoredLock]) -> Result<()
     };
     let blocked = live.iter().find(blocks);
     if let Some(held) = blocked {
-        return Err(refuse(RejectionCode::Locked, described(transaction.state(), held)?));
+        return Err(refuse(RejectionCode::Locked, described(transaction.sight(), held)?));
     }
     let fence = transaction.fence();
     if fence != 0

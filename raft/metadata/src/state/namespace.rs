@@ -1,11 +1,6 @@
-//! Built-in metadata namespaces, the rules for namespace names, and the evaluation of their access
-//! policies. This module does no I/O.
-//!
-//! Invariant: access is denied by default, and a deny policy overrides any allow policy.
+//! Built-in metadata namespaces and the rules for namespace names. This module does no I/O.
 
-use skep_placement::ids::RecordId;
-
-use crate::wire::meta::v1::{NamespaceRecord, ResourcePolicy, UserRecord};
+use crate::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
 
 /// The namespace of users' private bookmarks.
 pub const BOOKMARK: &str = "bookmark";
@@ -21,13 +16,8 @@ pub const PROPERTY_PREFIX: &str = "dav:";
 /// The prefixes of namespaces that only the server may write.
 const RESERVED_PREFIXES: [&str; 4] = ["pydio:", "skep:", "ws_", "repository_"];
 /// The names of the metadata that the server generates for each entry.
-const RESERVED_NAMES: [&str; 4] = ["name", "mime", "versionId", "versionDescription"];
-/// The user attribute that holds the user's profile. Administrators do not need it.
-const PROFILE: &str = "profile";
-/// The user profiles. Each includes the rights of those before it.
-const PROFILES: [&str; 4] = ["anon", "shared", "standard", "admin"];
-/// The default profile.
-const STANDARD: &str = "standard";
+const RESERVED_NAMES: [&str; 5] =
+    ["name", "mime", "versionId", "versionDescription", "workspaces_shares"];
 /// The maximum length of a namespace name, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
 
@@ -78,58 +68,6 @@ pub fn is_reserved(name: &str) -> bool {
         || RESERVED_PREFIXES.iter().any(|reserved| name.starts_with(reserved))
 }
 
-/// The kind of access requested to a namespace.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NamespaceAccess {
-    /// Read its notes.
-    Read,
-    /// Write its notes.
-    Write,
-}
-
-/// Returns true if the policies allow a user this access.
-///
-/// A subject is `*`, `profile:<name>`, `user:<id or login>` or `role:<id>`. Each user has one role,
-/// whose id is the user id. The `OWNER` action covers all access.
-#[must_use]
-pub fn allows(policies: &[ResourcePolicy], user: &UserRecord, may: NamespaceAccess) -> bool {
-    let meant =
-        |policy: &&ResourcePolicy| covers(&policy.action, may) && is_subject(&policy.subject, user);
-    let mut meant = policies.iter().filter(meant).peekable();
-    meant.peek().is_some() && meant.all(|policy| policy.allow)
-}
-
-fn covers(action: &str, may: NamespaceAccess) -> bool {
-    match action {
-        "ANY" | "OWNER" => true,
-        "READ" => may == NamespaceAccess::Read,
-        "WRITE" => may == NamespaceAccess::Write,
-        _ => false,
-    }
-}
-
-fn is_subject(subject: &str, user: &UserRecord) -> bool {
-    let is_id =
-        |text: &str| text.parse::<RecordId>().is_ok_and(|id| user.id.as_ref() == id.0.as_slice());
-    match subject.split_once(':') {
-        None => subject == "*",
-        Some(("profile", profile)) => {
-            let place = |name: &str| PROFILES.iter().position(|known| *known == name);
-            let own = if user.admin {
-                "admin"
-            } else {
-                user.attributes.get(PROFILE).map_or(STANDARD, String::as_str)
-            };
-            // An unknown profile matches only itself.
-            profile == own
-                || place(profile).is_some_and(|wanted| place(own).is_some_and(|own| wanted <= own))
-        }
-        Some(("user", named)) => named == user.login || is_id(named),
-        Some(("role", named)) => is_id(named),
-        Some(_) => false,
-    }
-}
-
 /// Returns the reason why `name` is invalid for a custom namespace, or `None` if it is valid.
 #[must_use]
 pub fn name_fault(name: &str) -> Option<String> {
@@ -151,82 +89,7 @@ pub fn name_fault(name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{NamespaceAccess, allows, built_in, name_fault};
-    use crate::wire::meta::v1::{ResourcePolicy, UserRecord};
-
-    fn policy(subject: &str, action: &str, allow: bool) -> ResourcePolicy {
-        ResourcePolicy { subject: subject.to_owned(), action: action.to_owned(), allow }
-    }
-
-    fn user(login: &str, admin: bool, profile: &str) -> UserRecord {
-        let mut user = UserRecord {
-            id: vec![7; 16].into(),
-            login: login.to_owned(),
-            admin,
-            ..UserRecord::default()
-        };
-        if !profile.is_empty() {
-            user.attributes.insert("profile".to_owned(), profile.to_owned());
-        }
-        user
-    }
-
-    #[test]
-    fn policies_deny_by_default_and_a_denial_wins() {
-        let ana = user("ana", false, "");
-        let may = |policies: &[ResourcePolicy]| {
-            (
-                allows(policies, &ana, NamespaceAccess::Read),
-                allows(policies, &ana, NamespaceAccess::Write),
-            )
-        };
-        assert_eq!(may(&[]), (false, false));
-        assert_eq!(may(&[policy("*", "READ", true)]), (true, false));
-        assert_eq!(may(&[policy("*", "OWNER", true)]), (true, true));
-        assert_eq!(
-            may(&[policy("*", "ANY", true), policy("user:ana", "WRITE", false)]),
-            (true, false)
-        );
-        assert_eq!(
-            may(&[policy("user:ana", "WRITE", false), policy("*", "ANY", true)]),
-            (true, false)
-        );
-        assert_eq!(
-            may(&[policy("*", "EDIT_RULES", true), policy("nobody", "READ", true)]),
-            (false, false)
-        );
-    }
-
-    #[test]
-    fn subjects_are_profiles_users_and_their_own_roles() {
-        let reads = |subject: &str, who: &UserRecord| {
-            allows(&[policy(subject, "READ", true)], who, NamespaceAccess::Read)
-        };
-        let (ana, admin, guest) =
-            (user("ana", false, ""), user("root", true, ""), user("guest", false, "shared"));
-        assert!(
-            reads("profile:standard", &ana)
-                && reads("profile:standard", &admin)
-                && !reads("profile:standard", &guest)
-        );
-        assert!(
-            reads("profile:shared", &ana)
-                && reads("profile:shared", &guest)
-                && !reads("profile:admin", &ana)
-        );
-        assert!(reads("user:ana", &ana) && !reads("user:ana", &guest));
-        for by_id in [
-            "user:07070707-0707-0707-0707-070707070707",
-            "role:07070707-0707-0707-0707-070707070707",
-        ] {
-            assert!(reads(by_id, &ana), "{by_id}");
-        }
-        assert!(!reads("role:08080808-0808-0808-0808-080808080808", &ana));
-        assert!(
-            !reads("profile:wizard", &admin)
-                && reads("profile:wizard", &user("w", false, "wizard"))
-        );
-    }
+    use super::{built_in, name_fault};
 
     #[test]
     fn names_begin_with_their_prefix_and_are_short() {

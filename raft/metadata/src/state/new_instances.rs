@@ -1,10 +1,11 @@
 //! Rejects commands that present an already known instance as new. This check runs before all
 //! others.
 //!
-//! A process presents each new instance in only one command. If that command is submitted again as
-//! a separate proposal, the first attempt may have created a record that needs the shards.
-//! Invariant: the result is then always [`RejectionCode::InstanceKnown`]. This matters because the
-//! writer deletes the command's shards after any other rejection, and after an idempotent replay.
+//! A writer registers each new instance with exactly one command. If that command is submitted
+//! again as a separate proposal, the first attempt may have created a record that needs the shards.
+//! Invariant: the result is then always [`RejectionCode::InstanceKnown`]. Any other rejection, or a
+//! replayed response, would make the writer delete shards that the first attempt's record still
+//! needs.
 
 use skep_placement::ids::ChunkId;
 

@@ -18,7 +18,9 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::{Counter, CounterKey, StateKey, SumsKey, TotalsKey};
 use crate::state::decoded::Decoded;
-use crate::store::{Changes, Direction, Family, ReadState, Row, Rows, StateError, is_some_between};
+use crate::store::{
+    Changes, Direction, Family, ReadState, Row, Rows, StateError, is_nonempty_range,
+};
 use crate::wire::meta::v1::{FolderSums, GroupTotals};
 
 /// A key's previous pending change: `None` if there was none, `Some(None)` for a deletion.
@@ -31,6 +33,8 @@ pub(crate) struct Overlay<'a> {
     undo: Vec<((Family, Bytes), PreviousChange)>,
     /// The size of the encoded rows written since the last savepoint.
     pub(crate) written_bytes: usize,
+    /// The size of the rows written before that, including those that were rolled back.
+    pub(crate) earlier_bytes: usize,
     pub(crate) sums: Decoded<EntryId, FolderSums>,
     pub(crate) counters: Decoded<Counter, u64>,
     pub(crate) totals: Decoded<(), GroupTotals>,
@@ -43,6 +47,7 @@ impl<'a> Overlay<'a> {
             changes: Changes::new(),
             undo: Vec::new(),
             written_bytes: 0,
+            earlier_bytes: 0,
             sums: Decoded::default(),
             counters: Decoded::default(),
             totals: Decoded::default(),
@@ -64,7 +69,7 @@ impl<'a> Overlay<'a> {
     /// Sets a savepoint: the changes so far can no longer be rolled back.
     pub(crate) fn mark(&mut self) {
         self.undo.clear();
-        self.written_bytes = 0;
+        self.earlier_bytes += std::mem::take(&mut self.written_bytes);
         self.sums.mark();
         self.counters.mark();
         self.totals.mark();
@@ -84,7 +89,7 @@ impl<'a> Overlay<'a> {
             };
             assert!(undone.is_some(), "the undo log refers to a key without a pending change");
         }
-        self.written_bytes = 0;
+        self.earlier_bytes += std::mem::take(&mut self.written_bytes);
         self.sums.roll_back();
         self.counters.roll_back();
         self.totals.roll_back();
@@ -187,7 +192,7 @@ impl ReadState for Overlay<'_> {
         direction: Direction,
     ) -> Rows<'a> {
         let base = self.base.scan(family, start, end, direction);
-        if !is_some_between(start, end) {
+        if !is_nonempty_range(start, end) {
             return base;
         }
         let changed = self

@@ -199,29 +199,21 @@ pub(crate) fn name_fault(name: &str) -> Option<String> {
     }
 }
 
-/// Resolves a command's path. Rejects the command if the entry does not exist.
+/// Resolves a path regardless of the caller's rights. Rejects the command if it does not exist.
 pub(crate) fn existing(state: &dyn ReadState, path: Option<&EntryPath>) -> Result<Located, Stop> {
     let (base, names) = checked(path)?;
-    match look_up(state, base, names)? {
-        Lookup::Found(located) => Ok(located),
-        Lookup::Missing { at, .. } => Err(missing(RejectionCode::NotFound, names, at)),
-        Lookup::NoBase => Err(no_base(RejectionCode::NotFound, base)),
-        Lookup::NotAFolder { at } => Err(not_a_folder(names, at)),
-    }
+    look_up(state, base, names)?.required(base, names)
 }
 
-/// Resolves a command's path. Returns `None` if the entry or an intermediate folder is missing.
-/// Rejects a path that passes through a file.
-pub(crate) fn find(
-    state: &dyn ReadState,
-    path: Option<&EntryPath>,
-) -> Result<Option<Located>, Stop> {
-    let (base, names) = checked(path)?;
-    match look_up(state, base, names)? {
-        Lookup::Found(located) => Ok(Some(located)),
-        Lookup::Missing { .. } => Ok(None),
-        Lookup::NoBase => Err(no_base(RejectionCode::NotFound, base)),
-        Lookup::NotAFolder { at } => Err(not_a_folder(names, at)),
+impl Lookup {
+    /// Returns the entry, or the rejection for the path that was looked up.
+    pub(crate) fn required(self, base: EntryId, names: &[String]) -> Result<Located, Stop> {
+        match self {
+            Lookup::Found(located) => Ok(located),
+            Lookup::Missing { at, .. } => Err(missing(RejectionCode::NotFound, names, at)),
+            Lookup::NoBase => Err(no_base(RejectionCode::NotFound, base)),
+            Lookup::NotAFolder { at } => Err(not_a_folder(names, at)),
+        }
     }
 }
 

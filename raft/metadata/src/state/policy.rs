@@ -102,7 +102,7 @@ impl Rules {
         for version in versions {
             let Some(superseded_at) = version.superseded_at else { continue };
             let free_at = superseded_at.saturating_add(self.keep_all);
-            if free_at > now && self.ever_drops() {
+            if free_at > now && self.can_drop_versions() {
                 plan.look_again = earlier(plan.look_again, free_at);
             }
             old.insert(version.number, (*version, free_at));
@@ -161,7 +161,7 @@ impl Rules {
         versions.iter().map(|version| version.number).filter(|number| !stays(*number)).collect()
     }
 
-    fn ever_drops(&self) -> bool {
+    fn can_drop_versions(&self) -> bool {
         self.size_per_file.is_some()
             || self.total_size.is_some()
             || self.ignore_greater.is_some()

@@ -65,6 +65,15 @@ pub(crate) fn rows_from<'a, K: StateKey + 'a>(
     range::<K>(state, Bound::Included(from.to_bytes()), Bound::Excluded(end), Direction::Forward)
 }
 
+/// Scans backward over the rows of kind `K` whose keys sort before `before`.
+pub(crate) fn rows_before<'a, K: StateKey + 'a>(
+    state: &'a dyn ReadState,
+    before: &K,
+) -> impl Iterator<Item = Result<(K, K::Record), StateError>> + use<'a, K> {
+    let start = Bound::Included(keys::prefix::<K>(&[]));
+    range::<K>(state, start, Bound::Excluded(before.to_bytes()), Direction::Backward)
+}
+
 /// The rows to skip at the start of a scan.
 #[derive(Clone, Copy)]
 pub(crate) struct SkippedRows {

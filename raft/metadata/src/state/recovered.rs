@@ -16,7 +16,8 @@ mod lost_quorum;
 use skep_placement::ids::{Generation, GroupId, NodeId, RaftId};
 
 use crate::keys::{
-    AppliedIndexKey, ClusterKey, Counter, CounterKey, GroupKey, HorizonKey, StateKey,
+    AppliedIndexKey, ClusterKey, Counter, CounterKey, GroupKey, HorizonKey, RightsRevisionKey,
+    StateKey,
 };
 use crate::state::{GroupKind, read};
 use crate::store::{Changes, ReadState, StateError};
@@ -73,6 +74,8 @@ pub fn changes(
         put(&mut changes, &HorizonKey {}, &horizon);
     }
     if kind == GroupKind::System {
+        // Datasources may have seen a lost revision, and would reject every lower one.
+        put(&mut changes, &RightsRevisionKey {}, &recovery.index);
         let mut cluster = read::expect(state, &ClusterKey {})?;
         for counter in [
             &mut cluster.next_node,

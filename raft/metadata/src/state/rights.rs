@@ -4,20 +4,54 @@
 //! Invariants:
 //! - A disabled or deleted user has no access.
 //! - Being an administrator does not grant access to files.
-//! - A token's scopes can only restrict its user's rights, never extend them.
+//! - Rights on files are an intersection of layers, so a token, a cell or a link never gives more
+//!   than its creator has.
+//! - A denial applies through every workspace.
 
-use skep_placement::ids::{EntryId, RecordId};
+pub mod bits;
+pub(crate) mod cache;
+pub mod entry_rules;
+mod explain;
+mod files;
+pub mod gate;
+mod layers;
+mod objects;
+mod own_layer;
+mod pattern;
+mod scopes;
+mod who_may;
 
-use crate::state::namespace::{self, NamespaceAccess};
+use std::sync::Arc;
+
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+
+pub use explain::{Cause, Explanation, Finding, LayerKind, Question, explain};
+pub use files::{Target, is_denied, member_rights, rights_in, rights_on, workspaces_of};
+pub use who_may::{Holder, HolderLine, Holders, who_may};
+
+pub use crate::state::people::ROOT_GROUP;
+pub use crate::state::reach::rights_at;
 use crate::state::read;
 use crate::store::StateError;
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{JobRecord, Permission, UserRecord, WorkspaceRecord};
+use crate::wire::meta::v1::{Reach, RequestFacts, UserRecord, WorkspaceScope};
+
+/// The id that takes the place of the workspace in the grant that lists a role's denials.
+pub const DENIALS: RecordId = RecordId([0; 16]);
+
+/// The circumstances of a request, on which security policies can depend.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Facts {
+    /// The client and its request.
+    pub request: Arc<RequestFacts>,
+    /// The cluster's time. It never comes from the client.
+    pub now_micros: u64,
+}
 
 /// An authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The id of the user.
+    /// The id of the user, or of the link for its visitors.
     pub user: RecordId,
     /// The login at the time of authentication, for display.
     pub login: String,
@@ -29,6 +63,32 @@ pub struct Identity {
     /// The token's scopes, each `node:<uuid>:r` or `node:<uuid>:rw`. An empty list imposes no
     /// restriction.
     pub scopes: Vec<String>,
+    /// True for a visitor of a public link, who has no account and acts as the link itself.
+    pub link: bool,
+}
+
+impl Identity {
+    /// Returns the identity of a user, without scopes and not bound to a revision.
+    ///
+    /// # Errors
+    /// [`StateError`] if the record is corrupt.
+    pub fn of_user(user: &UserRecord) -> Result<Self, StateError> {
+        Ok(Self {
+            user: read::stored_id(&user.id, "a user id")?,
+            login: user.login.clone(),
+            admin: user.admin,
+            revision: 0,
+            scopes: Vec::new(),
+            link: false,
+        })
+    }
+
+    /// Returns the identity of a link's visitors, bound to the link's revision unless that is 0.
+    #[must_use]
+    pub fn of_link(link: RecordId, revision: u64) -> Self {
+        let login = link.to_string();
+        Self { user: link, login, admin: false, revision, scopes: Vec::new(), link: true }
+    }
 }
 
 /// An operation that requires authorization.
@@ -38,7 +98,9 @@ pub enum Action {
     SeeWorkspace,
     /// List and stat entries, and read their version lists and notes.
     ReadTree,
-    /// Read file contents.
+    /// View file contents in the web page.
+    PreviewContent,
+    /// Download or copy file contents.
     ReadContent,
     /// Create folders, move or delete entries, copy into a folder, and write notes.
     WriteTree,
@@ -63,14 +125,16 @@ pub enum Action {
 /// The object of an action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resource {
-    /// A workspace as a whole.
+    /// A workspace as a whole. An action is allowed if it is allowed at any of its roots.
     Workspace(RecordId),
-    /// An entry in a workspace.
-    Entry {
-        /// The workspace through which the entry is accessed.
+    /// One root of a workspace, with everything below it.
+    Root {
+        /// The id of the workspace.
         workspace: RecordId,
-        /// The ids of the entry and its ancestors, as far as they are known.
-        chain: Vec<EntryId>,
+        /// The datasource of the root.
+        datasource: DatasourceId,
+        /// The entry that the workspace's record names.
+        root: EntryId,
     },
     /// The cluster.
     Cluster,
@@ -83,10 +147,14 @@ pub enum Resource {
 }
 
 /// The result of an authorization check.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Decision {
     /// The action is allowed.
-    Allowed,
+    Allowed {
+        /// The rights by entry, which every command and query must carry. `None` if the action is
+        /// allowed on every entry.
+        reach: Option<Arc<Reach>>,
+    },
     /// The action is denied.
     Denied {
         /// The reason for the denial.
@@ -98,7 +166,7 @@ impl Decision {
     /// Returns true if the action is allowed.
     #[must_use]
     pub fn is_allowed(&self) -> bool {
-        *self == Decision::Allowed
+        matches!(self, Decision::Allowed { .. })
     }
 }
 
@@ -120,6 +188,9 @@ pub enum Denial {
     /// There is no such workspace or job.
     #[error("the resource does not exist")]
     NoResource,
+    /// The share has ended or has not begun, or its owner or parent workspace is gone.
+    #[error("the share has ended")]
+    Ended,
     /// The user lacks the required permission.
     #[error("the user was not granted this permission")]
     NotGranted,
@@ -144,235 +215,77 @@ pub enum Denial {
 pub fn decide(
     view: &SystemView,
     identity: &Identity,
+    facts: &Facts,
     action: Action,
     resource: &Resource,
 ) -> Result<Decision, StateError> {
-    let verdict = judge(view, identity, action, resource)?;
-    Ok(verdict.map_or_else(|reason| Decision::Denied { reason }, |()| Decision::Allowed))
+    let principal = match Principal::of(view, identity)? {
+        Ok(principal) => principal,
+        Err(reason) => return Ok(Decision::Denied { reason }),
+    };
+    if let Resource::Workspace(workspace) | Resource::Root { workspace, .. } = resource {
+        let evaluation = layers::Evaluation::new(view, &principal, &identity.scopes, facts)?;
+        return files::decide(&evaluation, action, *workspace, resource);
+    }
+    let verdict = match &principal {
+        Principal::Visitor(_) => Err(Denial::NotGranted),
+        Principal::User(_) if !scopes::cover_object(view, identity, action, resource)? => {
+            Err(Denial::Scope)
+        }
+        Principal::User(user) => of_object(view, user, action, resource)?,
+    };
+    Ok(match verdict {
+        Ok(()) => Decision::Allowed { reach: None },
+        Err(reason) => Decision::Denied { reason },
+    })
 }
 
 type Verdict = Result<(), Denial>;
 
-fn judge(
+/// Decides about a resource that is not a file.
+fn of_object(
     view: &SystemView,
-    identity: &Identity,
+    user: &UserRecord,
     action: Action,
     resource: &Resource,
 ) -> Result<Verdict, StateError> {
-    let Some(user) = view.user(identity.user)? else { return Ok(Err(Denial::NoUser)) };
-    if user.disabled {
-        return Ok(Err(Denial::Disabled));
-    }
-    if identity.revision != 0 && identity.revision != user.revision {
-        return Ok(Err(Denial::Revised));
-    }
-    match resource {
-        Resource::Workspace(workspace) => in_workspace(view, identity, action, *workspace, &[]),
-        Resource::Entry { workspace, chain } => {
-            in_workspace(view, identity, action, *workspace, chain)
-        }
-        Resource::Cluster | Resource::Account(_) | Resource::Job(_)
-            if !identity.scopes.is_empty() =>
-        {
-            Ok(Err(Denial::Scope))
-        }
-        Resource::Cluster => Ok(of_cluster(&user, action)),
-        Resource::Account(account) => Ok(of_account(&user, identity.user == *account, action)),
+    Ok(match resource {
+        Resource::Workspace(_) | Resource::Root { .. } => Err(Denial::Meaningless),
+        Resource::Cluster => objects::of_cluster(user, action),
+        Resource::Account(account) => objects::of_account(user, *account, action),
         Resource::Job(job) => match view.job(*job)? {
-            Some(job) => Ok(of_job(&user, &job, action)),
-            None => Ok(Err(Denial::NoResource)),
+            Some(job) => objects::of_job(user, &job, action),
+            None => Err(Denial::NoResource),
         },
-        // Notes are visible to other users, so a read-only token cannot write them.
-        Resource::Namespace(_)
-            if action == Action::WriteNamespace && !may_write_anything(identity) =>
-        {
-            Ok(Err(Denial::Scope))
-        }
-        Resource::Namespace(name) => of_namespace(view, &user, name, action),
-    }
-}
-
-/// Returns false if the identity's token has only read-only scopes.
-fn may_write_anything(identity: &Identity) -> bool {
-    let writes = |scope: &String| {
-        scope_of(scope).is_some_and(|(_, permission)| permission == Permission::ReadWrite)
-    };
-    identity.scopes.is_empty() || identity.scopes.iter().any(writes)
-}
-
-/// Authorizes access to a namespace.
-///
-/// A defined namespace follows its policies. Clients may use undefined names freely, with three
-/// exceptions. Reserved names are read-only. Names with the custom prefix are inaccessible, which
-/// hides the notes of deleted namespaces. WebDAV properties are never accessible as notes.
-fn of_namespace(
-    view: &SystemView,
-    user: &UserRecord,
-    name: &str,
-    action: Action,
-) -> Result<Verdict, StateError> {
-    let may = match action {
-        Action::ReadNamespace => NamespaceAccess::Read,
-        Action::WriteNamespace => NamespaceAccess::Write,
-        Action::SeeWorkspace
-        | Action::ReadTree
-        | Action::ReadContent
-        | Action::WriteTree
-        | Action::WriteContent
-        | Action::Administer
-        | Action::ReadAccount
-        | Action::ChangeAccount
-        | Action::ReadJob
-        | Action::ChangeJob => return Ok(Err(Denial::Meaningless)),
-    };
-    if name.starts_with(namespace::PROPERTY_PREFIX) {
-        return Ok(Err(Denial::Reserved));
-    }
-    if let Some(record) = view.namespace(name)? {
-        return Ok(if namespace::allows(&record.policies, user, may) {
-            Ok(())
-        } else {
-            Err(Denial::Policy)
-        });
-    }
-    Ok(if name.starts_with(namespace::OWN_PREFIX) {
-        Err(Denial::NoResource)
-    } else if may == NamespaceAccess::Write && namespace::is_reserved(name) {
-        Err(Denial::Reserved)
-    } else {
-        Ok(())
+        Resource::Namespace(name) => objects::of_namespace(view, user, name, action)?,
     })
 }
 
-fn of_cluster(user: &UserRecord, action: Action) -> Verdict {
-    match action {
-        Action::Administer if user.admin => Ok(()),
-        Action::Administer => Err(Denial::NotAdmin),
-        Action::SeeWorkspace
-        | Action::ReadTree
-        | Action::ReadContent
-        | Action::WriteTree
-        | Action::WriteContent
-        | Action::ReadAccount
-        | Action::ChangeAccount
-        | Action::ReadJob
-        | Action::ChangeJob
-        | Action::ReadNamespace
-        | Action::WriteNamespace => Err(Denial::Meaningless),
-    }
+/// The holder of rights that an identity stands for.
+enum Principal {
+    User(Box<UserRecord>),
+    /// A visitor of the public link with this id.
+    Visitor(RecordId),
 }
 
-fn of_account(user: &UserRecord, own: bool, action: Action) -> Verdict {
-    match action {
-        Action::ReadAccount | Action::ChangeAccount if own || user.admin => Ok(()),
-        Action::ReadAccount | Action::ChangeAccount => Err(Denial::NotGranted),
-        Action::Administer if user.admin => Ok(()),
-        Action::Administer => Err(Denial::NotAdmin),
-        Action::SeeWorkspace
-        | Action::ReadTree
-        | Action::ReadContent
-        | Action::WriteTree
-        | Action::WriteContent
-        | Action::ReadJob
-        | Action::ChangeJob
-        | Action::ReadNamespace
-        | Action::WriteNamespace => Err(Denial::Meaningless),
+impl Principal {
+    /// Looks up an identity, and checks that it is still valid.
+    fn of(view: &SystemView, identity: &Identity) -> Result<Result<Self, Denial>, StateError> {
+        let (revision, principal) = if identity.link {
+            let workspace = view.workspace(identity.user)?;
+            let workspace = workspace.filter(|record| record.scope() == WorkspaceScope::Link);
+            let Some(link) = workspace.and_then(|record| record.link) else {
+                return Ok(Err(Denial::Ended));
+            };
+            (link.revision, Self::Visitor(identity.user))
+        } else {
+            let Some(user) = view.user(identity.user)? else { return Ok(Err(Denial::NoUser)) };
+            if user.disabled {
+                return Ok(Err(Denial::Disabled));
+            }
+            (user.revision, Self::User(Box::new(user)))
+        };
+        let is_current = identity.revision == 0 || identity.revision == revision;
+        Ok(if is_current { Ok(principal) } else { Err(Denial::Revised) })
     }
-}
-
-fn of_job(user: &UserRecord, job: &JobRecord, action: Action) -> Verdict {
-    match action {
-        Action::ReadJob | Action::ChangeJob if user.admin || job.user == user.id => Ok(()),
-        Action::ReadJob | Action::ChangeJob => Err(Denial::NotGranted),
-        Action::SeeWorkspace
-        | Action::ReadTree
-        | Action::ReadContent
-        | Action::WriteTree
-        | Action::WriteContent
-        | Action::Administer
-        | Action::ReadAccount
-        | Action::ChangeAccount
-        | Action::ReadNamespace
-        | Action::WriteNamespace => Err(Denial::Meaningless),
-    }
-}
-
-fn in_workspace(
-    view: &SystemView,
-    identity: &Identity,
-    action: Action,
-    workspace: RecordId,
-    chain: &[EntryId],
-) -> Result<Verdict, StateError> {
-    let needed = match action {
-        Action::SeeWorkspace | Action::ReadTree | Action::ReadContent => Permission::Read,
-        Action::WriteTree | Action::WriteContent => Permission::ReadWrite,
-        Action::Administer
-        | Action::ReadAccount
-        | Action::ChangeAccount
-        | Action::ReadJob
-        | Action::ChangeJob
-        | Action::ReadNamespace
-        | Action::WriteNamespace => {
-            return Ok(Err(Denial::Meaningless));
-        }
-    };
-    let Some(record) = view.workspace(workspace)? else { return Ok(Err(Denial::NoResource)) };
-    let granted = view.grant(identity.user, workspace)?.map_or(0, |grant| grant.permission);
-    let owned = if record.owner.as_ref() == identity.user.0.as_slice() {
-        i32::from(Permission::ReadWrite)
-    } else {
-        0
-    };
-    let most =
-        [granted, owned, record.default_permission].into_iter().map(strength).max().unwrap_or(0);
-    if most < strength(needed.into()) {
-        return Ok(Err(Denial::NotGranted));
-    }
-    if identity.scopes.is_empty() {
-        return Ok(Ok(()));
-    }
-    let places = scoped_places(workspace, &record, chain)?;
-    let covers = |scope: &String| {
-        scope_of(scope).is_some_and(|(place, permission)| {
-            strength(permission.into()) >= strength(needed.into()) && places.contains(&place)
-        })
-    };
-    Ok(if identity.scopes.iter().any(covers) { Ok(()) } else { Err(Denial::Scope) })
-}
-
-/// Ranks a permission for comparison. An unknown permission grants nothing.
-fn strength(permission: i32) -> u8 {
-    match Permission::try_from(permission).unwrap_or_default() {
-        Permission::Unspecified => 0,
-        Permission::Read => 1,
-        Permission::ReadWrite => 2,
-    }
-}
-
-/// Returns the ids through which a scope can cover a resource: the workspace, its roots, the entry
-/// and its ancestors. The tree root is excluded, because it has the same id in every datasource.
-fn scoped_places(
-    workspace: RecordId,
-    record: &WorkspaceRecord,
-    chain: &[EntryId],
-) -> Result<Vec<RecordId>, StateError> {
-    let mut places = vec![workspace];
-    for root in record.roots.iter().filter(|root| !root.folder_per_user) {
-        places.push(RecordId(read::stored_id::<EntryId>(&root.entry, "an entry id")?.0));
-    }
-    places.extend(chain.iter().map(|entry| RecordId(entry.0)));
-    places.retain(|place| place.0 != EntryId::ROOT.0);
-    Ok(places)
-}
-
-/// Parses a scope into its target and permission. Returns `None` if it is malformed.
-fn scope_of(scope: &str) -> Option<(RecordId, Permission)> {
-    let (place, permission) = scope.strip_prefix("node:")?.split_once(':')?;
-    let permission = match permission {
-        "r" => Permission::Read,
-        "rw" => Permission::ReadWrite,
-        _ => return None,
-    };
-    Some((place.parse().ok()?, permission))
 }

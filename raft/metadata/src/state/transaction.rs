@@ -1,6 +1,8 @@
 //! The context in which commands run: the state with the log entry's pending changes, the stamp,
 //! the caller and the group's counters.
 
+use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use bytes::{Bytes, BytesMut};
@@ -10,6 +12,7 @@ use skep_placement::ids::EntryId;
 use crate::keys::{Counter, CounterKey, RightsIndexKey, StampKey, StateKey, SumsKey, TotalsKey};
 use crate::state::overlay::Overlay;
 use crate::state::path::Located;
+use crate::state::reach::{Reaches, Sight};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::{ApplyPosition, GroupKind, limits, read};
 use crate::store::{Changes, Family, ReadState, StateError};
@@ -62,7 +65,15 @@ struct CommandContext {
     request_id: String,
     from: String,
     lock_tokens: Vec<Bytes>,
+    /// The number of entries inspected for rules on the properties of files.
+    inspected: Cell<u64>,
     fence: u64,
+    /// The reaches of the command, or of the batch step that is running.
+    reaches: Reaches,
+    /// The reaches of those batch steps that have their own, by index.
+    step_reaches: BTreeMap<u32, Reaches>,
+    /// True if the command has changed access rights.
+    changed_rights: bool,
 }
 
 impl<'a> Transaction<'a> {
@@ -104,6 +115,12 @@ impl<'a> Transaction<'a> {
     pub(crate) fn set_caller(&mut self, command: &Command) -> Result<(), StateError> {
         assert!(self.overlay.is_at_savepoint(), "a rejection would roll back earlier changes");
         assert!(!self.is_folder_cache_enabled(), "the folder cache outlived its batch");
+        let reaches_of = |sent| Reaches::of(&self.overlay, sent, self.stamp);
+        let mut step_reaches = BTreeMap::new();
+        for own in &command.step_reaches {
+            let reaches = reaches_of((&own.reach, &own.source_reach))?;
+            step_reaches.extend(own.steps.iter().map(|step| (*step, reaches.clone())));
+        }
         self.context = CommandContext {
             actor: command.actor.clone().unwrap_or_default(),
             rights_index: command.rights_index,
@@ -111,6 +128,10 @@ impl<'a> Transaction<'a> {
             from: command.from.clone(),
             lock_tokens: command.lock_tokens.clone(),
             fence: command.fence,
+            inspected: Cell::new(0),
+            reaches: reaches_of((&command.reach, &command.source_reach))?,
+            step_reaches,
+            changed_rights: false,
         };
         self.fence_met = false;
         self.bins_made = 0;
@@ -137,6 +158,23 @@ impl<'a> Transaction<'a> {
         Err(refuse(RejectionCode::TooManyEntries, detail))
     }
 
+    /// Returns true if this log entry has written so much that it must not start another command.
+    pub(crate) fn is_full(&self) -> bool {
+        self.overlay.earlier_bytes > limits::WRITTEN_BYTES_MAX
+    }
+
+    /// Counts an entry that is inspected for a security policy, and rejects the command if there
+    /// are too many.
+    pub(crate) fn count_inspection(&self) -> Result<(), Stop> {
+        let inspected = &self.context.inspected;
+        if inspected.replace(inspected.get() + 1) < limits::ENTRIES_INSPECTED_MAX {
+            return Ok(());
+        }
+        let detail = "this folder is too large to check against the security policies on files; \
+                      select its parts instead";
+        Err(refuse(RejectionCode::LimitReached, detail))
+    }
+
     /// Undoes all changes since the last savepoint.
     pub(crate) fn roll_back(&mut self) {
         self.overlay.roll_back();
@@ -150,6 +188,46 @@ impl<'a> Transaction<'a> {
     /// Returns the state, including pending changes.
     pub(crate) fn state(&self) -> &dyn ReadState {
         &self.overlay
+    }
+
+    /// Returns the state as the caller may see it.
+    pub(crate) fn sight(&self) -> Sight<'_> {
+        Sight { state: &self.overlay, reach: self.context.reaches.target.as_deref() }
+    }
+
+    /// Returns the state as the caller may see it at the source of a move or copy.
+    pub(crate) fn source_sight(&self) -> Sight<'_> {
+        Sight { state: &self.overlay, reach: self.context.reaches.source.as_deref() }
+    }
+
+    /// Runs `work` with the rights that the caller has at the source of a move or copy.
+    pub(crate) fn as_source<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let source = &self.context.reaches.source;
+        self.with_reaches(Reaches { target: source.clone(), source: source.clone() }, work)
+    }
+
+    /// Runs `work` with the rights that the caller has in a step of a batch.
+    pub(crate) fn as_step<T>(&mut self, step: usize, work: impl FnOnce(&mut Self) -> T) -> T {
+        match u32::try_from(step).ok().and_then(|step| self.context.step_reaches.remove(&step)) {
+            Some(reaches) => self.with_reaches(reaches, work),
+            None => work(self),
+        }
+    }
+
+    fn with_reaches<T>(&mut self, reaches: Reaches, work: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::replace(&mut self.context.reaches, reaches);
+        let result = work(self);
+        self.context.reaches = before;
+        result
+    }
+
+    /// Records that the command has changed access rights.
+    pub(crate) fn note_change_of_rights(&mut self) {
+        self.context.changed_rights = true;
+    }
+
+    pub(crate) fn has_changed_rights(&self) -> bool {
+        self.context.changed_rights
     }
 
     pub(crate) fn kind(&self) -> GroupKind {

@@ -7,23 +7,25 @@
 //! - A folder's sums equal the totals of its members.
 //! - A record enters its name's history as soon as it stops being current.
 
-use std::rc::Rc;
+mod target;
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
 
+pub(crate) use target::{Parents, Target, target};
+
 use crate::keys::{
-    ByIdKey, CurrentKey, Descending, GoneKey, HistoryKey, NameThen, ReapKey, RecycledKey,
+    ByIdKey, CurrentKey, Descending, GoneKey, HistoryKey, ReapKey, RecycledKey, TerminatedName,
 };
 use crate::state::feed::{self, TreeChange};
-use crate::state::path::{self, Located, Lookup};
-use crate::state::rejection::{Stop, id, invalid, refuse, refuse_at};
+use crate::state::path::Located;
+use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::{Transaction, take};
-use crate::state::{limits, lock, read, root};
+use crate::state::{limits, lock, reach, read, root};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    ByIdRecord, Change, ChangeKind, CurrentRecord, EntryKind, EntryPath, FolderSums, GoneRecord,
-    GroupTotals, HistoryRecord, ReapRecord, RejectionCode,
+    ByIdRecord, Change, ChangeKind, CurrentRecord, EntryKind, FolderSums, GoneRecord, GroupTotals,
+    HistoryRecord, ReapRecord, RejectionCode,
 };
 
 /// An amount to add to or subtract from a folder's sums.
@@ -278,7 +280,7 @@ pub(crate) fn save_history(
     }
     let key = HistoryKey {
         parent,
-        name: NameThen(name.to_owned()),
+        name: TerminatedName(name.to_owned()),
         until: Descending(transaction.stamp()),
     };
     transaction.put(&key, &HistoryRecord { was: Some(was.clone()), why: why.into() });
@@ -310,6 +312,7 @@ pub(crate) fn discard(
     located: &Located,
     why: Change,
 ) -> Result<(), Stop> {
+    reach::check_destruction(transaction, located)?;
     lock::delete_within(transaction, located)?;
     let weight = weight(transaction, located)?;
     let superseded = unlink(transaction, located, why)?;
@@ -356,6 +359,7 @@ pub(crate) fn relink(
     let (key, mut record) = by_id(transaction, located.entry)?;
     record.parent = bytes_of(folder.entry);
     name.clone_into(&mut record.name);
+    record.recycled_from.clear();
     leave_bin(transaction, located.entry, &mut record);
     record.rights_index = transaction.rights_index();
     transaction.put(&key, &record);
@@ -416,96 +420,6 @@ pub(crate) fn create_folder(
     let made = Located::linked(parent.entry, name, current, chain)?;
     feed::record_change(transaction, TreeChange::in_place(ChangeKind::Created, &made, false));
     Ok(made)
-}
-
-/// The destination of a write: a folder, a name, and the entry that now has that name, if any.
-pub(crate) struct Target {
-    pub(crate) folder: Rc<Located>,
-    pub(crate) name: String,
-    pub(crate) existing: Option<Located>,
-}
-
-impl Target {
-    /// Checks that locks allow the caller to change the existing entry, or to add the new name.
-    pub(crate) fn check_locks(&self, transaction: &mut Transaction<'_>) -> Result<(), Stop> {
-        match &self.existing {
-            Some(existing) => lock::check_change(transaction, existing),
-            None => lock::check_new_member(transaction, &self.folder),
-        }
-    }
-}
-
-/// The options for creating a target's missing ancestors.
-#[derive(Clone, Copy)]
-pub(crate) struct Parents<'a> {
-    /// True if missing ancestors should be created.
-    pub(crate) recursive: bool,
-    /// The ids for the new folders, from the top down.
-    pub(crate) ids: &'a [Bytes],
-}
-
-impl Parents<'_> {
-    pub(crate) const MUST_EXIST: Parents<'static> = Parents { recursive: false, ids: &[] };
-}
-
-/// Resolves the destination of a write, creating missing ancestors if requested.
-pub(crate) fn target(
-    transaction: &mut Transaction<'_>,
-    path: Option<&EntryPath>,
-    parents: Parents<'_>,
-) -> Result<Target, Stop> {
-    let (base, names) = path::checked(path)?;
-    let Some((name, way)) = names.split_last() else {
-        return Err(refuse(
-            RejectionCode::Root,
-            "the path refers to its base folder, which cannot be created or replaced",
-        ));
-    };
-    let folder = match transaction.cached_folder(base, way) {
-        Some(folder) => folder,
-        None => folder_of_target(transaction, base, way, parents)?,
-    };
-    let current = transaction.get(&CurrentKey::new(folder.entry, name))?;
-    let existing = current
-        .map(|current| Located::linked(folder.entry, name, current, folder.chain_with_self()))
-        .transpose()?;
-    Ok(Target { folder, name: name.clone(), existing })
-}
-
-/// Resolves the target's parent folder, creating missing folders if requested.
-fn folder_of_target(
-    transaction: &mut Transaction<'_>,
-    base: EntryId,
-    way: &[String],
-    parents: Parents<'_>,
-) -> Result<Rc<Located>, Stop> {
-    let folder = match path::look_up(transaction.state(), base, way)? {
-        Lookup::Found(folder) if folder.is_folder() => folder,
-        Lookup::Found(_file) if way.is_empty() => {
-            return Err(refuse_at(RejectionCode::NotAFolder, "the path begins at a file", 0));
-        }
-        Lookup::Found(_file) => return Err(path::not_a_folder(way, way.len().saturating_sub(1))),
-        Lookup::Missing { at, .. } if !parents.recursive => {
-            return Err(path::missing(RejectionCode::ParentNotFound, way, at));
-        }
-        Lookup::Missing { at, folder } => {
-            let mut ids = parents.ids.iter();
-            let mut folder = folder;
-            lock::check_new_member(transaction, &folder)?;
-            for missing in way.iter().skip(at) {
-                let entry = ids.next().ok_or_else(|| {
-                    invalid("more folders are missing than the command has ids for")
-                })?;
-                folder = create_folder(transaction, &folder, missing, id(entry, "entry id")?, 0)?;
-            }
-            folder
-        }
-        Lookup::NoBase => return Err(path::no_base(RejectionCode::ParentNotFound, base)),
-        Lookup::NotAFolder { at } => return Err(path::not_a_folder(way, at)),
-    };
-    let folder = Rc::new(folder);
-    transaction.cache_folder(base, way, &folder);
-    Ok(folder)
 }
 
 /// Converts an id to the form stored in records.

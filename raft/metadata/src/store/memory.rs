@@ -10,7 +10,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 use bytes::Bytes;
 
 use super::{
-    Changes, Direction, Family, PerFamily, ReadState, Rows, StateError, StateStore, is_some_between,
+    Changes, Direction, Family, PerFamily, ReadState, Rows, StateError, StateStore,
+    is_nonempty_range,
 };
 
 type Rowset = PerFamily<BTreeMap<Bytes, Bytes>>;
@@ -75,7 +76,7 @@ impl ReadState for MemorySnapshot {
         end: Bound<&[u8]>,
         direction: Direction,
     ) -> Rows<'a> {
-        if !is_some_between(start, end) {
+        if !is_nonempty_range(start, end) {
             return Box::new(std::iter::empty());
         }
         let rows = self

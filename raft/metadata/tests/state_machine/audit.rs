@@ -95,7 +95,8 @@ fn lines_record_actor_address_action_and_subject() {
         outcome: "done".to_owned(),
         detail: String::new(),
         rights_index: 5,
-        count: 0,
+        created: true,
+        ..AuditRecord::default()
     };
     assert_eq!((&made[0], entry.len()), (&expected_line, 16));
 
@@ -115,7 +116,7 @@ fn lines_record_actor_address_action_and_subject() {
     assert_eq!(
         (line.action.as_str(), line.outcome.as_str(), &line.entry),
         ("delete", "done", &entry),
-        "what was deleted is named"
+        "the line identifies the deleted entry"
     );
     apply(&mut group, by_alice(tree(tree_command::What::DeleteEntry(delete("/a")))));
     let line = lines(&group).remove(3);
@@ -231,9 +232,13 @@ fn lines_expire_after_exactly_ninety_days() {
             .count
     };
     group.clock = first + KEPT_SECONDS * 1_000_000;
-    assert_eq!((prune(&mut group), lines(&group).len()), (0, 2), "kept to the last moment");
+    assert_eq!(
+        (prune(&mut group), lines(&group).len()),
+        (0, 2),
+        "a line is kept for the full retention time"
+    );
     group.clock = first + KEPT_SECONDS * 1_000_000 + 1_000;
-    assert_eq!((prune(&mut group), lines(&group).len()), (1, 1), "the other one is younger");
+    assert_eq!((prune(&mut group), lines(&group).len()), (1, 1), "only the older line has expired");
 }
 
 #[test]
@@ -245,13 +250,17 @@ fn excess_lines_are_pruned_oldest_first() {
     }
     let mut prune = |limit, audit_lines_max| {
         let count = group
-            .run(command::What::PruneMeta(PruneMeta { limit, audit_lines_max }))
+            .run(command::What::PruneMeta(PruneMeta { limit, audit_lines_max, audit_days: 0 }))
             .unwrap()
             .count;
         (count, lines(&group).iter().map(|line| line.subject.clone()).collect::<Vec<_>>())
     };
     assert_eq!(prune(100, 5).0, 0);
-    assert_eq!(prune(1, 2), (1, expected_subjects(&["b", "c", "d", "e"])), "in steps");
+    assert_eq!(
+        prune(1, 2),
+        (1, expected_subjects(&["b", "c", "d", "e"])),
+        "one command prunes at most `limit` lines"
+    );
     assert_eq!(prune(100, 2), (2, expected_subjects(&["d", "e"])));
     assert_eq!(prune(100, 2).0, 0);
 }
@@ -288,7 +297,7 @@ fn refusals_of_gateways_are_lines_with_the_stamp_of_their_command() {
         page.more
             && record.is_some_and(|record| record.stamp >= 5_000_000 && record.subject == "GET /a")
     );
-    let behind = AuditQuery { after_index: index, after_sub: sub, limit: 10 };
+    let behind = AuditQuery { after_index: index, after_sub: sub, limit: 10, search: None };
     assert!(matches!(group.query(query::What::Audit(behind)), answer::What::Audit(page)
             if page.lines.len() == 1 && !page.more));
     group.run(note(Vec::new())).unwrap_err();

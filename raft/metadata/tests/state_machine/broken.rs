@@ -66,7 +66,12 @@ fn full() -> Group {
         },
     )
     .unwrap();
-    let open = OpenUpload { begun: 1, lease_seconds: 60, job: bytes::Bytes::new() };
+    let open = OpenUpload {
+        begun: 1,
+        lease_seconds: 60,
+        job: bytes::Bytes::new(),
+        progress: bytes::Bytes::new(),
+    };
     group.run(content(content_command::What::OpenUpload(open))).unwrap();
     let put = put_of(
         "/repeated",
@@ -121,11 +126,17 @@ fn condemn(group: &mut Group) {
         begun: 1,
         lease_seconds: 60,
         job: bytes::Bytes::new(),
+        progress: bytes::Bytes::new(),
     });
     let upload = group.content(open).unwrap().number;
     let chunks = vec![stored(3, 5_000, 3, 900)];
-    let append =
-        skep_metadata::wire::meta::v1::AppendUpload { upload, part: 0, chunks, lease_seconds: 60 };
+    let append = skep_metadata::wire::meta::v1::AppendUpload {
+        upload,
+        part: 0,
+        chunks,
+        lease_seconds: 60,
+        progress: bytes::Bytes::new(),
+    };
     group.content(content_command::What::AppendUpload(append)).unwrap();
     group
         .content(content_command::What::AbortUpload(skep_metadata::wire::meta::v1::AbortUpload {

@@ -27,7 +27,12 @@ pub(crate) fn totals(group: &Group) -> GroupTotals {
 }
 
 pub(crate) fn open(group: &mut Group) -> u64 {
-    let open = OpenUpload { begun: group.clock, lease_seconds: LEASE, job: bytes::Bytes::new() };
+    let open = OpenUpload {
+        begun: group.clock,
+        lease_seconds: LEASE,
+        job: bytes::Bytes::new(),
+        progress: bytes::Bytes::new(),
+    };
     group.content(What::OpenUpload(open)).unwrap().number
 }
 
@@ -37,7 +42,13 @@ pub(crate) fn append(
     part: u64,
     chunks: Vec<StoredChunk>,
 ) -> Result<Done, Rejection> {
-    group.content(What::AppendUpload(AppendUpload { upload, part, chunks, lease_seconds: LEASE }))
+    group.content(What::AppendUpload(AppendUpload {
+        upload,
+        part,
+        chunks,
+        lease_seconds: LEASE,
+        progress: bytes::Bytes::new(),
+    }))
 }
 
 pub(crate) fn horizon(group: &mut Group, collection: u64) {
@@ -118,7 +129,7 @@ fn committed_chunks_are_validated() {
     assert_eq!(
         code(group.put_chunks("/a", &[])),
         RejectionCode::Invalid,
-        "an empty list is no content"
+        "the chunk list must not be empty"
     );
     let wide = StoredChunk { code: Some(Code { data: 4, parity: 2 }), ..good };
     assert_eq!(
@@ -135,7 +146,7 @@ fn committed_chunks_are_validated() {
     assert_eq!(
         code(group.put_chunks("/d", &long)),
         RejectionCode::Invalid,
-        "more than 64 MiB are uploads"
+        "a file above 64 MiB must be committed as an upload"
     );
     group.check();
 }
@@ -187,7 +198,7 @@ fn an_upload_expires_unless_it_is_renewed() {
     assert_eq!(
         code(group.put_from("/f", 5_000, new_content::From::Upload(upload))),
         expired,
-        "expired is expired, walked or not"
+        "an expired upload is rejected even before it is cleaned up"
     );
     assert_eq!(group.content(What::ExpireUploads(ExpireUploads { limit: 10 })).unwrap().count, 1);
     assert_eq!(
@@ -251,7 +262,7 @@ fn an_upload_without_a_byte_is_an_empty_file() {
 }
 
 #[test]
-fn a_foreign_upload_is_out_of_reach() {
+fn a_user_cannot_commit_another_users_upload() {
     use skep_metadata::wire::meta::v1::{Actor, Command, Proposal, outcome};
     let mut group = Group::datasource();
     let mut by = |user: u8, what: skep_metadata::wire::meta::v1::command::What| {
@@ -267,7 +278,12 @@ fn a_foreign_upload_is_out_of_reach() {
             other => panic!("{other:?}"),
         }
     };
-    let open = OpenUpload { begun: 1, lease_seconds: LEASE, job: bytes::Bytes::new() };
+    let open = OpenUpload {
+        begun: 1,
+        lease_seconds: LEASE,
+        job: bytes::Bytes::new(),
+        progress: bytes::Bytes::new(),
+    };
     let upload = by(1, super::group::content(What::OpenUpload(open))).unwrap().number;
     let put = put_of(
         "/f",
@@ -343,12 +359,12 @@ fn the_repair_queue_follows_what_is_missing() {
     assert_eq!(
         code(group.content(repaired(9, 0b10, 0))),
         RejectionCode::InstanceGone,
-        "it names another instance"
+        "the repair refers to another instance"
     );
     assert_eq!(
         code(group.content(repaired(2, 0b11, 0))),
         RejectionCode::Stale,
-        "it saw another mask"
+        "the repair is based on a stale mask of missing shards"
     );
     group.content(repaired(2, 0b10, 0)).unwrap();
     assert_eq!((repairs(&group), record(&group, 2).unwrap().epoch), (vec![], 2));
@@ -427,7 +443,7 @@ fn totals_tell_inline_copies_and_coded_chunks_apart() {
     assert_eq!(
         (seen.coded_bytes, seen.coded_stored_bytes, seen.stored_bytes),
         (0, 0, 5 + 3 * 1_010 + 1_800_000),
-        "copies now"
+        "the re-encoded chunk counts as replicated"
     );
     group.check();
 }

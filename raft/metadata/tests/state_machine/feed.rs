@@ -91,7 +91,7 @@ fn private_notes_and_changes_to_the_followed_folder_are_flagged() {
     assert!(
         page.changes.iter().all(|shown| shown.change.as_ref().unwrap().kind() == ChangeKind::Meta)
     );
-    assert_ne!(sums(&group), before, "the last one is everybody's");
+    assert_ne!(sums(&group), before, "the shared note changes the folder's etag");
     group.check();
 }
 

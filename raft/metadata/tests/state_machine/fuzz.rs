@@ -73,10 +73,12 @@ fn step() -> impl Strategy<Value = command::What> {
         2 => (1..40_u64).prop_map(|lease_seconds| content(What::OpenUpload(OpenUpload {
             begun: 1,
             lease_seconds,
-            job: Bytes::new()
+            job: Bytes::new(), progress: Bytes::new()
         }))),
         4 => (1..9_u64, 0..3_u64, instances()).prop_map(|(upload, part, chunks)| content(
-            What::AppendUpload(AppendUpload { upload, part, chunks, lease_seconds: 9 })
+            What::AppendUpload(AppendUpload {
+                upload, part, chunks, lease_seconds: 9, progress: Bytes::new()
+            })
         )),
         2 => (0..4_u64, 1..9_u64, instances()).prop_map(|(name, upload, chunks)| put(
             name,

@@ -88,7 +88,10 @@ impl Group {
 
     pub(crate) fn query(&self, what: asked::What) -> answer::What {
         let snapshot = self.store.snapshot();
-        query::answer(&*snapshot, self.kind, &Query { what: Some(what) }).unwrap().what.unwrap()
+        query::answer(&*snapshot, self.kind, &Query { what: Some(what), reach: None })
+            .unwrap()
+            .what
+            .unwrap()
     }
 
     /// Returns the stamp that the next command will get.

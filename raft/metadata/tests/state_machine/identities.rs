@@ -3,7 +3,9 @@
 use super::group::{Group, code, id};
 use super::system::made;
 use skep_metadata::state::overlap::{Overlap, overlaps};
-use skep_metadata::state::rights::{Action, Decision, Denial, Identity, Resource, decide};
+use skep_metadata::state::rights::{
+    Action, Decision, Denial, Facts, Identity, Resource, bits, decide, rights_at,
+};
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
     Actor, CancelJob, ClaimJob, Command, CreateJob, DeleteToken, DeleteUser, DeleteWorkspace, Done,
@@ -157,7 +159,7 @@ fn users_have_unique_logins_and_revisions_that_grow() {
 }
 
 #[test]
-fn one_administrator_stays() {
+fn the_last_administrator_cannot_be_removed() {
     let mut group = made();
     let admin = group.view().user(ADMIN).unwrap().unwrap();
     let forbidden = RejectionCode::Forbidden;
@@ -191,7 +193,7 @@ fn deleting_a_user_deletes_grants_and_tokens() {
     assert_eq!(
         group.rows().len(),
         rows - 2 - 2 - 4,
-        "user and login, grant twice, token four times"
+        "two user rows, two grant rows and four token rows are deleted"
     );
 }
 
@@ -249,7 +251,7 @@ fn tokens_are_found_extended_and_expire() {
     assert_eq!(
         code(identity(&mut group, extend)),
         RejectionCode::NotFound,
-        "it has expired, swept or not"
+        "an expired token cannot be extended, even before it is cleaned up"
     );
     assert_eq!(identity(&mut group, expire).unwrap().count, 1);
     assert_eq!(group.view().tokens_of(record_id(20)).unwrap().len(), 1);
@@ -257,7 +259,7 @@ fn tokens_are_found_extended_and_expire() {
     assert_eq!(
         code(identity(&mut group, delete(id(21)))),
         RejectionCode::NotFound,
-        "of somebody else"
+        "the token belongs to another user"
     );
     identity(&mut group, delete(id(20))).unwrap();
     assert_eq!(code(identity(&mut group, delete(bytes::Bytes::new()))), RejectionCode::NotFound);
@@ -322,7 +324,7 @@ fn a_session_is_only_made_for_the_account_that_signed_in() {
     };
     assert_eq!(kept(&group), [TokenKind::Personal], "sessions end with the password");
     identity(&mut group, set(0, true)).unwrap();
-    assert!(kept(&group).is_empty(), "an administrator ends them all");
+    assert!(kept(&group).is_empty(), "`end_tokens` also revokes personal tokens");
 }
 
 #[test]
@@ -464,7 +466,8 @@ fn a_workspace_shows_no_files_of_another_one_unless_that_is_asked_for() {
     };
     workspace(&mut group, workspace_command::What::PutWorkspace(asked)).unwrap();
     let inner = group.view().workspace(record_id(31)).unwrap().unwrap();
-    put_workspace(&mut group, WorkspaceRecord { quota_bytes: 1, ..inner }).expect("its roots stay");
+    put_workspace(&mut group, WorkspaceRecord { quota_bytes: 1, ..inner })
+        .expect("unchanged roots are not checked for overlap");
     let overlap = Overlap { outer: "team".to_owned(), inner: "inner".to_owned() };
     assert_eq!(overlaps(&group.view().workspaces().unwrap()), [overlap]);
 }
@@ -572,13 +575,14 @@ fn as_user(number: u64) -> Identity {
         admin: false,
         revision: 0,
         scopes: Vec::new(),
+        link: false,
     }
 }
 
 /// Returns the authorisation decision as one word.
 fn word(group: &Group, identity: &Identity, action: Action, resource: Resource) -> String {
-    match decide(&group.view(), identity, action, &resource).unwrap() {
-        Decision::Allowed => "allowed".to_owned(),
+    match decide(&group.view(), identity, &Facts::default(), action, &resource).unwrap() {
+        Decision::Allowed { .. } => "allowed".to_owned(),
         Decision::Denied { reason } => format!("{reason:?}"),
     }
 }
@@ -600,7 +604,7 @@ fn workspaces_are_open_by_grant_or_default_and_else_closed() {
     assert_eq!(
         word(&group, &admin, Action::ReadContent, team()),
         "NotGranted",
-        "administering opens no files"
+        "an administrator has no implicit access to files"
     );
     grant(&mut group, 20, 30, Permission::Read);
     assert_eq!(word(&group, &ann, Action::ReadContent, team()), "allowed");
@@ -611,7 +615,11 @@ fn workspaces_are_open_by_grant_or_default_and_else_closed() {
     assert_eq!(word(&group, &ann, Action::ReadTree, team()), "NotGranted");
     put_workspace(&mut group, WorkspaceRecord { owner: id(20), ..closed_workspace(30, "team") })
         .unwrap();
-    assert_eq!(word(&group, &ann, Action::WriteTree, team()), "allowed", "a cell is its owner's");
+    assert_eq!(
+        word(&group, &ann, Action::WriteTree, team()),
+        "allowed",
+        "the owner of a workspace needs no grant"
+    );
     assert_eq!(
         word(&group, &ann, Action::ReadTree, Resource::Workspace(record_id(99))),
         "NoResource"
@@ -645,10 +653,6 @@ fn scopes_narrow_and_never_widen() {
     grant(&mut group, 20, 30, Permission::Read);
     let scoped = |scope: String| Identity { scopes: vec![scope], ..as_user(20) };
     let team = || Resource::Workspace(record_id(30));
-    let below = |entry: u64| Resource::Entry {
-        workspace: record_id(30),
-        chain: vec![EntryId(record_id(entry).0), EntryId::ROOT],
-    };
     let by_workspace = scoped(format!("node:{}:rw", record_id(30)));
     assert_eq!(word(&group, &by_workspace, Action::ReadContent, team()), "allowed");
     assert_eq!(
@@ -660,8 +664,11 @@ fn scopes_narrow_and_never_widen() {
     let by_root = scoped(format!("node:{}:r", record_id(700)));
     assert_eq!(word(&group, &by_root, Action::ReadContent, team()), "allowed");
     let by_entry = scoped(format!("node:{}:r", record_id(701)));
-    assert_eq!(word(&group, &by_entry, Action::ReadContent, below(701)), "allowed");
-    assert_eq!(word(&group, &by_entry, Action::ReadContent, below(702)), "Scope");
+    let decision =
+        decide(&group.view(), &by_entry, &Facts::default(), Action::ReadContent, &team());
+    let Ok(Decision::Allowed { reach: Some(reach) }) = decision else { panic!("{decision:?}") };
+    let at = |entry| rights_at(&reach, &[0, 700, entry].map(|number| EntryId(record_id(number).0)));
+    assert_eq!((at(701), at(702)), (bits::READING, 0));
     for scope in [
         "",
         "node:x:r",
@@ -670,7 +677,7 @@ fn scopes_narrow_and_never_widen() {
         &format!("node:{}:r", EntryId::ROOT),
     ] {
         assert_eq!(
-            word(&group, &scoped(scope.to_owned()), Action::ReadContent, below(702)),
+            word(&group, &scoped(scope.to_owned()), Action::ReadContent, team()),
             "Scope",
             "{scope:?}"
         );

@@ -118,7 +118,7 @@ fn a_known_chunk_is_refused_before_anything_else_is_looked_at() {
     let must_be_new = Some(Precondition { must_not_exist: true, ..Precondition::default() });
     let refused =
         tree(tree_command::What::PutFile(PutFile { condition: must_be_new, ..put(40, &chunks) }));
-    assert_eq!(code(group.run(refused)), KNOWN, "before the condition");
+    assert_eq!(code(group.run(refused)), KNOWN, "known chunks are checked before the precondition");
     let full = vec![QuotaLimit {
         root: path("/"),
         bytes_max: 1,
@@ -128,7 +128,7 @@ fn a_known_chunk_is_refused_before_anything_else_is_looked_at() {
     assert_eq!(
         code(ask(&mut group, Command { quotas: full, idempotency: None, ..again })),
         KNOWN,
-        "before the quota"
+        "known chunks are checked before the quota"
     );
     let step = BatchStep { what: Some(batch_step::What::PutFile(put(50, &chunks))) };
     assert_eq!(
@@ -140,7 +140,7 @@ fn a_known_chunk_is_refused_before_anything_else_is_looked_at() {
     assert_eq!(
         code(append(&mut group, upload, 7, chunks)),
         KNOWN,
-        "in an upload, before its order"
+        "known chunks are checked before the order of upload parts"
     );
     assert_eq!(
         code(group.put_chunks("/g", &[stored(3, 5_000, 3, 900), stored(3, 5_000, 3, 900)])),
@@ -185,7 +185,7 @@ fn every_command_with_a_new_instance_begun_before_the_horizon_is_refused() {
     assert_eq!(
         code(group.content(reencoded(1, stored(1, 5_000, 3, 999)))),
         old,
-        "nor is a re-encoding"
+        "a re-encoding is no exception"
     );
     group.put_chunks("/b", &[stored(2, 5_000, 2, 1_000)]).unwrap();
     append(&mut group, upload, 0, vec![stored(4, 5_000, 4, 1_000)]).unwrap();
@@ -201,20 +201,20 @@ fn of_two_reencodings_one_is_refused() {
     assert_eq!(
         code(group.content(reencoded(1, other_bytes))),
         RejectionCode::SizeMismatch,
-        "of other bytes"
+        "the new instance has a different hash"
     );
     group.content(reencoded(1, stored(1, 5_000, 2, 900))).unwrap();
     assert_eq!(
         code(group.content(reencoded(1, stored(1, 5_000, 3, 900)))),
         RejectionCode::InstanceGone,
-        "it read the replaced one"
+        "the source instance has already been replaced"
     );
     group.content(reencoded(2, stored(1, 5_000, 4, 900))).unwrap();
     assert_eq!(deletes(&group), [1, 2]);
     assert_eq!(
         code(group.content(reencoded(4, stored(1, 5_000, 2, 900)))),
         KNOWN,
-        "a late repetition of the first"
+        "a late retry of the first re-encoding is rejected"
     );
     group.check();
 }
@@ -230,7 +230,10 @@ fn the_sweep_deletes_only_what_no_command_can_name_any_more() {
     assert!(orphans(&group, &found).is_empty(), "a commit of the last two may be under way");
     horizon(&mut group, 901);
     assert_eq!(orphans(&group, &found), [2, 3]);
-    assert!(orphans(&group, &[(3, 3, 901)]).is_empty(), "begun at the horizon");
+    assert!(
+        orphans(&group, &[(3, 3, 901)]).is_empty(),
+        "a write that began at the horizon can still commit"
+    );
     assert_eq!(
         code(group.put_chunks("/b", &[stored(3, 5_000, 3, 900)])),
         RejectionCode::InstanceTooOld
@@ -238,7 +241,7 @@ fn the_sweep_deletes_only_what_no_command_can_name_any_more() {
     let upload = open(&mut group);
     append(&mut group, upload, 0, vec![stored(5, 5_000, 5, 901)]).unwrap();
     horizon(&mut group, 1_000);
-    assert!(orphans(&group, &[(5, 5, 901)]).is_empty(), "an open upload has it");
+    assert!(orphans(&group, &[(5, 5, 901)]).is_empty(), "an open upload references the instance");
     group
         .content(What::DeletesDone(DeletesDone {
             instances: vec![drawn(1).unwrap(), drawn(9).unwrap()],
@@ -282,14 +285,14 @@ fn only_a_content_with_versions_is_shared() {
     assert_eq!(
         code(group.put_from("/copy", 5_000, new_content::From::Content(content))),
         gone,
-        "condemned"
+        "a condemned content cannot be shared"
     );
     let upload = open(&mut group);
     append(&mut group, upload, 0, vec![stored(3, 5_000, 3, 900)]).unwrap();
     assert_eq!(
         code(group.put_from("/copy", 5_000, new_content::From::Content(upload))),
         gone,
-        "an upload"
+        "an open upload cannot be shared"
     );
     group.check();
 }
@@ -352,13 +355,13 @@ fn a_pinned_content_is_kept_until_the_pin_ends() {
     group.clock += GRACE * 1_000_000 / 2;
     group.content(pin(GRACE)).unwrap();
     group.clock += GRACE_PASSED / 2 + 1_000;
-    assert_eq!(take_apart(&mut group), 1, "only the other one, although it is the younger");
+    assert_eq!(take_apart(&mut group), 1, "only the unpinned content is released");
     assert!(read(&group, pinned).is_some() && read(&group, other).is_none());
     group.content(pin(GRACE)).unwrap();
     group.clock += GRACE * 1_000_000 - 1_000;
-    assert_eq!(take_apart(&mut group), 0, "it was renewed");
+    assert_eq!(take_apart(&mut group), 0, "the pin was renewed");
     group.clock += 2_000;
-    assert_eq!(take_apart(&mut group), 1, "a reader that is gone keeps nothing");
+    assert_eq!(take_apart(&mut group), 1, "an expired pin does not protect the content");
     assert_eq!(code(group.content(pin(GRACE))), RejectionCode::InstanceGone);
     assert_eq!(code(group.content(pin(0))), RejectionCode::Invalid);
 }
@@ -414,7 +417,7 @@ fn a_short_manifest_is_stored_in_the_content_record() {
     assert_eq!(parts(&group), 0);
     append(&mut group, upload, 1, chunks(216..218)).unwrap();
     group.check();
-    assert_eq!(parts(&group), 1, "all of them are moved");
+    assert_eq!(parts(&group), 1, "the chunk list moves to a manifest row");
     group.put_from("/long", 18_000, new_content::From::Upload(upload)).unwrap();
     let answer = read(&group, upload).unwrap();
     let counters: Vec<u64> =

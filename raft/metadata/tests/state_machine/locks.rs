@@ -120,8 +120,8 @@ fn every_change_of_what_is_locked_is_refused() {
     assert_eq!(code(by(BEN).delete(&mut group, "/a/b/f")), LOCKED);
     assert_eq!(code(by(BEN).rename(&mut group, "/a/b/f", "/a/h")), LOCKED);
     assert_eq!(code(by(BEN).rename(&mut group, "/a/g", "/a/b/f")), LOCKED);
-    assert_eq!(code(by(BEN).delete(&mut group, "/a")), LOCKED, "a folder over it");
-    assert_eq!(code(by(BEN).rename(&mut group, "/a/b", "/c")), LOCKED, "a folder over it");
+    assert_eq!(code(by(BEN).delete(&mut group, "/a")), LOCKED, "a file in it is locked");
+    assert_eq!(code(by(BEN).rename(&mut group, "/a/b", "/c")), LOCKED, "a file in it is locked");
     by(BEN).run(&mut group, What::SetMeta(own_note)).unwrap();
     by(BEN).put(&mut group, "/a/b/other").unwrap();
     by(BEN)
@@ -186,7 +186,7 @@ fn locks_expire_exactly_and_are_then_ignored() {
         by(ANA).lock(&mut group, "/a/g", 7, How { seconds: 5, ..EXCLUSIVE }).unwrap().lock.unwrap();
     assert_eq!(taken.expires_at, taken.taken_at + 5_000_000);
     group.clock = taken.expires_at - 1;
-    assert_eq!(code(by(BEN).put(&mut group, "/a/g")), LOCKED, "a microsecond before");
+    assert_eq!(code(by(BEN).put(&mut group, "/a/g")), LOCKED, "the lock holds until it expires");
     group.clock = taken.expires_at;
     by(BEN).put(&mut group, "/a/g").unwrap();
     assert_eq!(locks(&group, "/a/g", true), []);
@@ -249,12 +249,20 @@ fn shared_locks_coexist_only_with_shared_locks() {
     by(ANA).lock(&mut group, "/a/g", 7, SHARED).unwrap();
     by(BEN).lock(&mut group, "/a/g", 8, SHARED).unwrap();
     assert_eq!(code(by(BEN).lock(&mut group, "/a/g", 9, EXCLUSIVE)), LOCKED);
-    assert_eq!(code(by(BEN).lock(&mut group, "/a", 9, DEEP)), LOCKED, "a deep lock over them");
+    assert_eq!(
+        code(by(BEN).lock(&mut group, "/a", 9, DEEP)),
+        LOCKED,
+        "an exclusive deep lock conflicts with shared locks below it"
+    );
     by(BEN).lock(&mut group, "/a", 10, How { shared: true, ..DEEP }).unwrap();
     by(BEN).unlock(&mut group, "/a", 10).unwrap();
     by(ANA).with(7).put(&mut group, "/a/g").unwrap();
     by(BEN).with(8).put(&mut group, "/a/g").unwrap();
-    assert_eq!(code(by(BEN).put(&mut group, "/a/g")), LOCKED, "one of them must be held");
+    assert_eq!(
+        code(by(BEN).put(&mut group, "/a/g")),
+        LOCKED,
+        "a write needs the token of one of the shared locks"
+    );
     by(ANA).unlock(&mut group, "/a/g", 7).unwrap();
     assert_eq!(code(by(ANA).put(&mut group, "/a/g")), LOCKED);
     for number in 0..63 {
@@ -278,7 +286,7 @@ fn locks_above_and_below_exclude_each_other() {
 }
 
 #[test]
-fn a_content_lock_is_passed_by_its_owner_without_a_token_and_shown_to_all() {
+fn a_content_lock_is_visible_to_all_and_its_owner_needs_no_token() {
     let mut group = group();
     let first = by(ANA).lock(&mut group, "/a/g", 7, CONTENT).unwrap();
     assert_eq!(
@@ -388,7 +396,11 @@ fn moving_or_deleting_an_entry_removes_its_locks() {
     by(BEN).put(&mut group, "/c/f").unwrap();
     by(ANA).lock(&mut group, "/c/f", 8, EXCLUSIVE).unwrap();
     by(ANA).lock(&mut group, "/c", 9, EXCLUSIVE).unwrap();
-    assert_eq!(code(by(ANA).with(9).delete(&mut group, "/c")), LOCKED, "all of them are needed");
+    assert_eq!(
+        code(by(ANA).with(9).delete(&mut group, "/c")),
+        LOCKED,
+        "deleting a folder needs the token of every lock in it"
+    );
     by(ANA).with(9).with(8).delete(&mut group, "/c").unwrap();
     by(ANA).lock(&mut group, "/a/g", 10, EXCLUSIVE).unwrap();
     let recycle = DeleteEntry {
@@ -420,13 +432,13 @@ fn a_late_write_with_an_old_fence_is_refused_also_if_nobody_took_the_lock() {
     assert_eq!(
         code(by(ANA).with(7).fenced(old).put(&mut group, "/a/b/f")),
         LOST,
-        "it covers something else"
+        "the fence belongs to a lock on another file"
     );
     group.clock += 61_000_000;
     assert_eq!(
         code(by(ANA).with(7).fenced(old).put(&mut group, "/a/g")),
         LOST,
-        "nobody else has it"
+        "the lock has expired, although no other user took it"
     );
     by(ANA).run(&mut group, What::ExpireLocks(ExpireLocks { limit: 10 })).unwrap();
     assert_eq!(
@@ -440,7 +452,7 @@ fn a_late_write_with_an_old_fence_is_refused_also_if_nobody_took_the_lock() {
     assert_eq!(
         code(by(ANA).fenced(new).with(8).put(&mut group, "/a/g")),
         LOCKED,
-        "the fence of another"
+        "the fence belongs to another user's lock"
     );
     by(BEN).unlock(&mut group, "/a/g", 8).unwrap();
     assert_eq!(code(by(BEN).with(8).fenced(new).put(&mut group, "/a/g")), LOST, "it was released");
@@ -633,7 +645,11 @@ fn a_guard_step_checks_the_same_locks_as_the_change() {
         LOCKED,
         "including its subtree"
     );
-    assert_eq!(code(by(BEN).run(&mut group, look("/a/new", true, false))), LOCKED, "a new name");
+    assert_eq!(
+        code(by(BEN).run(&mut group, look("/a/new", true, false))),
+        LOCKED,
+        "the parent's lock blocks new entries"
+    );
     assert_eq!(
         code(by(BEN).run(&mut group, look("/none/new", false, true))),
         RejectionCode::ParentNotFound
@@ -643,7 +659,7 @@ fn a_guard_step_checks_the_same_locks_as_the_change() {
     assert_eq!(
         code(by(ANA).with(7).fenced(held).run(&mut group, look("/a/b/f", false, false))),
         LOST,
-        "nothing met the fence"
+        "no step checked the lock that the fence belongs to"
     );
     group.check();
 }
@@ -734,7 +750,7 @@ proptest! {
             if let (Step::Lock(..), Ok(done)) = (step, &done) {
                 let lock = done.lock.as_ref().unwrap();
                 let taken_at = *given.entry(lock.fence).or_insert(lock.taken_at);
-                prop_assert_eq!(taken_at, lock.taken_at, "a fence of two locks");
+                prop_assert_eq!(taken_at, lock.taken_at, "two locks share a fence");
             }
             let found = skep_metadata::invariants::violations(&*group.store.snapshot()).unwrap();
             prop_assert!(found.is_empty(), "{:?}: {:?}", step, found);

@@ -301,7 +301,7 @@ fn values_follow_moves_and_copies_and_end_with_the_entry() {
         .iter()
         .filter(|(_, key, _)| key.first() == Some(&27) || key.first() == Some(&31))
         .count();
-    assert_eq!(left, 0, "bookmarks go with the entry");
+    assert_eq!(left, 0, "bookmarks are deleted with their entry");
 }
 
 #[test]
@@ -459,7 +459,7 @@ fn known_tags_are_added_and_taken_one_by_one() {
     );
     assert_eq!(tags(&mut group, TAGS, &["red", "none"], true), Ok(1));
     assert_eq!(known(&group), ["blue", "green"]);
-    assert_eq!(tags(&mut group, TAGS, &[], true), Ok(2), "none named: all");
+    assert_eq!(tags(&mut group, TAGS, &[], true), Ok(2), "an empty list removes all tags");
     assert!(known(&group).is_empty());
     assert_eq!(code(tags(&mut group, "usermeta-none", &["a"], false)), RejectionCode::NotFound);
     put(&mut group, named("usermeta-colour")).unwrap();

@@ -47,7 +47,7 @@ impl Pair {
         }
     }
 
-    /// Applies a step to both sides, which must agree on whether it is rejected.
+    /// Applies a step to the group and the model, which must agree on whether it is rejected.
     pub(crate) fn take(&mut self, step: &Step) -> Result<(), TestCaseError> {
         let (step, first) = self.begin(step);
         let before = self.model.clone();
@@ -71,7 +71,7 @@ impl Pair {
         taken: bool,
         done: Result<Done, Rejection>,
     ) -> Result<(), TestCaseError> {
-        prop_assert_eq!(taken, done.is_ok(), "{:?} on {:?}", done, before.nodes);
+        prop_assert_eq!(taken, done.is_ok(), "result {:?} on tree {:?}", done, before.nodes);
         if let Err(rejection) = done {
             prop_assert!(rejection.code != i32::from(RejectionCode::Invalid), "{:?}", rejection);
             self.model = before;
@@ -81,7 +81,7 @@ impl Pair {
         self.seen()
     }
 
-    /// Compares both sides and records the current tree under its stamp.
+    /// Compares the group with the model and records the current tree under its stamp.
     pub(crate) fn seen(&mut self) -> Result<(), TestCaseError> {
         self.compare()?;
         self.past.push((self.model.stamp, self.expected()));
@@ -184,7 +184,7 @@ pub(crate) fn command_of(step: &Step, first: u64, model: &Model) -> tree_command
         Some(batch_step::What::SetTimes(command)) => tree_command::What::SetTimes(command),
         Some(batch_step::What::UseVersion(command)) => tree_command::What::UseVersion(command),
         Some(batch_step::What::SetMeta(_) | batch_step::What::HoldsStill(_)) => {
-            unreachable!("no step of the model")
+            unreachable!("the model never generates this step")
         }
         None => alone(step, first, model),
     }

@@ -163,7 +163,7 @@ fn list(pair: &Pair, place: &Place, at: u64) -> Option<Vec<String>> {
         assert_eq!(
             ask(ListQuery { skip: passed, limit: 2, ..ListQuery::default() }).as_ref(),
             Some(&page),
-            "{passed} members passed over"
+            "paging by offset {passed} differs from paging by name"
         );
         names.extend(page.entries.iter().map(|entry| entry.name.clone()));
         folders += page.entries.iter().filter(|entry| entry.kind() == EntryKind::Folder).count();

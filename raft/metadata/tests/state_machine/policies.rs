@@ -46,7 +46,7 @@ fn a_policy_is_created_updated_and_deleted_once_unused() {
     assert_eq!(
         code(put(&mut group, own(8, "mine"))),
         RejectionCode::AlreadyExists,
-        "one Uuid, two policies"
+        "two policies cannot share a UUID"
     );
     assert_eq!(
         code(put(&mut group, own(8, "keep-all"))),
@@ -98,14 +98,14 @@ fn a_changed_policy_marks_the_datasources_that_have_it() {
     put(&mut group, own(7, "mine")).unwrap();
     assert!(datasource(&group).policy_changed_at > given);
     let other = group.view().datasource(DatasourceId(2)).unwrap().unwrap();
-    assert_eq!(other.policy_changed_at, 0, "the other datasource has another");
+    assert_eq!(other.policy_changed_at, 0, "the other datasource uses a different policy");
 }
 
 #[test]
 fn a_policy_can_be_taken_away_and_then_only_current_versions_are_kept() {
     let mut group = made();
     let in_force = |group: &Group| group.view().policy_of(&datasource(group)).unwrap();
-    assert_eq!(in_force(&group).uuid, "keep-all", "where none was ever named");
+    assert_eq!(in_force(&group).uuid, "keep-all", "a new datasource keeps all versions");
     let both = ChangeDatasource {
         policy: built_in()[1].id.clone(),
         clear_policy: true,
@@ -118,7 +118,11 @@ fn a_policy_can_be_taken_away_and_then_only_current_versions_are_kept() {
     let cleared = datasource(&group).policy_changed_at;
     change(&mut group, ChangeDatasource { clear_policy: true, ..ChangeDatasource::default() })
         .unwrap();
-    assert_eq!(datasource(&group).policy_changed_at, cleared, "it had none already");
+    assert_eq!(
+        datasource(&group).policy_changed_at,
+        cleared,
+        "clearing the policy again is a no-op"
+    );
     change(
         &mut group,
         ChangeDatasource { policy: built_in()[1].id.clone(), ..ChangeDatasource::default() },
@@ -302,7 +306,11 @@ fn a_preview_matches_the_actual_pruning() {
             let mut group = filled();
             let stored_before = group_totals(&group);
             let (versions, _, freed) = preview(&group, &policy, limit);
-            assert_eq!(preview(&group, &policy, limit).0, versions, "looking changes nothing");
+            assert_eq!(
+                preview(&group, &policy, limit).0,
+                versions,
+                "a preview has no side effects"
+            );
             assert_eq!(prune(&mut group, &policy), versions, "{} in pages of {limit}", policy.name);
             let gone = stored_before - group_totals(&group);
             assert_eq!(
@@ -318,7 +326,7 @@ fn a_preview_matches_the_actual_pruning() {
 }
 
 #[test]
-fn a_new_version_may_at_once_be_more_than_the_total_allows() {
+fn a_new_version_that_exceeds_the_total_size_triggers_pruning() {
     let total =
         VersioningPolicyRecord { max_total_size: 10, keep_all_seconds: 10, ..built_in().remove(0) };
     let mut group = Group::datasource();
@@ -332,7 +340,7 @@ fn a_new_version_may_at_once_be_more_than_the_total_allows() {
         group.clock += 20_000_000;
         group.put("/f", &vec![b'x'; bytes]).unwrap();
     }
-    assert_eq!(look(&mut group), (0, 3), "as much as is allowed");
+    assert_eq!(look(&mut group), (0, 3), "the versions exactly fill the size limit");
     group.clock += 20_000_000;
     group.put("/f", b"four").unwrap();
     assert_eq!(
@@ -342,10 +350,10 @@ fn a_new_version_may_at_once_be_more_than_the_total_allows() {
     );
     group.put("/f", b"much more than ten bytes").unwrap();
     group.clock += 1_000_000;
-    assert_eq!(look(&mut group), (1, 3), "what was current until now stays");
+    assert_eq!(look(&mut group), (1, 3), "a version that was just superseded is kept");
     assert_eq!(look(&mut group), (0, 3));
     group.clock += 20_000_000;
-    assert_eq!(look(&mut group), (2, 1), "until its time has come");
+    assert_eq!(look(&mut group), (2, 1), "superseded versions are pruned after `keep_all_seconds`");
 }
 
 fn left(group: &Group) -> u64 {

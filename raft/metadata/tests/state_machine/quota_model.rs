@@ -63,7 +63,7 @@ fn goes_over(before: &Model, after: &Model, limits: &[Limit], datasource: (u64, 
         || is_over(entries(after) - after.bins_made, entries(before), datasource.1)
 }
 
-/// Applies a step to both sides. Returns true if a quota rejected it.
+/// Applies a step to the group and the model. Returns true if a quota rejected it.
 fn take(
     pair: &mut Pair,
     step: &Step,
@@ -91,7 +91,7 @@ fn take(
     prop_assert_eq!(
         over,
         is_quota,
-        "{:?} under {:?} and {:?} on {:?}: {:?}",
+        "step {:?} with folder quotas {:?} and datasource quota {:?} on tree {:?} returned {:?}",
         step,
         limits,
         datasource,

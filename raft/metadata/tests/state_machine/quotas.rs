@@ -112,7 +112,7 @@ fn bytes_below_a_root_are_bounded_and_may_always_shrink() {
 }
 
 #[test]
-fn entries_are_bounded_but_the_way_into_the_bin_is_free() {
+fn the_entry_quota_does_not_block_recycling() {
     let mut group = Group::datasource();
     group.mkdir("/ws").unwrap();
     let limit = [quota("/ws", 0, 3)];
@@ -285,7 +285,7 @@ fn a_datasource_counts_stored_bytes_and_entries() {
     assert_eq!(
         code(group.put_chunks("/c", &[stored(3, 5_000, 3, 900)])),
         FULL,
-        "two shards of each"
+        "both replicas of each chunk count towards the quota"
     );
     group.put("/c", b"").unwrap();
     assert_eq!(code(group.mkdir("/d")), FULL, "the fourth entry");
@@ -294,7 +294,7 @@ fn a_datasource_counts_stored_bytes_and_entries() {
     let limit = EmptyBins { seconds: 1, limit: 10, ..EmptyBins::default() };
     group.clock += 10_000_000;
     group.tree(tree_command::What::EmptyBins(limit)).unwrap();
-    group.mkdir("/d").expect_err("the bin itself is the third");
+    group.mkdir("/d").expect_err("the recycle bin counts as the third entry");
     limit_datasource(&mut group, 0, 0);
     group.mkdir("/d").unwrap();
     group.check();

@@ -175,7 +175,7 @@ fn skipping_or_counting_members_returns_marks() {
         assert_eq!((names(&page), found), (vec![first], marks.to_vec()), "{skip} behind {after:?}");
     }
     let page = passed(5_000, EntryKind::Unspecified, "");
-    assert_eq!((names(&page).len(), page.marks.len(), page.more), (0, 2, false), "behind the end");
+    assert_eq!((names(&page).len(), page.marks.len(), page.more), (0, 2, false), "past the end");
 
     let (then, entry) = (group.next_stamp() - 1, |number| format!("/big/{number:05}"));
     group.clock += 1_000_000;
@@ -207,9 +207,9 @@ fn skipping_or_counting_members_returns_marks() {
         assert_eq!(
             (names(&page), page.more, page.total),
             (expected, first + 3 < 2_500, 2_500),
-            "{from} behind {after:?}"
+            "offset {from} after {after:?}"
         );
-        assert_eq!(page.marks, ["00999", "01999"], "the thousandth and the two thousandth");
+        assert_eq!(page.marks, ["00999", "01999"], "every 1,000th name is a mark");
     }
     let files = past(900, EntryKind::File, "");
     assert_eq!(
@@ -265,6 +265,7 @@ fn a_range_gets_the_chunks_that_cover_it() {
         begun: 1,
         lease_seconds: 60,
         job: bytes::Bytes::new(),
+        progress: bytes::Bytes::new(),
     };
     let upload = group.content(content_command::What::OpenUpload(open)).unwrap().number;
     // 3,000 chunks of 1 to 7 bytes in parts of 500, so that manifest parts are filled by several
@@ -274,8 +275,13 @@ fn a_range_gets_the_chunks_that_cover_it() {
         |number: u64| stored(number + 1, u32::try_from(length(number)).unwrap(), number + 1, 900);
     for part in 0..6 {
         let chunks = (part * 500..(part + 1) * 500).map(chunk).collect();
-        let append =
-            skep_metadata::wire::meta::v1::AppendUpload { upload, part, chunks, lease_seconds: 60 };
+        let append = skep_metadata::wire::meta::v1::AppendUpload {
+            upload,
+            part,
+            chunks,
+            lease_seconds: 60,
+            progress: bytes::Bytes::new(),
+        };
         group.content(content_command::What::AppendUpload(append)).unwrap();
     }
     let size: u64 = (0..3_000).map(length).sum();

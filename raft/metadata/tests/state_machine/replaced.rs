@@ -55,7 +55,7 @@ fn an_overwritten_target_is_recycled_with_its_old_path() {
         let done = done.unwrap();
         assert!(!done.created && done.final_path.starts_with("recycle_bin/target"), "{done:?}");
         assert_eq!(noted(&group, &format!("/{}", done.final_path)), old_place);
-        assert!(noted(&group, "/target").is_empty(), "what takes the place was not recycled");
+        assert!(noted(&group, "/target").is_empty(), "the new target has no recycle note");
         let restored = MoveEntry {
             from: path(&format!("/{}", done.final_path)),
             to: path(&format!("/back{number}")),
@@ -107,7 +107,7 @@ fn a_version_is_restored_by_its_file_path() {
     assert_eq!(
         code(group.tree(again("/d/f", &second, 804))),
         RejectionCode::Pruned,
-        "history knows that it was there"
+        "the history still records the deleted version"
     );
     group.check();
 }

@@ -22,7 +22,7 @@ pub(crate) struct ReplayedEntry {
 impl ReplayedEntry {
     /// Extracts the attributes from a change.
     pub(crate) fn from_change(shown: &FeedChange) -> Self {
-        let change = shown.change.clone().expect("what is shown is a change");
+        let change = shown.change.clone().expect("every feed item has a change");
         let to = change.to.unwrap_or_default();
         let (kind, version, number) = (change.entry_kind, change.version, change.version_number);
         Self {
@@ -77,7 +77,7 @@ impl Replayed {
 
     /// Applies a change from the unfiltered feed, asserting that it fits the known state.
     pub(crate) fn take(&mut self, shown: &FeedChange) {
-        let change = shown.change.as_ref().expect("what is shown is a change");
+        let change = shown.change.as_ref().expect("every feed item has a change");
         let (to, from) = (place_of(change.to.as_ref()), place_of(change.from.as_ref()));
         let known = ReplayedEntry::from_change(shown);
         match change.kind() {
@@ -86,19 +86,23 @@ impl Replayed {
                 self.entries.insert(change.entry.clone(), known);
             }
             ChangeKind::NewVersion | ChangeKind::Times => {
-                assert_eq!(self.place(&change.entry), to, "it stays where it is: {shown:?}");
+                assert_eq!(self.place(&change.entry), to, "an update moved the entry: {shown:?}");
                 self.entries.insert(change.entry.clone(), known);
             }
             ChangeKind::Moved => {
                 assert_eq!(
                     self.place(&change.entry),
                     from,
-                    "it comes from where it was: {shown:?}"
+                    "the move has the wrong source: {shown:?}"
                 );
                 self.entries.insert(change.entry.clone(), known);
             }
             ChangeKind::Deleted => {
-                assert_eq!(self.place(&change.entry), from, "it goes from where it was: {shown:?}");
+                assert_eq!(
+                    self.place(&change.entry),
+                    from,
+                    "the deletion has the wrong location: {shown:?}"
+                );
                 self.remove(&change.entry);
             }
             ChangeKind::Meta | ChangeKind::Lock => {

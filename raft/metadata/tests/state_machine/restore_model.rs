@@ -285,14 +285,14 @@ proptest! {
             let done =
                 pair.group.tree(tree_command::What::Batch(TreeBatch { steps: steps.clone() }));
             let Err(rejection) = done else {
-                prop_assert!(!is_pruned, "what is not kept any more cannot be restored");
+                prop_assert!(!is_pruned, "a pruned version was restored");
                 break;
             };
             prop_assert_eq!(&plain_now(&pair.group), &now, "a refused batch changed something");
             if is_pruned {
                 return Ok(());
             }
-            prop_assert!(false, "{:?} of {:?}", rejection, steps);
+            prop_assert!(false, "got {:?} for steps {:?}", rejection, steps);
         }
         let (inside, outside) = split(plain_now(&pair.group), base);
         // Ancestors keep their mtime when descendants change. Missing ancestors are recreated.
@@ -327,9 +327,9 @@ proptest! {
         let before = plain_now(&pair.group);
         let steps =
             plan_in_parts(&mut pair.group, &then, at, |place| builds >> (place % 64) & 1 == 1);
-        prop_assert_eq!(&plain_now(&pair.group), &before, "what is built is not seen");
+        prop_assert_eq!(&plain_now(&pair.group), &before, "staged folders must stay hidden");
         let done = pair.group.tree(tree_command::What::Batch(TreeBatch { steps: steps.clone() }));
-        prop_assert!(done.is_ok(), "{:?} of {:?}", done, steps);
+        prop_assert!(done.is_ok(), "got {:?} for steps {:?}", done, steps);
         prop_assert_eq!(plain_now(&pair.group), plain_then(&then, &written));
         pair.group.check();
     }

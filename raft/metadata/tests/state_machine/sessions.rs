@@ -63,7 +63,7 @@ fn a_retry_gets_the_first_answer_and_has_no_effect() {
 }
 
 #[test]
-fn a_refusal_is_an_answer_like_any_other() {
+fn a_retry_of_a_rejected_command_gets_the_same_rejection() {
     let mut group = Group::datasource();
     let session = open(&mut group);
     group.mkdir("/f1").unwrap();
@@ -98,7 +98,10 @@ fn numbers_beyond_the_window_are_busy_without_effect() {
     let session = open(&mut group);
     assert_eq!(send(&mut group, session, 1 + WINDOW, 1).what, Some(What::Busy(true)));
     assert_eq!(folders(&group), 0);
-    assert!(is_done(&send(&mut group, session, WINDOW, 1)), "the last of the window is taken");
+    assert!(
+        is_done(&send(&mut group, session, WINDOW, 1)),
+        "the last number in the window is accepted"
+    );
     assert!(
         is_done(&send(&mut group, session, 1 + WINDOW, 2)),
         "the window moves with the lowest unanswered number"
@@ -186,7 +189,7 @@ fn unused_sessions_are_closed_with_their_answers() {
     assert_eq!(
         send(&mut group, idle, 1, 1).what,
         Some(What::SessionExpired(true)),
-        "it took effect, and nobody knows: unknown"
+        "the command was applied, but its outcome was discarded with the session"
     );
     assert!(is_done(&send(&mut group, busy, 2, 1)));
     let kept = group.rows().into_iter().filter(|(_, key, _)| key[0] == 9).count();

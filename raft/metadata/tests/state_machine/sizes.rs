@@ -2,11 +2,12 @@
 
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, MoveEntry, Rejection,
-    RejectionCode, SetMeta, TreeBatch, WalkQuery, answer, query, tree_command,
+    BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, MoveEntry,
+    OpenSession, Proposal, Rejection, RejectionCode, SetMeta, TreeBatch, WalkQuery, answer,
+    command, outcome, query, tree_command,
 };
 
-use super::group::{Group, code, path};
+use super::group::{Group, code, path, tree};
 
 /// Sets a note of the maximum size on each path, in one batch.
 fn set_notes(group: &mut Group, paths: &[&str]) -> Result<Done, Rejection> {
@@ -102,4 +103,30 @@ fn folders_cannot_be_nested_without_limit() {
     assert_eq!(code(group.tree(moving("/b", "/c/b"))), RejectionCode::LimitReached);
     group.tree(moving("/b/a", "/a")).unwrap();
     group.tree(moving("/b", "/c/b")).unwrap();
+}
+
+#[test]
+fn a_log_entry_that_has_written_too_much_turns_further_commands_away() {
+    let mut group = Group::datasource();
+    group.mkdir("/d").unwrap();
+    for number in 0..400 {
+        let folder = format!("/d/{number}");
+        group.mkdir(&folder).unwrap();
+        set_notes(&mut group, &[&folder]).unwrap();
+    }
+    let opened = group.propose(command::What::OpenSession(OpenSession { node: 1, boot: 1 }));
+    let Some(outcome::What::SessionOpened(opened)) = opened.what else { panic!("no session") };
+    let copies = [1, 2, 3, 4].map(|number| {
+        let to = path(&format!("/copy-{number}"));
+        let copy = CopyEntry { from: path("/d"), to, seed: group.id(), ..CopyEntry::default() };
+        let what = Some(tree(tree_command::What::CopyEntry(copy)));
+        let command = Some(Command { what, ..Command::default() });
+        Proposal { session: opened.session, number, lowest_unanswered: 1, command }
+    });
+    // The second round repeats the proposals. A refusal is final, like every other outcome.
+    for _round in 0..2 {
+        let outcomes = group.batch(copies.to_vec());
+        let is_busy = outcomes.iter().map(|one| one.what == Some(outcome::What::Busy(true)));
+        assert_eq!(is_busy.collect::<Vec<_>>(), [false, false, false, true]);
+    }
 }

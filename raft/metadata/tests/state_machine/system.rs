@@ -121,7 +121,11 @@ fn the_first_command_makes_the_cluster_once() {
     );
     assert!(view.workspace_by_slug("personal-files").unwrap().unwrap().roots[0].folder_per_user);
     assert!(view.user_by_login("admin").unwrap().unwrap().admin);
-    assert_eq!(view.index().unwrap(), 2 + 1, "of the last entry with commands");
+    assert_eq!(
+        view.index().unwrap(),
+        2 + 1,
+        "the view has the index of the last entry with commands"
+    );
 }
 
 #[test]
@@ -205,7 +209,11 @@ fn a_device_folder_keeps_its_id_and_a_lost_one_never_returns() {
 fn a_lost_node_takes_its_devices_along_and_never_returns() {
     let mut group = made();
     let lost = |node| What::DeclareNodeLost(DeclareNodeLost { node });
-    assert_eq!(code(cluster(&mut group, lost(1))), RejectionCode::Invalid, "the last one stays");
+    assert_eq!(
+        code(cluster(&mut group, lost(1))),
+        RejectionCode::Invalid,
+        "the only node cannot be declared lost"
+    );
     assert_eq!(code(cluster(&mut group, lost(9))), RejectionCode::NotFound);
     let other = add_node(&mut group, 5);
     let device = add_device(&mut group, other, 9).unwrap();
@@ -216,7 +224,7 @@ fn a_lost_node_takes_its_devices_along_and_never_returns() {
     assert_eq!(
         view.device(DeviceId(1)).unwrap().unwrap().state,
         i32::from(DeviceState::Active),
-        "others keep theirs"
+        "the devices of other nodes stay active"
     );
     let boot = RegisterBoot {
         node: other,
@@ -228,7 +236,7 @@ fn a_lost_node_takes_its_devices_along_and_never_returns() {
     assert_eq!(
         code(cluster(&mut group, lost(1))),
         RejectionCode::Invalid,
-        "the last one that is left stays, too"
+        "the last remaining node cannot be declared lost"
     );
 }
 
@@ -367,7 +375,7 @@ fn degraded_writes_are_set_and_stay_as_they_are_unless_named() {
             ..ChangeDatasource::default()
         };
         cluster(&mut group, What::ChangeDatasource(change)).unwrap();
-        assert_eq!(is_set(&group, datasource), wanted, "changed by name");
+        assert_eq!(is_set(&group, datasource), wanted, "an explicit value replaces the setting");
     }
 }
 
@@ -395,26 +403,26 @@ fn a_group_is_recovered_once_per_generation() {
     assert_eq!(
         code(cluster(&mut group, recover(1, 2, 1, 2))),
         RejectionCode::Stale,
-        "of another generation"
+        "the generation does not match"
     );
     assert_eq!(
         code(cluster(&mut group, recover(1, 1, 9, 2))),
         RejectionCode::NotFound,
-        "of a node that is not there"
+        "the node does not exist"
     );
     assert_eq!(
         code(cluster(&mut group, recover(1, 1, 1, 0))),
         RejectionCode::Invalid,
-        "of no replica"
+        "Raft id 0 is not a replica"
     );
     let done = cluster(&mut group, recover(1, 1, 1, 2)).unwrap();
     let record = group.view().group(GroupId(1)).unwrap().unwrap();
     assert_eq!(
         (done.number, done.numbers),
         (4, vec![record.generation]),
-        "a Raft id that was never given"
+        "the recovered replica gets a fresh Raft id"
     );
-    assert!(record.generation >= group.clock, "a generation that no lost command can have given");
+    assert!(record.generation >= group.clock, "the generation must exceed any that was lost");
     assert_eq!(
         (record.members.len(), record.members[0].raft_id, record.members[0].node),
         (1, 4, 1),
@@ -428,20 +436,20 @@ fn a_group_is_recovered_once_per_generation() {
     assert_eq!(
         code(cluster(&mut group, recover(1, 1, 1, 2))),
         RejectionCode::Stale,
-        "the second of two operators is late"
+        "a second recovery of the same generation is rejected"
     );
     let finish = |generation| What::FinishRecovery(FinishRecovery { group: 1, generation });
     assert_eq!(
         code(cluster(&mut group, finish(1))),
         RejectionCode::Stale,
-        "of an older generation"
+        "the generation is stale"
     );
     for _ in 0..2 {
         cluster(&mut group, finish(record.generation)).unwrap();
         assert_eq!(
             group.view().group(GroupId(1)).unwrap().unwrap().recovery,
             None,
-            "it may be ended twice"
+            "finishing a recovery is idempotent"
         );
     }
 }

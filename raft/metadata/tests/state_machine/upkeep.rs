@@ -210,7 +210,7 @@ fn reaped(pair: &mut Pair, keep: &Keep, horizon: u64) -> Result<(), TestCaseErro
     prop_assert_eq!(
         kept_versions(&pair.group),
         pair.known_versions(),
-        "after taking apart by {:?}",
+        "the versions differ after reaping with {:?}",
         keep
     );
     Ok(())
@@ -269,7 +269,7 @@ fn pruned(
         let fits = usize::try_from(keep.total).map_or(true, |most| bytes <= most);
         prop_assert!(
             fits || !may_go,
-            "{} bytes are left of {:?} where {:?} keeps fewer",
+            "{} bytes remain in {:?}, more than {:?} allows",
             bytes,
             stays,
             keep
@@ -278,7 +278,7 @@ fn pruned(
     }
     for (token, most) in most {
         let left = pair.model.versions[&token].len();
-        prop_assert!(left <= most, "{} versions are left where {:?} leaves {}", left, keep, most);
+        prop_assert!(left <= most, "{} versions remain, but {:?} allows {}", left, keep, most);
     }
     Ok(())
 }
@@ -306,14 +306,14 @@ fn a_stamp_ahead_of_the_clock_expires_nothing() {
     queue_all(&mut group, 100).expect("it can be queued");
     let history = group
         .tree(tree_command::What::PruneHistory(PruneHistory { retention_seconds: 60, limit: 100 }))
-        .expect("it is taken");
+        .expect("the command is accepted");
     let pruned = group
         .tree(tree_command::What::PruneVersions(PruneVersions {
             policy: policy.policy(),
             limit: 100,
         }))
-        .expect("it is taken");
-    assert_eq!((history.count, pruned.count), (0, 0), "by the clock, all of it is from today");
+        .expect("the command is accepted");
+    assert_eq!((history.count, pruned.count), (0, 0), "nothing has expired according to the clock");
     assert!(kept_versions(&group).is_superset(&versions));
     group.clock += 62 * DAY;
     let pruned = group
@@ -321,6 +321,6 @@ fn a_stamp_ahead_of_the_clock_expires_nothing() {
             policy: policy.policy(),
             limit: 100,
         }))
-        .expect("it is taken");
+        .expect("the command is accepted");
     assert_eq!(pruned.count, 3, "they are pruned once they are old");
 }

@@ -80,6 +80,25 @@ async fn compact(context: &Context, replica: &Replica, pinned: bool, asked_at: &
     }
 }
 
+/// Drops old audit lines and the saved results of old requests.
+async fn prune_meta(context: &Arc<Context>, replica: &Replica) {
+    // A stale view could name a shorter retention than the one in force. Without a fresh one, no
+    // line is dropped for its age.
+    let view = context.system(Instant::now() + limits::DEFAULT_DEADLINE).await;
+    let settings = view.ok().and_then(|view| view.audit_settings().ok());
+    let prune = PruneMeta {
+        limit: limits::PRUNED_ROWS_MAX,
+        audit_days: settings.map_or(u32::MAX, |settings| settings.days),
+        ..PruneMeta::default()
+    };
+    for _step in 0..limits::META_PRUNE_STEPS_MAX {
+        let done = propose(context, replica, command::What::PruneMeta(prune)).await;
+        if done.is_none_or(|done| done.count < u64::from(prune.limit)) {
+            break;
+        }
+    }
+}
+
 /// The time at which each sweep is next due.
 struct Sweeps {
     sessions: Instant,
@@ -107,15 +126,7 @@ impl Sweeps {
             self.sessions = now + context.options.session_sweep_interval;
             let close = CloseSessions { unused_seconds: limits::SESSION_UNUSED_SECONDS };
             propose(context, replica, command::What::CloseSessions(close)).await;
-            propose(
-                context,
-                replica,
-                command::What::PruneMeta(PruneMeta {
-                    limit: limits::PRUNED_ROWS_MAX,
-                    ..PruneMeta::default()
-                }),
-            )
-            .await;
+            prune_meta(context, replica).await;
         }
         if now >= self.uploads && matches!(replica.kind, GroupKind::Datasource(_)) {
             self.uploads = now + context.options.upload_sweep_interval;

@@ -103,7 +103,7 @@ fn is_allowed_when_full(command: &Command) -> bool {
             Some(_) => true,
             None => false,
         },
-        None => false,
+        Some(command::What::People(_)) | None => false,
     }
 }
 
@@ -130,6 +130,7 @@ fn is_allowed_tree_command(what: &tree_command::What) -> bool {
 
 fn is_allowed_identity_command(what: &identity_command::What) -> bool {
     use identity_command::What;
+    use skep_metadata::wire::meta::v1::sign_in_command::What as SignIn;
     match what {
         // Users must sign in before they can delete. Tokens expire and are swept.
         What::PutToken(_)
@@ -137,6 +138,10 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
         | What::DeleteUser(_)
         | What::DeleteToken(_)
         | What::ExpireTokens(_) => true,
+        What::SignIn(command) => !matches!(command.what, Some(SignIn::QueueMails(_))),
+        // Administrators must be able to take rights away, which can also add a denial.
+        What::PutGrants(_) | What::SetRoles(_) | What::DeleteRole(_) => true,
+        What::SetMembers(change) => change.add.is_empty(),
         What::PutGrant(grant) => grant.permission() == Permission::Unspecified,
         _grows => false,
     }

@@ -25,7 +25,7 @@ use super::directory::{Directory, GroupEntry};
 use super::system_placement;
 use crate::consensus::context::{Context, Leadership};
 use crate::consensus::limits;
-use crate::consensus::recovery::seed::{self, Seed};
+use crate::consensus::recovery::seed::{self, RecoverySeed};
 use crate::consensus::replica::Replica;
 use crate::consensus::replica::start::start_replica;
 use crate::errors::StartError;
@@ -256,7 +256,9 @@ async fn try_create(
     let Some(recovery) = recovery else { return try_start(context, group, id).await };
     stop(context, group, recovery.from).await;
     let generation = context.generation(group).unwrap_or_default();
-    match seed::create(context, Seed { group, from: recovery.from, to: id, generation }).await {
+    match seed::create(context, RecoverySeed { group, from: recovery.from, to: id, generation })
+        .await
+    {
         Ok(()) => try_start(context, group, id).await,
         Err(error) => {
             tracing::error!(

@@ -159,8 +159,9 @@ fn choose_voters(
     while chosen.len() < count {
         let candidates =
             active.iter().filter(|(id, node)| !chosen.contains(id) && may_join(id, node));
-        let Some(best) =
-            candidates.map(|(id, _)| *id).min_by_key(|id| (crowd(&chosen, &active, *id), *id))
+        let Some(best) = candidates
+            .map(|(id, _)| *id)
+            .min_by_key(|id| (chosen_in_zone(&chosen, &active, *id), *id))
         else {
             break;
         };
@@ -183,9 +184,9 @@ fn spread(
     may_join: impl Fn(&NodeId, &ObservedNode) -> bool,
 ) {
     let Some(crowded) = most_crowded(chosen, active) else { return };
-    let here = crowd(chosen, active, crowded);
+    let here = chosen_in_zone(chosen, active, crowded);
     let candidates = active.iter().filter(|(id, node)| !chosen.contains(id) && may_join(id, node));
-    let best = candidates.map(|(id, _)| (crowd(chosen, active, *id), *id)).min();
+    let best = candidates.map(|(id, _)| (chosen_in_zone(chosen, active, *id), *id)).min();
     if let Some((there, candidate)) = best
         && there + 2 <= here
     {
@@ -195,7 +196,7 @@ fn spread(
 }
 
 /// Counts the chosen nodes in a node's zone.
-fn crowd(
+fn chosen_in_zone(
     chosen: &BTreeSet<NodeId>,
     active: &BTreeMap<NodeId, &ObservedNode>,
     node: NodeId,
@@ -209,7 +210,7 @@ fn most_crowded(
     chosen: &BTreeSet<NodeId>,
     active: &BTreeMap<NodeId, &ObservedNode>,
 ) -> Option<NodeId> {
-    chosen.iter().copied().max_by_key(|node| (crowd(chosen, active, *node), *node))
+    chosen.iter().copied().max_by_key(|node| (chosen_in_zone(chosen, active, *node), *node))
 }
 
 /// Returns the first change that the record needs. Additions come before removals.

@@ -19,7 +19,7 @@ use crate::consensus::context::{Context, Leadership};
 use crate::consensus::limits;
 use crate::consensus::recovery::adoption::{self, AdoptedPlacement};
 use crate::consensus::recovery::order::RecoveryOrder;
-use crate::consensus::recovery::seed::{self, Seed};
+use crate::consensus::recovery::seed::{self, RecoverySeed};
 use crate::consensus::recovery::survey;
 use crate::consensus::replica::start::start_replica;
 use crate::errors::StartError;
@@ -111,7 +111,7 @@ async fn recover(
         .map_err(|error| error.to_string())?
         .max(RaftId(generation.0));
     stop_current(context).await;
-    let seed = Seed { group: GroupId::SYSTEM, from, to, generation };
+    let seed = RecoverySeed { group: GroupId::SYSTEM, from, to, generation };
     let made = seed::create(context, seed).await;
     // The vote in the log decides which placement is current, even if seeding reported an error.
     let exists =

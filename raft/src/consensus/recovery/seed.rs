@@ -43,7 +43,7 @@ pub const FAILPOINTS: &[&str] =
 
 /// The replica to recover from, and the placement and generation to create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Seed {
+pub(crate) struct RecoverySeed {
     pub(crate) group: GroupId,
     pub(crate) from: RaftId,
     pub(crate) to: RaftId,
@@ -52,7 +52,7 @@ pub(crate) struct Seed {
 
 /// The inputs of the blocking part of seeding.
 struct SeedTask {
-    seed: Seed,
+    seed: RecoverySeed,
     member: MemberNode,
     stores: Arc<dyn StoreFactory>,
     old: (PathBuf, GroupLog),
@@ -61,7 +61,7 @@ struct SeedTask {
 }
 
 /// Creates the new placement, unless it already exists. The old replica must be stopped.
-pub(crate) async fn create(context: &Context, seed: Seed) -> io::Result<()> {
+pub(crate) async fn create(context: &Context, seed: RecoverySeed) -> io::Result<()> {
     let exists = |raft| context.log.groups().contains(&GroupKey { group: seed.group, raft });
     if !exists(seed.to) {
         build_and_vote(context, seed).await?;
@@ -73,7 +73,7 @@ pub(crate) async fn create(context: &Context, seed: Seed) -> io::Result<()> {
 }
 
 /// Builds the new state and then writes its first vote.
-async fn build_and_vote(context: &Context, seed: Seed) -> io::Result<()> {
+async fn build_and_vote(context: &Context, seed: RecoverySeed) -> io::Result<()> {
     if !context.log.groups().contains(&GroupKey { group: seed.group, raft: seed.from }) {
         return Err(io::Error::other(format!(
             "this node has no replica {} of group {} to recover from",
@@ -177,7 +177,7 @@ impl SeedTask {
 
     /// Rewrites the state so that the new placement is the group's only member.
     fn make_sole_member(&self, new: &ReplicaState, last: LogId, term: u64) -> io::Result<()> {
-        let Seed { group, from, to, generation } = self.seed;
+        let RecoverySeed { group, from, to, generation } = self.seed;
         let index = last.index + LOST_ENTRIES_MAX;
         let going = RecoveryPoint {
             from,

@@ -23,7 +23,7 @@ use crate::consensus::recovery::order::RecoveryOrder;
 use crate::consensus::recovery::survey;
 use crate::consensus::replica::batcher::NoOutcome;
 use crate::consensus::replica::{leader_of, status};
-use crate::consensus::transport::admission::{Caller, admit, identity_of};
+use crate::consensus::transport::admission::{AdmittedPeer, admit, identity_of};
 use crate::errors::QueryError;
 use crate::format::raft_types::decode_log_id;
 use crate::options::PeerIdentity;
@@ -60,14 +60,14 @@ impl MetadataService {
         &self,
         request: &Request<T>,
         envelope: Option<&Envelope>,
-    ) -> Result<Caller, tonic::Status> {
+    ) -> Result<AdmittedPeer, tonic::Status> {
         admit(&self.context, identity_of(request), envelope)
     }
 }
 
 /// Returns true if the caller knows a different generation of the group. Either side may be stale,
 /// so calls are rejected until they agree.
-fn generation_differs(context: &Context, caller: Caller) -> bool {
+fn generation_differs(context: &Context, caller: AdmittedPeer) -> bool {
     context.generation(caller.group).is_some_and(|known| known != caller.generation)
 }
 

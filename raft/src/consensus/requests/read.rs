@@ -43,8 +43,12 @@ impl Context {
         let key = (replica.id, *replica.state.applied().borrow());
         match &*shared {
             Some((of, view)) if *of == key => view.clone(),
-            _ => {
-                let view = SystemView::new(Box::new(CachedState::over(replica.state.snapshot())));
+            earlier => {
+                let state = CachedState::over(replica.state.snapshot());
+                let mut view = SystemView::new(Box::new(state));
+                if let Some((_, earlier)) = earlier.as_ref().filter(|(of, _)| of.0 == replica.id) {
+                    view = view.succeeding(earlier);
+                }
                 // Do not cache a view of a stopping replica, which would keep its store open.
                 if self
                     .replica(GroupId::SYSTEM)
@@ -116,7 +120,7 @@ impl Context {
     ) -> Result<Answer, QueryError> {
         let generation = self.generation(replica.group);
         wait_until_fresh(&replica, deadline).await?;
-        let little = reads_little(&query);
+        let little = is_cheap_query(&query);
         let state: Arc<dyn ReadState> =
             if little { replica.state.shared() } else { Arc::from(replica.state.snapshot()) };
         let kind = replica.kind;
@@ -184,7 +188,7 @@ impl Context {
 
 /// Returns true if a query reads so few rows that, if they are cached, switching threads would cost
 /// more than answering it.
-fn reads_little(query: &Query) -> bool {
+fn is_cheap_query(query: &Query) -> bool {
     matches!(
         query.what,
         Some(What::Stat(_) | What::Content(_) | What::Locate(_) | What::Totals(_) | What::Chunk(_))

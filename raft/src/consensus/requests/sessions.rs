@@ -47,14 +47,14 @@ impl Session {
 }
 
 /// A sequence number in a session. Dropping the ticket marks the number as answered.
-pub(crate) struct Ticket {
+pub(crate) struct SessionTicket {
     session: Arc<Session>,
     pub(crate) id: u64,
     pub(crate) number: u64,
     pub(crate) lowest_unanswered: u64,
 }
 
-impl Drop for Ticket {
+impl Drop for SessionTicket {
     fn drop(&mut self) {
         self.session
             .numbers
@@ -71,7 +71,7 @@ impl Sessions {
         &self,
         group: GroupId,
         open: F,
-    ) -> Result<Ticket, ProposeError>
+    ) -> Result<SessionTicket, ProposeError>
     where
         F: FnOnce() -> Fut,
         Fut: Future<Output = Result<u64, ProposeError>>,
@@ -98,7 +98,7 @@ impl Sessions {
             numbers.last_used = Instant::now();
             (number, lowest)
         };
-        Ok(Ticket { session, id, number, lowest_unanswered })
+        Ok(SessionTicket { session, id, number, lowest_unanswered })
     }
 
     /// Forgets a session that the group has closed, so that the next command opens a new one.
@@ -116,7 +116,7 @@ mod tests {
 
     const GROUP: GroupId = GroupId(3);
 
-    async fn allocate(sessions: &Sessions, id: u64) -> Ticket {
+    async fn allocate(sessions: &Sessions, id: u64) -> SessionTicket {
         sessions.allocate(GROUP, || async move { Ok(id) }).await.expect("it can be opened")
     }
 

@@ -14,7 +14,7 @@ use crate::wire::raft::v1::Envelope;
 
 /// A caller whose envelope has been verified.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Caller {
+pub(crate) struct AdmittedPeer {
     pub(crate) group: GroupId,
     pub(crate) generation: Generation,
     pub(crate) node: NodeId,
@@ -28,7 +28,7 @@ pub(crate) fn admit(
     context: &Context,
     identity: Option<PeerIdentity>,
     envelope: Option<&Envelope>,
-) -> Result<Caller, Status> {
+) -> Result<AdmittedPeer, Status> {
     let identity = identity.ok_or_else(|| {
         refused("identity", Status::unauthenticated("the caller has no node certificate"))
     })?;
@@ -60,7 +60,7 @@ pub(crate) fn admit(
             Status::failed_precondition("the caller is an older process of its node"),
         ));
     }
-    Ok(Caller {
+    Ok(AdmittedPeer {
         group: GroupId(envelope.group),
         generation: Generation(envelope.generation),
         node,

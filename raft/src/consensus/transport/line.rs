@@ -45,10 +45,10 @@ struct Line {
     calls: mpsc::Sender<Call>,
     number: AtomicU64,
     /// The waiting callers by call number, or `None` once the line is closed.
-    waiting: Mutex<Option<BTreeMap<u64, ReplySender>>>,
+    waiting: Mutex<Option<BTreeMap<u64, LineReplySender>>>,
 }
 
-type ReplySender = oneshot::Sender<Result<call_reply::What, Status>>;
+type LineReplySender = oneshot::Sender<Result<call_reply::What, Status>>;
 
 impl Default for Lines {
     fn default() -> Self {
@@ -156,7 +156,7 @@ impl Lines {
 }
 
 impl Line {
-    fn waiting(&self) -> MutexGuard<'_, Option<BTreeMap<u64, ReplySender>>> {
+    fn waiting(&self) -> MutexGuard<'_, Option<BTreeMap<u64, LineReplySender>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::log::files::LogFiles;
-use crate::log::writer::Writer;
+use crate::log::writer::LogWriter;
 use crate::log::{Log, LogError, LogOptions};
 
 /// A log without a writer thread. The caller triggers each write.
@@ -11,7 +11,7 @@ use crate::log::{Log, LogError, LogOptions};
 pub struct SteppedLog {
     /// The log under test.
     pub log: Log,
-    writer: Writer,
+    writer: LogWriter,
 }
 
 impl SteppedLog {

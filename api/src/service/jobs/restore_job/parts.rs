@@ -7,9 +7,10 @@
 //! folder has not changed. If it has, planning starts over and reuses the staged parts, since the
 //! past is immutable.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     BatchStep, CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, EntryPath, HoldsStill,
@@ -24,6 +25,7 @@ use super::super::transfer_job::step_as;
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::access::carried_denials::Successors;
 use crate::service::id_bytes;
 use crate::service::place::Place;
 use crate::service::restore::{Restored, is_bin, is_folder};
@@ -51,6 +53,8 @@ struct RestorePlan {
     steps: Vec<batch_step::What>,
     /// The relative paths of the folders to rebuild.
     parts: Vec<Vec<String>>,
+    /// The ids of the entries that `steps` put in the place of earlier ones.
+    successors: BTreeMap<Bytes, Bytes>,
     restored: Restored,
     /// The number of differences that the plan covers.
     differences: u64,
@@ -93,14 +97,10 @@ impl<'a> MultipartRestore<'a> {
         }))
     }
 
-    /// Runs the restore, then discards unused parts unless the outcome is unknown.
+    /// Runs the restore, then discards unused parts. The parts of a failed job are deleted later.
     pub(super) async fn restore(mut self) -> Result<(), Failure> {
-        let restored = self.try_restore().await;
-        if restored.as_ref().is_err_and(|failure| failure.code == ErrorCode::Unknown) {
-            return restored;
-        }
-        StagedCopy::discard_parts(self.running, &self.proof).await;
-        restored
+        self.try_restore().await?;
+        StagedCopy::discard_parts(self.running, &self.proof).await
     }
 
     async fn try_restore(&mut self) -> Result<(), Failure> {
@@ -235,7 +235,9 @@ impl<'a> MultipartRestore<'a> {
             self.check_kept(&names, difference)?;
         }
         let differences: Vec<&Difference> = differences.iter().collect();
-        plan.steps.extend(service.undo(&self.below(folder)?, &differences, &mut plan.restored));
+        let undoing = service.undo(&self.below(folder)?, &differences, &mut plan.restored);
+        plan.steps.extend(undoing.steps);
+        plan.successors.extend(undoing.successors);
         Ok(())
     }
 
@@ -334,6 +336,8 @@ impl<'a> MultipartRestore<'a> {
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(plan.steps);
         let batch = TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).collect() };
         let what = tree_command::What::Batch(batch);
+        let successors = Successors::within(self.place().datasource(), plan.successors);
+        self.running.service().carry_denials(&successors, &self.running.context()).await?;
         // Saving keeps a job that was stopped from changing the folder.
         self.running.save().await?;
         step_as(self.running, &self.proof, what, &self.running.commit_context())
@@ -432,7 +436,7 @@ async fn kept(
     view: &SystemView,
     place: &Place,
 ) -> Result<BTreeSet<EntryId>, Failure> {
-    let roots = view.workspaces()?.into_iter().flat_map(|workspace| workspace.roots);
+    let roots = view.admin_workspaces()?.into_iter().flat_map(|workspace| workspace.roots);
     let roots = roots.filter(|root| root.datasource == place.datasource().0);
     let roots: BTreeSet<EntryId> =
         roots.filter_map(|root| EntryId::try_from(root.entry.as_ref()).ok()).collect();

@@ -71,7 +71,7 @@ impl StagedCopy<'_> {
         let page = match self
             .running
             .service()
-            .query(&mut self.endpoints.source, query::What::Diff(question), &context)
+            .query(&mut self.endpoints.source, query::What::Diff(question.clone()), &context)
             .await?
             .what
         {
@@ -86,11 +86,13 @@ impl StagedCopy<'_> {
             );
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
+        self.check_differences(question, page.total).await?;
         Ok(page)
     }
 
     /// Copies all notes again, because changes to notes do not appear in a tree diff.
     async fn recopy_notes(&mut self) -> Result<(), Failure> {
+        self.notes([(&[][..], self.source)]).await?;
         let mut after = Vec::new();
         loop {
             let (service, context) = (self.running.service(), self.running.context());
@@ -170,6 +172,7 @@ impl StagedCopy<'_> {
                 path: Some(self.built_path(names)),
                 ..StatQuery::default()
             })),
+            reach: None,
         };
         let group = self.endpoints.target.subject().group();
         match self

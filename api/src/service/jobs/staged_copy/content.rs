@@ -6,8 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream;
 use skep_metadata::wire::meta::v1::{
-    Command, ContentQuery, Entry, Precondition, PutFile, Query, StatQuery, TreeCommand,
-    VersionRecord, answer, command, query, tree_command,
+    ContentQuery, Entry, Precondition, PutFile, Query, StatQuery, VersionRecord, answer, query,
 };
 use skep_placement::ids::VersionId;
 use tokio::time::Instant;
@@ -20,7 +19,7 @@ use crate::limits;
 use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
 use crate::service::place::Place;
 use crate::service::tree::absent_or_fault;
-use crate::service::{command_of, id_bytes, required};
+use crate::service::{id_bytes, required};
 
 impl StagedCopy<'_> {
     /// Copies one file's bytes. A commit is never proposed twice: after a transient failure, the
@@ -60,6 +59,7 @@ impl StagedCopy<'_> {
             actor: self.endpoints.target.actor(),
             expected_length: Some(length),
             want_md5: entry.md5.len() == 16,
+            is_part: false,
             request_id: context.request_id.to_string(),
             from: context.remote.to_string(),
             rights_index: self.endpoints.target.index(),
@@ -98,19 +98,8 @@ impl StagedCopy<'_> {
             condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
             ..Default::default()
         };
-        let what =
-            command::What::Tree(TreeCommand { what: Some(tree_command::What::PutFile(put)) });
-        let context = self.running.context();
-        // Hidden entries do not count against these quotas until they are linked.
-        let command = Command {
-            quotas: target.quotas(),
-            ..command_of(target.actor(), target.index(), what, &context)
-        };
-        match written
-            .commit(command, Instant::now() + limits::JOB_STEP_WAIT)
-            .await
-            .map_err(Failure::from)
-        {
+        let context = self.running.context().until(Instant::now() + limits::JOB_STEP_WAIT);
+        match self.running.service().commit_content(target, put, written, &context).await {
             // An earlier attempt already staged the file.
             Err(failure) if failure.code == ErrorCode::PreconditionFailed => Ok(()),
             other => other.map(|_done| ()),
@@ -133,7 +122,7 @@ impl StagedCopy<'_> {
             at: self.source_instant,
             ..Default::default()
         };
-        let question = Query { what: Some(query::What::Content(question)) };
+        let question = self.endpoints.source.query(query::What::Content(question));
         let deadline = self.running.context().deadline();
         let answer =
             self.running.service().metadata().query(place.group(), question, deadline).await?;
@@ -165,6 +154,7 @@ impl StagedCopy<'_> {
                 path: Some(self.built_path(names)),
                 ..Default::default()
             })),
+            reach: None,
         };
         let group = self.endpoints.target.subject().group();
         let answer = self

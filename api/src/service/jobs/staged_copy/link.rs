@@ -61,6 +61,7 @@ impl StagedCopy<'_> {
             EntryPath { base: id_bytes(Self::root_entry(running, item).0), names: Vec::new() };
         let question = Query {
             what: Some(query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() })),
+            reach: None,
         };
         let answer = running
             .service()
@@ -127,27 +128,6 @@ impl StagedCopy<'_> {
         TreeBatch { steps: steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect() }
     }
 
-    /// Deletes the staged copy. If that fails, it remains orphaned and invisible.
-    pub(in crate::service::jobs) async fn discard(&self) {
-        let command = DeleteEntry {
-            path: Some(self.built_path(&[])),
-            permanently: true,
-            ..DeleteEntry::default()
-        };
-        match step(self.running, &self.endpoints.target, tree_command::What::DeleteEntry(command))
-            .await
-        {
-            Err(failure) if failure.code != ErrorCode::NotFound => {
-                tracing::warn!(
-                    job = %self.running.id(),
-                    %failure,
-                    "could not delete a job's unused staged copy"
-                );
-            }
-            Ok(_) | Err(_) => {}
-        }
-    }
-
     /// Returns the staged root's id and ETag. The id must be queried, because the state machine
     /// chooses it for a shared file.
     async fn built_root(&self) -> Result<(EntryId, String), Failure> {
@@ -156,6 +136,7 @@ impl StagedCopy<'_> {
                 path: Some(self.built_path(&[])),
                 ..StatQuery::default()
             })),
+            reach: None,
         };
         let group = self.endpoints.target.subject().group();
         let answer = self

@@ -4,15 +4,16 @@
 //! same entries, even after a new comparison.
 
 use skep_metadata::wire::meta::v1::{
-    CreateFolder, DeleteEntry, EntryPath, OpenHidden, Precondition, tree_command,
+    CreateFolder, EntryPath, OpenHidden, Precondition, tree_command,
 };
 use skep_placement::ids::EntryId;
 
 use super::{StagedCopy, staged_path};
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::Failure;
 use crate::service::id_bytes;
 use crate::service::jobs::claimed_job::ClaimedJob;
+use crate::service::jobs::leftovers;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::record::derived_id;
 use crate::service::jobs::transfer_job::step;
@@ -48,26 +49,12 @@ impl StagedCopy<'_> {
         self.folder_with_members(position).await
     }
 
-    /// Deletes all parts that were not linked. If that fails, they remain orphaned and invisible.
+    /// Deletes all parts that were not linked.
     pub(in crate::service::jobs) async fn discard_parts(
         running: &ClaimedJob,
         target: &Authorized<WriteTree, Place>,
-    ) {
-        let command = DeleteEntry {
-            path: Some(all_parts(running)),
-            permanently: true,
-            ..DeleteEntry::default()
-        };
-        match step(running, target, tree_command::What::DeleteEntry(command)).await {
-            Err(failure) if failure.code != ErrorCode::NotFound => {
-                tracing::warn!(
-                    job = %running.id(),
-                    %failure,
-                    "could not delete a job's unused staged copy"
-                );
-            }
-            Ok(_) | Err(_) => {}
-        }
+    ) -> Result<(), Failure> {
+        leftovers::delete_after_work(running, target.subject().group(), all_parts(running)).await
     }
 }
 

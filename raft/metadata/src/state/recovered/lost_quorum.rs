@@ -23,12 +23,12 @@ const KIND: GroupKind = GroupKind::Datasource(DatasourceId(1));
 const BEGUN: u64 = 900;
 
 /// A replica without a log.
-struct Replica {
+struct SurvivingReplica {
     store: MemoryStore,
     clock: u64,
 }
 
-impl Replica {
+impl SurvivingReplica {
     fn apply(&self, what: command::What) -> Outcome {
         let state = self.store.snapshot();
         let index = self.applied() + 1;
@@ -88,6 +88,7 @@ impl Replica {
             what: Some(query::What::Orphans(OrphansQuery {
                 instances: found.iter().map(instance).collect(),
             })),
+            reach: None,
         };
         let answer = crate::query::answer(self.store.snapshot().as_ref(), KIND, &query)
             .expect("the state is readable");
@@ -142,7 +143,8 @@ fn content(what: content_command::What) -> command::What {
 
 #[test]
 fn every_file_that_the_older_replica_names_is_readable() {
-    let [ahead, behind] = [(); 2].map(|()| Replica { store: MemoryStore::new(), clock: 1_000_000 });
+    let [ahead, behind] =
+        [(); 2].map(|()| SurvivingReplica { store: MemoryStore::new(), clock: 1_000_000 });
     for replica in [&ahead, &behind] {
         replica.done(put("reencoded", 1));
         replica.done(put("deleted", 2));
@@ -159,7 +161,7 @@ fn every_file_that_the_older_replica_names_is_readable() {
     ahead.done(command::What::Tree(TreeCommand {
         what: Some(tree_command::What::DeleteVersion(delete)),
     }));
-    let ahead = Replica { clock: 10_000_000, ..ahead };
+    let ahead = SurvivingReplica { clock: 10_000_000, ..ahead };
     ahead.done(content(content_command::What::TakeContentsApart(TakeContentsApart {
         grace_seconds: 1,
         limit: 10,

@@ -9,14 +9,15 @@ use std::task::{Poll, ready};
 
 use axum::body::Body;
 use axum::extract::multipart::Field;
-use axum::extract::{FromRequest, Multipart, Path, Request, State};
+use axum::extract::{FromRequest, Multipart, Request};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use tokio::sync::mpsc;
 
-use super::{Visitor, WebResult, context_of, same_site, to_folder};
-use crate::app::App;
+use crate::app::Caller;
 use crate::auth::rights::WriteContent;
+use crate::auth::secret::Secret;
+use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{BodyError, ByteStream};
 use crate::rest::body::{Leftover, streamed};
@@ -74,43 +75,46 @@ impl ReadAhead {
     }
 }
 
-/// Stores the files of a form in a folder. The `proof` field must precede the first file.
-pub(super) async fn upload(
-    State(app): State<App>,
-    Path(path): Path<String>,
+/// Stores the files of a form in a folder, and returns their number. With a `session`, the form
+/// must start with that session's `proof` field.
+pub(crate) async fn store_files(
+    caller: &Caller,
+    folder: &UserPath,
     request: Request,
-) -> WebResult {
-    let context = context_of(&request)?;
-    let visitor = Visitor::of(&app, request.headers(), &context).await?;
-    same_site::check(request.headers())?;
-    let folder: UserPath = path.parse()?;
+    session: Option<&Secret>,
+) -> Result<usize, Failure> {
     let (parts, body) = request.into_parts();
     let (body, leftover) = Leftover::split(streamed(body));
     let ahead = ReadAhead::default();
     let request = Request::from_parts(parts, Body::from_stream(ahead.limit(body)));
-    if let Err(failure) = store_all(&visitor, &folder, request, &ahead).await {
+    let stored = store_all(caller, session, folder, request, &ahead).await;
+    if stored.is_err() {
         leftover.discard().await;
-        return Err(failure.into());
     }
-    Ok(to_folder(&folder))
+    stored
 }
 
 async fn store_all(
-    visitor: &Visitor,
+    caller: &Caller,
+    session: Option<&Secret>,
     folder: &UserPath,
     request: Request,
     ahead: &ReadAhead,
-) -> Result<(), Failure> {
+) -> Result<usize, Failure> {
     let mut form =
         Multipart::from_request(request, &()).await.map_err(|error| bad(&error.body_text()))?;
-    let mut proven = false;
+    let mut proven = session.is_none();
     let mut stored = 0;
     while let Some(field) =
         ahead.found(form.next_field().await).map_err(|error| bad(&error.body_text()))?
     {
         match field.name() {
             Some("proof") => {
-                visitor.check(&short_text(field, ahead).await?)?;
+                let sent = short_text(field, ahead).await?;
+                if !session.is_some_and(|session| token::form_proof_holds(session, &sent)) {
+                    let why = "the form belongs to another session; reload the page";
+                    return Err(Failure::new(ErrorCode::Forbidden, why));
+                }
                 proven = true;
             }
             Some("file") if proven && stored < FILES => {
@@ -119,7 +123,7 @@ async fn store_all(
                 else {
                     continue;
                 };
-                store(visitor, &folder.child(&name)?, field, ahead).await?;
+                store(caller, &folder.child(&name)?, field, ahead).await?;
                 stored += 1;
             }
             Some("file") if proven => {
@@ -133,7 +137,7 @@ async fn store_all(
             }
         }
     }
-    Ok(())
+    Ok(stored)
 }
 
 /// Reads a field of at most [`PROOF_BYTES`].
@@ -161,12 +165,11 @@ fn file_name(sent: &str) -> String {
 /// Stores one file. The field borrows the form and cannot become an owned stream, so it is copied
 /// into a channel concurrently with the write.
 async fn store(
-    visitor: &Visitor,
+    caller: &Caller,
     path: &UserPath,
     field: Field<'_>,
     ahead: &ReadAhead,
 ) -> Result<(), Failure> {
-    let caller = &visitor.caller;
     let proof = caller.at::<WriteContent>(path)?;
     let media_type = field
         .content_type()

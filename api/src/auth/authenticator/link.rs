@@ -1,0 +1,130 @@
+//! The sessions and passwords of link visitors, who have no account.
+//!
+//! A session is sealed and given to the visitor instead of being stored, so strangers cannot fill
+//! the system group. It names the link's revision, so a new password ends it on every node.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use skep_metadata::state::rights::Identity;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::LinkRecord;
+use skep_placement::ids::RecordId;
+use tokio::time::Instant;
+
+use super::{Authenticator, SignInMethod, SignedIn};
+use crate::auth::attempts::{Pace, network};
+use crate::auth::remembered::AccountRevision;
+use crate::auth::secret::Secret;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::Service;
+
+const TOKEN_PREFIX: &str = "link.";
+const PURPOSE: &str = "link session";
+
+/// One visitor's stay on one link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LinkSession {
+    pub(crate) link: RecordId,
+    /// Tells visitors apart, so that each one's download is counted once.
+    pub(crate) visitor: [u8; 16],
+    pub(crate) revision: u64,
+    /// The stamp after which the token is refused. A running download may outlast it.
+    pub(crate) expires_at: u64,
+}
+
+impl LinkSession {
+    /// Seals the session into a token for a cookie or a Bearer header.
+    pub(crate) fn token(&self, service: &Service) -> Secret {
+        let (revision, expires_at) = (self.revision.to_be_bytes(), self.expires_at.to_be_bytes());
+        let plain = [&self.link.0[..], &self.visitor, &revision, &expires_at].concat();
+        let sealed = URL_SAFE_NO_PAD.encode(service.seal(PURPOSE, &plain));
+        Secret::new(format!("{TOKEN_PREFIX}{sealed}"))
+    }
+
+    /// Returns the session of a token, if it is a visitor's token and still valid.
+    pub(crate) fn of_token(
+        token: &str,
+        service: &Service,
+        view: &SystemView,
+    ) -> Result<Option<Self>, Failure> {
+        let Some(session) = Self::unseal(token, service) else { return Ok(None) };
+        let link = view.workspace(session.link)?.and_then(|share| share.link);
+        let is_valid = link.is_some_and(|link| link.revision == session.revision)
+            && service.now_micros().max(view.stamp()?) < session.expires_at;
+        Ok(is_valid.then_some(session))
+    }
+
+    fn unseal(token: &str, service: &Service) -> Option<Self> {
+        let sealed = URL_SAFE_NO_PAD.decode(token.strip_prefix(TOKEN_PREFIX)?).ok()?;
+        let plain = service.unseal(PURPOSE, &sealed)?;
+        let (link, rest) = plain.split_first_chunk()?;
+        let (visitor, rest) = rest.split_first_chunk()?;
+        let (revision, expires_at) = rest.split_first_chunk()?;
+        Some(Self {
+            link: RecordId(*link),
+            visitor: *visitor,
+            revision: u64::from_be_bytes(*revision),
+            expires_at: u64::from_be_bytes(expires_at.try_into().ok()?),
+        })
+    }
+}
+
+impl SignedIn {
+    /// Returns a visitor, who acts as the link itself.
+    pub(crate) fn of_link(session: LinkSession) -> Self {
+        Self {
+            identity: Identity::of_link(session.link, session.revision),
+            method: SignInMethod::Link(session),
+            facts: Arc::default(),
+            quota: (0, 0),
+        }
+    }
+
+    /// Returns the session of a link visitor, or `None` for a user.
+    pub(crate) fn link_session(&self) -> Option<&LinkSession> {
+        match &self.method {
+            SignInMethod::Link(session) => Some(session),
+            _ => None,
+        }
+    }
+}
+
+impl Authenticator {
+    /// Checks the password of a link. Attempts are limited as for an account, so failures close
+    /// the link only for the address that they came from.
+    pub(crate) async fn check_link_password(
+        &self,
+        id: RecordId,
+        link: &LinkRecord,
+        password: &Secret,
+        remote: IpAddr,
+    ) -> Result<(), Failure> {
+        // No account has a slash in its login.
+        let login = format!("link/{id}");
+        let account = AccountRevision { phc: &link.password_phc, revision: link.revision };
+        let is_remembered = || {
+            self.attempts.check(&login, remote, Instant::now())?;
+            Ok::<bool, Failure>(self.remembered.knows(account, password, Instant::now()))
+        };
+        if is_remembered()? {
+            return Ok(());
+        }
+        let _turn = self.queues.turn(network(remote)).await?;
+        if is_remembered()? {
+            return Ok(());
+        }
+        if self.attempts.begin(&login, remote, Instant::now())? == Pace::AfterPause {
+            tokio::time::sleep(limits::ATTEMPT_PAUSE).await;
+        }
+        if !self.passwords.verify(password.clone(), Some(link.password_phc.clone())).await? {
+            return Err(Failure::new(ErrorCode::Unauthorized, "The password is wrong."));
+        }
+        self.attempts.succeeded(&login, remote);
+        self.remembered.remember(account, password, Instant::now());
+        Ok(())
+    }
+}

@@ -1,0 +1,87 @@
+//! Asks the security policies whether a request is let in.
+//!
+//! Invariant: every caller of every protocol is made by `App::caller_for`, which asks here. The
+//! question is repeated whenever a sign-in is validated again, so open streams and sockets end too.
+
+use std::sync::Arc;
+
+use skep_metadata::lock_out;
+use skep_metadata::state::rights::Facts;
+use skep_metadata::state::rights::gate::{self, Closed, Person, Rules};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::Command;
+
+use super::authenticator::SignedIn;
+use crate::app::App;
+use crate::error_code::{ErrorCode, Failure};
+use crate::request_context::RequestContext;
+
+/// Lets a user or a link visitor in, and returns the name of the caller's profile. No rule applies
+/// to an operator.
+pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, Failure> {
+    if who.is_operator() {
+        return Ok("admin");
+    }
+    let (rules, identity) = (Rules::of(view)?, who.identity());
+    let person = if identity.link {
+        Person::of_link(identity.user)
+    } else {
+        let gone = || Failure::new(ErrorCode::Unauthorized, "there is no such user any more");
+        rules.person(view, &view.user(identity.user)?.ok_or_else(gone)?)?
+    };
+    rules.admit(&person, who.facts()).map_err(refusal)?;
+    if identity.link && !who.facts().request.path.starts_with("/public/") {
+        // A rule that closes the pages of links also closes the REST calls of their visitors.
+        let mut page = who.facts().clone();
+        let request = Arc::make_mut(&mut page.request);
+        (request.method, request.path) = ("GET".to_owned(), "/public/*".to_owned());
+        rules.admit(&person, &page).map_err(refusal)?;
+    }
+    Ok(person.profile())
+}
+
+/// Lets a request in to a path that needs no sign-in. Other paths pass, because their handlers ask
+/// for credentials.
+///
+/// The node's own replica is enough here, so these pages work without a quorum. A caller who then
+/// signs in or opens a link is admitted again, against a fresh view.
+pub(crate) fn admit_stranger(app: &App, context: &RequestContext) -> Result<(), Failure> {
+    if !gate::is_open_to_strangers(&context.facts.path) {
+        return Ok(());
+    }
+    let view = app.service().metadata().system_stale();
+    let now_micros = app.authenticator().now_micros(&view)?;
+    let facts = Facts { request: Arc::clone(&context.facts), now_micros };
+    Rules::of(&view)?.admit(&Person::anonymous(), &facts).map_err(refusal)
+}
+
+/// Refuses an administrator's command if its author could not change the rules afterwards.
+pub(crate) fn refuse_lock_out(
+    view: &SystemView,
+    who: &SignedIn,
+    command: &Command,
+) -> Result<(), Failure> {
+    if !lock_out::is_risky(command) || !who.identity().admin || who.is_operator() {
+        return Ok(());
+    }
+    let Some(lost) = lock_out::lost_ability(view, command, who.identity().user, who.facts())?
+    else {
+        return Ok(());
+    };
+    let why = format!(
+        "With this change you could not {lost} from {} any more. Add an exception for yourself \
+         first.",
+        who.facts().request.address
+    );
+    Err(Failure::new(ErrorCode::Forbidden, why))
+}
+
+/// Only the audit log names the rule, because its name could tell the caller how to get around it.
+fn refusal(closed: Closed) -> Failure {
+    let why = match (closed.is_sign_in, &closed.rule) {
+        (true, _) => "a security policy does not let you sign in from here or at this time",
+        (false, Some(_)) => "a security policy refuses this request",
+        (false, None) => "no security policy allows you this request; it may need an administrator",
+    };
+    Failure { closed: Some(Box::new(closed)), ..Failure::new(ErrorCode::Forbidden, why) }
+}

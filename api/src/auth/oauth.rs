@@ -1,0 +1,130 @@
+//! The OAuth clients, and the validation of their authorization requests.
+//!
+//! Invariant: a code is sent only to an address that is registered for its client.
+//! Source: RFC 6749, section 4.1; RFC 7636.
+
+use axum::extract::Query;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use ring::digest::{SHA256, digest};
+use serde::Deserialize;
+use skep_metadata::wire::meta::v1::TicketDetails;
+
+use super::secret::Secret;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+
+/// The OAuth scopes. They select claims and tokens, and have no effect on rights.
+pub(crate) const SCOPES: [&str; 6] =
+    ["openid", "email", "profile", "pydio", "offline", "offline_access"];
+
+/// The client id of a browser's session.
+pub(crate) const WEB_CLIENT: &str = "cells-frontend";
+
+/// Returns a client's name for people, or `None` if there is no such client.
+pub(crate) fn client_name(client: &str) -> Option<&'static str> {
+    match client {
+        WEB_CLIENT => Some("Web page"),
+        "cells-client" => Some("Cells Client"),
+        "cells-sync" => Some("Cells Sync"),
+        "cells-mobile" => Some("Cells mobile app"),
+        _ => None,
+    }
+}
+
+fn is_registered(request: &Parameters, site: &str) -> bool {
+    let uri = request.redirect_uri.as_str();
+    let is_local = |port: u16| uri == format!("http://localhost:{port}/servers/callback");
+    match request.client_id.as_str() {
+        WEB_CLIENT => uri.strip_prefix(site) == Some("/auth/callback"),
+        "cells-client" => is_local(3000) || uri.strip_prefix(site) == Some("/oauth2/oob"),
+        "cells-sync" => is_local(3000) || (3636..=3666).any(is_local),
+        "cells-mobile" => uri == "cellsauth://callback",
+        _ => false,
+    }
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct Parameters {
+    response_type: String,
+    client_id: String,
+    redirect_uri: String,
+    scope: String,
+    state: String,
+    nonce: String,
+    code_challenge: String,
+    code_challenge_method: String,
+}
+
+/// A valid request of a client for an authorization code.
+#[derive(Clone, Debug)]
+pub(crate) struct Authorization(Box<Parameters>);
+
+impl Authorization {
+    /// Encodes a request's query as the `login_challenge` that the sign-in forms carry. It is
+    /// validated again at each step, so strangers cannot make the cluster store anything.
+    pub(crate) fn challenge_of(query: &str) -> String {
+        URL_SAFE_NO_PAD.encode(query)
+    }
+
+    /// Validates a challenge. `site` is the server's own URL.
+    pub(crate) fn of_challenge(challenge: &str, site: &str) -> Result<Self, Failure> {
+        let refuse = |why| Err(Failure::new(ErrorCode::BadRequest, why));
+        let Some(request) = parse(challenge) else {
+            return refuse("the application's request is malformed or too long");
+        };
+        if !is_registered(&request, site) {
+            return refuse("the application's client_id or redirect_uri is not registered");
+        }
+        if request.response_type != "code" {
+            return refuse("the application's response_type must be code");
+        }
+        let pkce = (request.code_challenge_method.as_str(), request.code_challenge.len());
+        if !matches!(pkce, ("", 0) | ("S256", 43)) {
+            return refuse("the application's code_challenge must use the method S256");
+        }
+        Ok(Self(Box::new(request)))
+    }
+
+    pub(crate) fn client(&self) -> &str {
+        &self.0.client_id
+    }
+
+    /// Returns the conditions to which the code is bound.
+    pub(crate) fn details(&self) -> TicketDetails {
+        let known: Vec<_> = self.0.scope.split(' ').filter(|word| SCOPES.contains(word)).collect();
+        TicketDetails {
+            redirect_uri: self.0.redirect_uri.clone(),
+            code_challenge: self.0.code_challenge.clone(),
+            nonce: self.0.nonce.clone(),
+            oauth_scope: known.join(" "),
+            ..TicketDetails::default()
+        }
+    }
+
+    /// Returns the address that delivers the code to the client.
+    pub(crate) fn redirect(&self, code: &Secret) -> String {
+        let [scope, state] = [&self.details().oauth_scope, &self.0.state]
+            .map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string());
+        format!("{}?code={}&scope={scope}&state={state}", self.0.redirect_uri, code.expose())
+    }
+}
+
+fn parse(challenge: &str) -> Option<Parameters> {
+    let query = String::from_utf8(URL_SAFE_NO_PAD.decode(challenge).ok()?).ok()?;
+    if query.len() > limits::AUTHORIZATION_BYTES {
+        return None;
+    }
+    Some(Query::try_from_uri(&format!("/?{query}").parse().ok()?).ok()?.0)
+}
+
+/// Returns true if the verifier fits the code. A verifier for a code without a challenge does not,
+/// because an attacker may have removed the challenge.
+pub(crate) fn verifier_fits(details: &TicketDetails, verifier: &str) -> bool {
+    if details.code_challenge.is_empty() {
+        return verifier.is_empty();
+    }
+    URL_SAFE_NO_PAD.encode(digest(&SHA256, verifier.as_bytes())) == details.code_challenge
+}

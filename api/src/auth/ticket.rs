@@ -1,0 +1,75 @@
+//! Tickets: secrets that are exchanged for tokens, but never authenticate a request.
+//!
+//! Invariant: a ticket is stored under a different hash than a token with the same text. If it is
+//! sent as a Bearer token, it is not even found.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::Bytes;
+use ring::digest::{SHA256, digest};
+use skep_metadata::wire::meta::v1::{TicketDetails, TokenRecord};
+use skep_placement::ids::RecordId;
+
+use super::secret::Secret;
+use super::token;
+use crate::error_code::{ErrorCode, Failure};
+use crate::ports::Random;
+
+/// A ticket that was valid when it was looked up.
+#[derive(Clone, Debug)]
+pub(crate) struct Ticket {
+    pub(crate) secret: Secret,
+    pub(crate) record: TokenRecord,
+}
+
+impl Ticket {
+    pub(crate) fn details(&self) -> TicketDetails {
+        self.record.ticket.clone().unwrap_or_default()
+    }
+}
+
+/// Returns the hash under which a ticket is stored.
+pub(crate) fn hash(ticket: &Secret) -> [u8; 32] {
+    token::hash(&Secret::new(format!("ticket:{}", ticket.expose())))
+}
+
+/// Returns the one failure for all tickets that cannot be spent.
+pub(crate) fn ended() -> Failure {
+    Failure::new(ErrorCode::Unauthorized, "this has expired or was already used; start again")
+}
+
+/// The first half of an authorization code and of all refresh tokens that descend from it.
+///
+/// It contains the user's id and a secret from which the session's id is derived. An old refresh
+/// token therefore still identifies its session, although its record is long gone.
+pub(crate) struct Lineage([u8; 32]);
+
+impl Lineage {
+    pub(crate) fn draw(user: RecordId, random: &dyn Random) -> Self {
+        let mut bytes = [0; 32];
+        let (id, secret) = bytes.split_at_mut(user.0.len());
+        id.copy_from_slice(&user.0);
+        random.fill(secret);
+        Self(bytes)
+    }
+
+    pub(crate) fn of(ticket: &Secret) -> Option<Self> {
+        let (first, _) = ticket.expose().split_once('.')?;
+        URL_SAFE_NO_PAD.decode(first).ok()?.try_into().ok().map(Self)
+    }
+
+    pub(crate) fn user(&self) -> RecordId {
+        RecordId::try_from(&self.0[..16]).unwrap_or_default()
+    }
+
+    pub(crate) fn family(&self) -> Bytes {
+        Bytes::copy_from_slice(&digest(&SHA256, &self.0).as_ref()[..16])
+    }
+
+    /// Generates a new ticket of this lineage.
+    pub(crate) fn descendant(&self, random: &dyn Random) -> Secret {
+        let mut second = [0; 32];
+        random.fill(&mut second);
+        Secret::new([self.0, second].map(|half| URL_SAFE_NO_PAD.encode(half)).join("."))
+    }
+}

@@ -1,0 +1,60 @@
+//! WebDAV on a public link, at `/public/<hash>/dav/`, in compliance class 1.
+//!
+//! Visitors list, download and create. They never see locks, quotas or stored properties.
+
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use http::header::{ALLOW, WWW_AUTHENTICATE};
+use http::request::Parts;
+use http::{HeaderValue, Method};
+
+use super::{entry, error_response, folder, propfind, put};
+use crate::download::DownloadMode;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::public::visit::Visit;
+use crate::rest::body::read_whole;
+use crate::service::user_path::UserPath;
+
+const ALLOWED: &str = "OPTIONS, GET, HEAD, PUT, MKCOL, PROPFIND";
+
+pub(crate) fn options() -> Response {
+    [("dav", "1"), ("allow", ALLOWED), ("accept-ranges", "bytes")].into_response()
+}
+
+/// Serves a request for the entry `below` the link's folder.
+pub(crate) async fn serve(
+    visit: &Visit,
+    below: &UserPath,
+    parts: &Parts,
+    body: Body,
+) -> Result<Response, Failure> {
+    let (caller, path) = (&visit.caller, visit.path(below)?);
+    match parts.method.as_str() {
+        "GET" => entry::get(caller, &path, parts, DownloadMode::Body).await,
+        "HEAD" => entry::get(caller, &path, parts, DownloadMode::HeadOnly).await,
+        "PUT" => put::put(caller, &path, parts, body).await,
+        "MKCOL" => folder::create(caller, &path, &parts.headers, body).await,
+        "PROPFIND" => {
+            let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
+            propfind::on_link::propfind(visit, &path, &parts.headers, xml).await
+        }
+        other => Err(Failure::new(
+            ErrorCode::MethodNotAllowed,
+            format!("{other} is not possible on this link"),
+        )),
+    }
+}
+
+/// Renders a failure. Each link has its own realm, so clients do not offer it another's password.
+pub(crate) fn refusal(failure: &Failure, method: &Method, hash: &str) -> Response {
+    let mut response = error_response(failure, method);
+    let realm = HeaderValue::from_str(&format!("Basic realm=\"Link {hash}\", charset=\"UTF-8\""));
+    if let (Some(value), Ok(realm)) = (response.headers_mut().get_mut(WWW_AUTHENTICATE), realm) {
+        *value = realm;
+    }
+    if let Some(value) = response.headers_mut().get_mut(ALLOW) {
+        *value = HeaderValue::from_static(ALLOWED);
+    }
+    response
+}

@@ -1,0 +1,116 @@
+//! Serves the web page that is built from `api/ui`. Release builds embed it, and debug builds read
+//! it from disk. A build without it falls back to the basic pages of [`crate::web`].
+//!
+//! Invariant: a missing asset is answered with 404, never with the page's HTML.
+
+use std::borrow::Cow;
+
+use axum::Router;
+use axum::extract::State;
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use http::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_ENCODING};
+use http::{HeaderMap, HeaderName, StatusCode, Uri};
+
+use crate::app::App;
+
+pub(crate) mod peers;
+
+/// The first path segments that the page's own router handles.
+const SCREENS: [&str; 8] =
+    ["f", "favourites", "search", "links", "contacts", "activity", "me", "admin"];
+const INDEX: &str = "index.html";
+/// The folder of the files whose names contain a hash of their content.
+const HASHED: &str = "_/a/";
+
+#[derive(rust_embed::Embed)]
+#[folder = "ui/dist"]
+#[allow_missing = true]
+struct BuiltPage;
+
+pub(crate) fn routes() -> Router<App> {
+    let assets =
+        Router::new().route("/_/a/{name}", get(asset)).route("/service-worker.js", get(asset));
+    SCREENS.iter().fold(assets, |router, screen| {
+        router
+            .route(&format!("/{screen}"), get(index))
+            .route(&format!("/{screen}/"), get(index))
+            .route(&format!("/{screen}/{{*rest}}"), get(index))
+    })
+}
+
+/// Returns true if this build contains the page.
+pub(crate) fn is_built() -> bool {
+    BuiltPage::get(INDEX).is_some()
+}
+
+/// Returns true if the request comes from a browser and there is a page to show it.
+pub(crate) fn is_offered_to(request: &HeaderMap) -> bool {
+    accepts(request, ACCEPT, "text/html") && is_built()
+}
+
+async fn index(State(app): State<App>) -> Response {
+    let Some(file) = BuiltPage::get(INDEX) else { return Redirect::to("/web").into_response() };
+    let policy = security_policy(&peers::origins(&app));
+    let headers = [
+        ("content-type", "text/html; charset=utf-8"),
+        ("cache-control", "no-cache"),
+        ("content-security-policy", policy.as_str()),
+        ("referrer-policy", "same-origin"),
+        ("cross-origin-opener-policy", "same-origin"),
+        ("permissions-policy", "camera=(), microphone=(), geolocation=(), payment=(), usb=()"),
+    ];
+    (headers, file.data).into_response()
+}
+
+fn security_policy(peers: &[String]) -> String {
+    let sockets: Vec<String> = peers.iter().map(|peer| peer.replacen("http", "ws", 1)).collect();
+    let (peers, sockets) = (peers.join(" "), sockets.join(" "));
+    format!(
+        "default-src 'none'; script-src 'self'; style-src 'self'; \
+         img-src 'self' blob: data: {peers}; media-src 'self' blob: {peers}; \
+         connect-src 'self' {peers} {sockets}; worker-src 'self'; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
+         trusted-types svelte-trusted-html dompurify skep-worker"
+    )
+}
+
+async fn asset(uri: Uri, request: HeaderMap) -> Response {
+    let path = uri.path().trim_start_matches('/');
+    let Some((encoding, bytes)) = smallest_accepted(path, &request) else {
+        return (StatusCode::NOT_FOUND, [("cache-control", "no-store")]).into_response();
+    };
+    let caching =
+        if path.starts_with(HASHED) { "public, max-age=31536000, immutable" } else { "no-cache" };
+    let media_type = mime_guess::from_path(path).first_raw().unwrap_or("application/octet-stream");
+    let headers = [
+        ("content-type", media_type),
+        ("cache-control", caching),
+        ("vary", "accept-encoding"),
+        // A worker obeys the policy of its own script, not that of the page.
+        ("content-security-policy", "default-src 'self'"),
+    ];
+    (headers, encoding.map(|encoding| [(CONTENT_ENCODING, encoding)]), bytes).into_response()
+}
+
+/// Returns a stored variant of a file, with its content encoding.
+fn smallest_accepted(
+    path: &str,
+    request: &HeaderMap,
+) -> Option<(Option<&'static str>, Cow<'static, [u8]>)> {
+    if path.contains("..") {
+        return None;
+    }
+    [(Some("br"), ".br"), (Some("gzip"), ".gz"), (None, "")]
+        .into_iter()
+        .filter(|(encoding, _)| encoding.is_none_or(|name| accepts(request, ACCEPT_ENCODING, name)))
+        .find_map(|(encoding, suffix)| {
+            Some((encoding, BuiltPage::get(&format!("{path}{suffix}"))?.data))
+        })
+}
+
+/// Returns true if a header lists the value without a weight, as browsers do.
+fn accepts(request: &HeaderMap, header: HeaderName, wanted: &str) -> bool {
+    let list = request.get(header).and_then(|list| list.to_str().ok()).unwrap_or_default();
+    list.split(',').any(|value| value.trim() == wanted)
+}

@@ -1,0 +1,69 @@
+//! Lets a page that was loaded from one node continue through the others.
+//!
+//! Invariant: only the origins of this cluster's nodes may read responses, and never with cookies.
+//!
+//! Source: WHATWG Fetch, "CORS protocol".
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use http::header::{
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD, ORIGIN,
+    VARY,
+};
+use http::{HeaderValue, Method, StatusCode};
+use skep_metadata::wire::meta::v1::NodeState;
+
+use crate::app::App;
+
+/// Returns the origins of all nodes. With a public URL there are none: the load balancer behind it
+/// chooses the node, and the nodes' own addresses stay private.
+pub(crate) fn origins(app: &App) -> Vec<String> {
+    if app.options().public_url.is_some() {
+        return Vec::new();
+    }
+    // A stale list is enough, and it is also available without a quorum.
+    let nodes = app.service().metadata().system_stale().nodes().unwrap_or_default();
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-:".contains(&byte);
+    nodes
+        .iter()
+        .filter(|node| node.state() != NodeState::Removed && node.api_address.bytes().all(is_plain))
+        .map(|node| {
+            let (scheme, port) =
+                if node.api_scheme == "https" { ("https", ":443") } else { ("http", ":80") };
+            format!("{scheme}://{}", node.api_address.trim_end_matches(port))
+        })
+        .collect()
+}
+
+/// Answers the preflight requests of the cluster's own pages, and lets them read REST responses.
+pub(crate) async fn allow_peers(State(app): State<App>, request: Request, next: Next) -> Response {
+    let Some(origin) = peer_origin(&app, &request) else { return next.run(request).await };
+    let is_preflight = request.method() == Method::OPTIONS
+        && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
+    let mut response = if is_preflight {
+        let allowed = [
+            (ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, PATCH, DELETE"),
+            (ACCESS_CONTROL_ALLOW_HEADERS, "authorization, *"),
+            (ACCESS_CONTROL_MAX_AGE, "600"),
+        ];
+        (StatusCode::NO_CONTENT, allowed).into_response()
+    } else {
+        next.run(request).await
+    };
+    let headers = response.headers_mut();
+    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("*"));
+    headers.append(VARY, HeaderValue::from_static("origin"));
+    response
+}
+
+fn peer_origin(app: &App, request: &Request) -> Option<HeaderValue> {
+    let origin = request.headers().get(ORIGIN)?;
+    let is_rest = ["/a/", "/n/"].iter().any(|prefix| request.uri().path().starts_with(prefix));
+    let sent = origin.to_str().ok()?;
+    let numeric = sent.replace("://localhost:", "://127.0.0.1:");
+    (is_rest && origins(app).iter().any(|peer| peer == sent || *peer == numeric))
+        .then(|| origin.clone())
+}

@@ -1,0 +1,67 @@
+//! A command that references new content, and the means to authorize it again.
+
+use std::fmt;
+
+use futures_util::future::BoxFuture;
+use skep_metadata::wire::meta::v1::{Command, NewContent, RejectionCode};
+use skep_raft::errors::ProposeError;
+use skep_raft::handle::Proposed;
+
+/// A new decision about a command. It yields `None` if the command must not be repeated.
+type Renewal = dyn Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync;
+
+/// A command that is repeated while it is rejected only because rights have changed.
+pub struct Proposal {
+    command: Command,
+    renewal: Option<Box<Renewal>>,
+}
+
+impl Proposal {
+    pub(crate) fn renewable(
+        command: Command,
+        renewal: impl Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync + 'static,
+    ) -> Self {
+        Self { command, renewal: Some(Box::new(renewal)) }
+    }
+
+    /// Inserts content into the command, as [`with_content`](super::with_content) does.
+    #[must_use]
+    pub fn with_content(self, content: NewContent) -> Self {
+        Self { command: super::with_content(self.command, content), ..self }
+    }
+
+    /// Proposes the command. All attempts but the last were rejected without effect, so the result
+    /// alone determines whether the content is referenced.
+    ///
+    /// # Errors
+    /// See [`ProposeError`].
+    pub async fn send<F>(self, propose: impl Fn(Command) -> F) -> Result<Proposed, ProposeError>
+    where
+        F: Future<Output = Result<Proposed, ProposeError>>,
+    {
+        let Self { mut command, renewal } = self;
+        let Some(renewal) = renewal else { return propose(command).await };
+        loop {
+            match propose(command.clone()).await {
+                Err(ProposeError::Rejected(stale))
+                    if stale.code() == RejectionCode::RightsStale =>
+                {
+                    command = renewal(command).await.ok_or(ProposeError::Rejected(stale))?;
+                }
+                answer => return answer,
+            }
+        }
+    }
+}
+
+impl From<Command> for Proposal {
+    fn from(command: Command) -> Self {
+        Self { command, renewal: None }
+    }
+}
+
+impl fmt::Debug for Proposal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.command.fmt(f)
+    }
+}

@@ -1,0 +1,319 @@
+//! Renders the pages of a public link. `maud` escapes all text, and the policy allows no script.
+
+use std::sync::LazyLock;
+
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, RETRY_AFTER};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use ring::digest::{SHA256, digest};
+use skep_metadata::state::rights::bits;
+use skep_metadata::wire::meta::v1::Entry;
+use time::OffsetDateTime;
+
+use super::BrowseQuery;
+use super::content::viewable_type;
+use super::visit::{Visit, password_needed};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits::LINK_PAGE_ENTRIES;
+use crate::refusals::Refused;
+use crate::service::identity::record_id;
+use crate::service::sharing::link_ended;
+use crate::service::tree::is_folder;
+use crate::service::user_path::UserPath;
+use crate::web::pages::bytes;
+
+const STYLE: &str = include_str!("style.css");
+const ICONS: &str = include_str!("icons.svg");
+/// The number of pictures above a listing.
+const TILES: usize = 4;
+
+static POLICY: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "default-src 'none'; style-src 'sha256-{}'; img-src 'self'; media-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+        STANDARD.encode(digest(&SHA256, STYLE.as_bytes()))
+    )
+});
+
+/// One page of a folder's members.
+pub(super) struct Listing {
+    /// The bytes below the folder, or 0 if they are not known.
+    pub(super) size: u64,
+    pub(super) members: Vec<Entry>,
+    pub(super) total: u64,
+    pub(super) query: BrowseQuery,
+}
+
+pub(super) fn folder(
+    visit: &Visit,
+    below: &UserPath,
+    listing: &Listing,
+) -> Result<Response, Failure> {
+    let mut rows = Vec::new();
+    for member in &listing.members {
+        rows.push((below.child(&member.name)?, member));
+    }
+    rows.sort_by_key(|(_, member)| !is_folder(member));
+    let pictures: Vec<_> = rows.iter().filter(|row| kind(row.1) == "image").take(TILES).collect();
+    let (from, next) = (listing.query.from, listing.query.from.saturating_add(LINK_PAGE_ENTRIES));
+    let has_next = u64::from(next) < listing.total;
+    let main = html! {
+        (receipt(listing.query))
+        @if !pictures.is_empty() {
+            ul.tiles aria-label="Pictures" {
+                @for (path, picture) in pictures {
+                    li { a href=(href(visit, "browse", path)) {
+                        img src=(href(visit, "thumbnail", path)) alt=(picture.name);
+                    } }
+                }
+            }
+        }
+        @if rows.is_empty() {
+            p.soft { "This folder is empty." }
+        } @else {
+            table {
+                thead { tr {
+                    th { "Name" } th.num { "Size" } th.when { "Changed" }
+                    th { span.unseen { "Download" } }
+                } }
+                tbody { @for (path, member) in &rows { (row(visit, path, member)) } }
+            }
+        }
+        @if from > 0 || has_next {
+            nav.pages aria-label="Pages" {
+                @if from > 0 {
+                    a href={ "?from=" (from.saturating_sub(LINK_PAGE_ENTRIES)) } { "Previous" }
+                }
+                @if has_next { a href={ "?from=" (next) } { "Next" } }
+            }
+        }
+        @if visit.link.allows(bits::ADD) { (upload_form(visit, below)) }
+    };
+    shared(visit, below, &download_button(visit, below, "Download all", listing.size), &main)
+}
+
+fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
+    let download = html! { (icon("download")) span.unseen { "Download " (member.name) } };
+    html! {
+        tr {
+            td { a.name href=(href(visit, "browse", path)) {
+                (icon(kind(member))) bdi { (member.name) }
+            } }
+            td.soft.num {
+                @if !is_folder(member) {
+                    (bytes(member.size))
+                } @else if let Some(sums) = &member.sums {
+                    (files(sums.files))
+                }
+            }
+            td.soft.when { (date(member.mtime)) }
+            td.num { @if visit.link.allows(bits::DOWNLOAD) {
+                (counted(visit, &href(visit, "download", path), "btn-icon", &download))
+            } }
+        }
+    }
+}
+
+pub(super) fn file(visit: &Visit, below: &UserPath, entry: &Entry) -> Result<Response, Failure> {
+    let (view, media_type) = (href(visit, "view", below), viewable_type(&entry.name));
+    let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
+    let main = html! {
+        div.name {
+            (icon(kind(entry)))
+            bdi.grow { (entry.name) }
+            span.soft { (bytes(entry.size)) " · " (date(entry.mtime)) }
+        }
+        @if is("video/") {
+            video controls preload="none" src=(view) {}
+        } @else if is("audio/") {
+            audio controls preload="none" src=(view) {}
+        } @else if media_type.is_some() {
+            @if is("image/") { img src=(href(visit, "thumbnail", below)) alt=(entry.name); }
+            (counted(visit, &view, "name", &html! { u { "View in the browser" } }))
+        } @else {
+            p.soft { "This kind of file has no preview." }
+        }
+        @if media_type.is_some() && visit.link.is_limited() {
+            p.soft.small { "Viewing or playing this file counts as a download." }
+        }
+    };
+    shared(visit, below, &download_button(visit, below, "Download", entry.size), &main)
+}
+
+pub(super) fn drop_box(visit: &Visit, query: BrowseQuery) -> Result<Response, Failure> {
+    let top = UserPath::default();
+    shared(visit, &top, &html! {}, &html! { (receipt(query)) (upload_form(visit, &top)) })
+}
+
+fn receipt(query: BrowseQuery) -> Markup {
+    html! { @if query.sent > 0 { p.good role="status" { (files(query.sent)) " uploaded." } } }
+}
+
+fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
+    let action = href(visit, "upload", below);
+    html! {
+        form.upload method="post" action=(action) enctype="multipart/form-data" {
+            label for="files" { "Choose files to upload" }
+            @if !visit.link.allows(bits::READ) {
+                p.soft { "People who upload can't see each other's files." }
+            }
+            input id="files" type="file" name="file" multiple required;
+            button.btn { "Upload" }
+        }
+    }
+}
+
+fn download_button(visit: &Visit, below: &UserPath, text: &str, size: u64) -> Markup {
+    let label = html! {
+        (icon("download")) (text) @if size > 0 { " " span.small { (bytes(size)) } }
+    };
+    html! {
+        @if visit.link.allows(bits::DOWNLOAD) {
+            (counted(visit, &href(visit, "download", below), "btn", &label))
+        }
+    }
+}
+
+/// Renders a control that counts as a download. With a limit it is a form, which scanners skip.
+fn counted(visit: &Visit, address: &str, class: &str, label: &Markup) -> Markup {
+    html! {
+        @if visit.link.is_limited() {
+            form method="post" action=(address) { button class=(class) { (label) } }
+        } @else {
+            a class=(class) href=(address) { (label) }
+        }
+    }
+}
+
+/// Wraps content in the link's heading. The owner's login is never shown.
+fn shared(
+    visit: &Visit,
+    below: &UserPath,
+    button: &Markup,
+    main: &Markup,
+) -> Result<Response, Failure> {
+    let (share, label) = (&visit.link.share, &visit.link.label);
+    let owner = visit.caller.view().user(record_id(&share.owner))?.unwrap_or_default().display_name;
+    let above: Vec<UserPath> = std::iter::successors(below.parent(), UserPath::parent).collect();
+    let body = html! {
+        header {
+            div.grow {
+                h1 { bdi { (label) } }
+                p.soft {
+                    @if owner.is_empty() { "Shared with you" } @else { "Shared by " (owner) }
+                    @if share.access_end != 0 { " · expires " (date(share.access_end)) }
+                }
+            }
+            (button)
+        }
+        main {
+            @if !share.description.is_empty() { p { (share.description) } }
+            @if let Some(name) = below.last() {
+                nav.soft aria-label="Folders" {
+                    @for folder in above.iter().rev() {
+                        a href=(href(visit, "browse", folder)) { (folder.last().unwrap_or(label)) }
+                        " / "
+                    }
+                    bdi { (name) }
+                }
+            }
+            (main)
+        }
+    };
+    Ok(page(label, &visit.caller.context().facts.host, &body))
+}
+
+/// Renders a failure. Before the password is known, the page says nothing about the link.
+pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
+    crate::rest::wire::log(&failure);
+    let (title, main) = match failure.code {
+        ErrorCode::Unauthorized => (
+            "This link needs a password",
+            html! {
+                form.password method="post" action={ "/public/" (hash) "/unlock" } {
+                    @if failure != password_needed() { p.bad role="alert" { (failure.detail) } }
+                    label for="password" { "Password" }
+                    input id="password" type="password" name="password" required autofocus
+                        autocomplete="off";
+                    button.btn { "Open" }
+                }
+            },
+        ),
+        _ if failure == link_ended() => (
+            failure.detail.as_str(),
+            html! { p.soft { "Ask the person who sent it for a new one." } },
+        ),
+        ErrorCode::NotFound => ("Not found", html! { p { "There is no such file or folder." } }),
+        code => (code.title(), html! { p { (failure.detail) } }),
+    };
+    let mut response = page(title, host, &html! { header { h1 { (title) } } main { (main) } });
+    *response.status_mut() = failure.code.rest_status();
+    if let Some(seconds) = failure.retry_after_seconds() {
+        response.headers_mut().insert(RETRY_AFTER, seconds.into());
+    }
+    response.extensions_mut().insert(Refused(failure));
+    response
+}
+
+fn page(title: &str, host: &str, body: &Markup) -> Response {
+    let document = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) }
+                style { (PreEscaped(STYLE)) }
+            }
+            body { (body) footer { (icon("skep")) (host) " runs on Skep" } (PreEscaped(ICONS)) }
+        }
+    };
+    let headers = [
+        (CONTENT_TYPE, "text/html; charset=utf-8"),
+        (CACHE_CONTROL, "no-store"),
+        (CONTENT_SECURITY_POLICY, POLICY.as_str()),
+    ];
+    (headers, document.into_string()).into_response()
+}
+
+/// Returns the URL path of an action on an entry of the link.
+pub(super) fn href(visit: &Visit, action: &str, below: &UserPath) -> String {
+    let mut href = format!("/public/{}", visit.link.settings.hash);
+    if action != "browse" || !below.names().is_empty() {
+        for name in [action].into_iter().chain(below.names().iter().map(String::as_str)) {
+            href.push('/');
+            href.extend(utf8_percent_encode(name, NON_ALPHANUMERIC));
+        }
+    }
+    href
+}
+
+fn icon(name: &str) -> Markup {
+    html! { svg class={ "icon " (name) } aria-hidden="true" { use href={ "#" (name) } {} } }
+}
+
+fn kind(entry: &Entry) -> &'static str {
+    match viewable_type(&entry.name) {
+        _ if is_folder(entry) => "folder",
+        Some("application/pdf") => "pdf",
+        Some(kind) if kind.starts_with("image/") => "image",
+        _ => "file",
+    }
+}
+
+fn files(count: u64) -> String {
+    if count == 1 { "1 file".to_owned() } else { format!("{count} files") }
+}
+
+/// Formats the day of a time in UTC, because the visitor's time zone is not known.
+fn date(micros: u64) -> String {
+    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1_000);
+    time.map(|time| {
+        let month = time.month().to_string();
+        format!("{} {month:.3} {}", time.day(), time.year())
+    })
+    .unwrap_or_default()
+}

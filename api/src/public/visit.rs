@@ -1,0 +1,173 @@
+//! Lets a visitor in to a link, for the page, for WebDAV and for Cells' clients alike.
+//!
+//! Invariant: a link that is unknown, not yet open, ended, used up, or without its target gives
+//! one and the same answer, before any password is asked for.
+
+use std::sync::Arc;
+
+use ring::digest::{SHA256, digest};
+use skep_metadata::state::rights::{self, Facts, Identity};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{LinkRecord, WorkspaceRecord, WorkspaceRoot};
+use skep_placement::ids::{DatasourceId, EntryId};
+
+use crate::app::{App, Caller};
+use crate::auth::authenticator::{LinkSession, SignedIn};
+use crate::auth::secret::Secret;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request_context::RequestContext;
+use crate::service::identity::record_id;
+use crate::service::place::RECYCLE_BIN;
+use crate::service::sharing::link_ended;
+use crate::service::user_path::UserPath;
+
+/// The unverified parts of a request with which a visitor arrives.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Arrival<'a> {
+    pub(crate) hash: &'a str,
+    /// The token of an earlier visit. Empty if there is none.
+    pub(crate) token: &'a str,
+    pub(crate) password: Option<&'a Secret>,
+    /// True for a request for bytes, which may resume the download that used up the link.
+    pub(crate) wants_content: bool,
+    /// True for a client that is not expected to keep cookies.
+    pub(crate) is_webdav: bool,
+}
+
+/// A link that is open now.
+pub(crate) struct OpenLink {
+    pub(crate) share: WorkspaceRecord,
+    pub(crate) settings: LinkRecord,
+    pub(crate) root: WorkspaceRoot,
+    pub(crate) label: String,
+    /// The link's rights, as far as its owner still has them.
+    rights: u32,
+}
+
+impl OpenLink {
+    pub(crate) fn allows(&self, right: u32) -> bool {
+        self.rights & right != 0
+    }
+
+    pub(crate) fn is_limited(&self) -> bool {
+        self.settings.downloads_max != 0
+    }
+}
+
+/// A visitor who has been let in.
+pub(crate) struct Visit {
+    pub(crate) caller: Caller,
+    pub(crate) link: OpenLink,
+    pub(crate) session: LinkSession,
+    /// True if the visitor came with a valid token.
+    pub(crate) has_returned: bool,
+}
+
+impl Visit {
+    /// Finds the link and checks its password. Fails with `Unauthorized` if that is missing.
+    pub(crate) async fn begin(
+        app: &App,
+        arrival: Arrival<'_>,
+        context: &RequestContext,
+    ) -> Result<Self, Failure> {
+        let service = app.service();
+        let view = service.metadata().system(context.deadline()).await?;
+        let found = view.link_by_hash(arrival.hash)?;
+        let known = LinkSession::of_token(arrival.token, service, &view)?
+            .filter(|session| found.iter().any(|share| record_id(&share.id) == session.link));
+        // Existing links are refused too, or else the refusal would tell which guesses are wrong.
+        if known.is_none() {
+            service.visitors().misses.check(context.remote)?;
+        }
+        let mut link = match found {
+            Some(share) => open(app, &view, share, context).await?,
+            None => None,
+        };
+        let may_resume = known.is_some() && arrival.wants_content;
+        if let Some(open) = link.as_ref().filter(|link| link.is_limited() && !may_resume)
+            && service.downloads_of(&open.share, context).await? >= open.settings.downloads_max
+        {
+            link = None;
+        }
+        let Some(link) = link else {
+            service.visitors().misses.count(context.remote);
+            return Err(link_ended());
+        };
+        let session = match known {
+            Some(session) => session,
+            None => new_session(app, &view, &link, arrival, context).await?,
+        };
+        // All visitors share one identity, so their idempotency keys could collide.
+        let caller = app.caller_for(SignedIn::of_link(session), view, &context.aside().once())?;
+        Ok(Self { caller, link, session, has_returned: known.is_some() })
+    }
+
+    /// Returns the path of an entry in the link's workspace.
+    pub(crate) fn path(&self, below: &UserPath) -> Result<UserPath, Failure> {
+        UserPath::default().child(&self.link.share.slug)?.descendant(below.names())
+    }
+
+    /// Like [`Visit::path`], but on a link to a file the empty path stands for that file.
+    pub(super) fn target(&self, below: &UserPath) -> Result<UserPath, Failure> {
+        if self.link.root.is_file && below.names().is_empty() {
+            return self.path(&below.child(&self.link.root.name)?);
+        }
+        self.path(below)
+    }
+}
+
+async fn open(
+    app: &App,
+    view: &SystemView,
+    share: WorkspaceRecord,
+    context: &RequestContext,
+) -> Result<Option<OpenLink>, Failure> {
+    let Some((settings, root)) = share.link.clone().zip(share.roots.first().cloned()) else {
+        return Ok(None);
+    };
+    let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
+    let datasource = DatasourceId(root.datasource);
+    let located = app.service().locate(datasource, entry, context).await?;
+    let Some((mut names, mut chain)) = located else { return Ok(None) };
+    chain.push(entry);
+    let now_micros = app.authenticator().now_micros(view)?;
+    let facts = Facts { request: Arc::clone(&context.facts), now_micros };
+    let who = Identity::of_link(record_id(&share.id), settings.revision);
+    let target = rights::Target { datasource, chain, names: names.clone() };
+    let rights = rights::rights_on(view, &who, &facts, &share, &target)?;
+    if rights == 0 || names.iter().any(|name| name == RECYCLE_BIN) {
+        return Ok(None);
+    }
+    let name = names.pop().filter(|_| settings.label_follows_name);
+    let label = name.unwrap_or_else(|| share.label.clone());
+    Ok(Some(OpenLink { share, settings, root, label, rights }))
+}
+
+async fn new_session(
+    app: &App,
+    view: &SystemView,
+    link: &OpenLink,
+    arrival: Arrival<'_>,
+    context: &RequestContext,
+) -> Result<LinkSession, Failure> {
+    let (id, settings) = (record_id(&link.share.id), &link.settings);
+    if !settings.password_phc.is_empty() {
+        let password = arrival.password.ok_or_else(password_needed)?;
+        context.asked_as(&Identity::of_link(id, 0).login);
+        app.authenticator().check_link_password(id, settings, password, context.remote).await?;
+    }
+    let mut visitor = app.service().draw_id();
+    // Without a limit, the ranges that a mounted folder reads need not count one by one.
+    if arrival.is_webdav && !link.is_limited() {
+        let client = format!("{} {}", context.remote, context.facts.user_agent);
+        visitor.copy_from_slice(&digest(&SHA256, client.as_bytes()).as_ref()[..16]);
+    }
+    let lifetime = limits::LINK_SESSION_LIFETIME.as_secs() * 1_000_000;
+    let expires_at = app.authenticator().now_micros(view)? + lifetime;
+    Ok(LinkSession { link: id, visitor, revision: settings.revision, expires_at })
+}
+
+pub(super) fn password_needed() -> Failure {
+    Failure::new(ErrorCode::Unauthorized, "This link needs a password.")
+}

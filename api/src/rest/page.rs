@@ -1,0 +1,93 @@
+//! The calls that the web page needs beyond those of Cells. Any other client may use them too.
+
+use axum::Router;
+use axum::routing::{get, post, put};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::wire::{RestRequest, RestResult, answer};
+use crate::app::App;
+
+pub(crate) mod item_path;
+pub(crate) mod listing;
+pub(crate) mod signed;
+pub(crate) mod uploads;
+
+pub(crate) fn routes() -> Router<App> {
+    Router::new()
+        .route("/skep/start", get(start))
+        .route("/skep/path/{uuid}", get(item_path::item_path))
+        .route("/skep/list/{*path}", get(listing::list))
+        .route("/skep/recent/{*path}", get(listing::recent))
+        .route("/skep/content", get(signed::content).post(signed::sign))
+        .route("/skep/files/{*path}", put(uploads::put_whole))
+        .route("/skep/uploads", post(uploads::open))
+        .route(
+            "/skep/uploads/{id}/{*path}",
+            get(uploads::status)
+                .put(uploads::put_part)
+                .post(uploads::commit)
+                .delete(uploads::abort),
+        )
+}
+
+/// The caller, their workspaces and the cluster's addresses.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepStart)]
+pub(crate) struct StartResponse {
+    uuid: String,
+    login: String,
+    display_name: String,
+    is_admin: bool,
+    /// The limit for each personal folder, in bytes. 0 means unlimited.
+    quota_bytes: String,
+    workspaces: Vec<WorkspaceSummary>,
+    /// The origins through which a client can continue when its node fails.
+    nodes: Vec<String>,
+}
+
+/// A workspace or cell that the caller can open.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepWorkspaceSummary)]
+pub(crate) struct WorkspaceSummary {
+    uuid: String,
+    slug: String,
+    label: String,
+    description: String,
+    is_cell: bool,
+    is_personal: bool,
+    can_edit: bool,
+    skip_recycle: bool,
+}
+
+/// Returns everything that a client needs to draw its first screen.
+#[utoipa::path(
+    get, path = "/a/skep/start", tag = "page", operation_id = "start_page",
+    responses((status = 200, body = StartResponse))
+)]
+pub(crate) async fn start(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let seen = caller.service().workspaces_of(caller.own()?, caller.view())?;
+    let user = caller.view().user(caller.user()).map_err(crate::error_code::Failure::from)?;
+    let workspaces = seen.iter().map(|seen| WorkspaceSummary {
+        uuid: seen.uuid(),
+        slug: seen.record.slug.clone(),
+        label: seen.record.label.clone(),
+        description: seen.record.description.clone(),
+        is_cell: seen.scope() == "ROOM",
+        is_personal: seen.record.roots.iter().any(|root| root.folder_per_user),
+        can_edit: seen.writable,
+        skip_recycle: seen.record.skip_recycle,
+    });
+    Ok(answer(StartResponse {
+        uuid: caller.user().to_string(),
+        login: caller.login().to_owned(),
+        display_name: user.map(|user| user.display_name).unwrap_or_default(),
+        is_admin: caller.is_admin(),
+        quota_bytes: caller.who().quota().0.to_string(),
+        workspaces: workspaces.collect(),
+        nodes: crate::page::peers::origins(caller.app()),
+    }))
+}

@@ -1,0 +1,121 @@
+//! Compact forms of a folder's members and of its recent changes.
+//!
+//! Invariant: a listing ends with a line of its own, so a truncated one never looks complete.
+
+use std::collections::BTreeMap;
+
+use axum::body::Body;
+use axum::extract::{Path, Query};
+use axum::response::IntoResponse;
+use futures_util::{StreamExt, stream};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use skep_metadata::wire::meta::v1::{Entry, EntryKind};
+
+use crate::auth::rights::ReadTree;
+use crate::error_code::Failure;
+use crate::rest::messages::RestError;
+use crate::rest::tree::is_writable;
+use crate::rest::wire::{RestRequest, RestResult, answer, log, seconds};
+use crate::service::listing::{FolderReader, ListRequest};
+use crate::service::metadata::VisibleNotes;
+use crate::service::recent_changes::RecentChanges;
+use crate::service::tree::{entry_id, is_folder};
+
+/// The query parameters of a listing.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ListingQuery {
+    at: String,
+    folders: Option<String>,
+}
+
+/// Streams a folder's members as lines of JSON.
+///
+/// The first line is `{Folder: row, CanEdit, Root}`. Each further line is an array of rows, and the
+/// last is `{End: true}` or a restError. A row is `[uuid, name, is folder, bytes, mtime, etag,
+/// notes]`.
+#[utoipa::path(
+    get, path = "/a/skep/list/{path}", tag = "page", operation_id = "list_compactly",
+    params(
+        ("path" = String, Path, description = "slug/dir"),
+        ("at" = Option<String>, Query, description = "the instant: RFC 3339 or Unix time"),
+        ("folders" = Option<String>, Query, description = "if present, files are left out")
+    ),
+    responses(
+        (status = 200, content_type = "application/x-ndjson", body = String),
+        (status = 404, body = RestError)
+    )
+)]
+pub(crate) async fn list(
+    Path(path): Path<String>,
+    Query(query): Query<ListingQuery>,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.at_instant::<ReadTree>(&path.parse()?, &query.at)?;
+    let place = proof.subject().clone();
+    let kind = query.folders.map(|_| EntryKind::Folder);
+    let wanted = ListRequest { kind, with_meta: kind.is_none(), ..ListRequest::default() };
+    let slot = caller.app().open_feed(caller.user())?;
+    let mut reader = caller.service().open_folder(proof, wanted, caller.context()).await?;
+    let mut notes = caller.visible_notes();
+    notes.only(&mut reader.folder)?;
+    let head = line(&json!({
+        "Folder": row(&reader.folder, place.path().last().unwrap_or_default()),
+        "CanEdit": !place.is_top_level() && is_writable(&caller, &place),
+        "Root": (!place.is_top_level()).then(|| place.root_path().to_string()),
+    }));
+    let pages = stream::unfold(Some((reader, notes, slot)), |open| async move {
+        let (mut reader, mut notes, slot) = open?;
+        Some(match next_line(&mut reader, &mut notes).await {
+            Ok(Some(rows)) => (rows, Some((reader, notes, slot))),
+            Ok(None) => (line(&json!({"End": true})), None),
+            Err(failure) => {
+                log(&failure);
+                (line(&RestError::of(&failure)), None)
+            }
+        })
+    });
+    let lines = stream::iter([head]).chain(pages).map(Ok::<_, std::convert::Infallible>);
+    let headers = [(CONTENT_TYPE, "application/x-ndjson"), (CACHE_CONTROL, "no-store")];
+    Ok((headers, Body::from_stream(lines)).into_response())
+}
+
+async fn next_line(
+    reader: &mut FolderReader,
+    notes: &mut VisibleNotes,
+) -> Result<Option<Vec<u8>>, Failure> {
+    let Some(mut page) = reader.next_page().await? else { return Ok(None) };
+    for entry in &mut page {
+        notes.of_member(reader, entry)?;
+    }
+    let rows: Vec<_> = page.iter().map(|entry| row(entry, &entry.name)).collect();
+    Ok(Some(line(&rows)))
+}
+
+fn row(entry: &Entry, name: &str) -> impl Serialize {
+    let notes: BTreeMap<_, _> =
+        entry.meta.iter().map(|note| (&note.namespace, &note.json)).collect();
+    let (id, folder) = (entry_id(entry).to_string(), u8::from(is_folder(entry)));
+    (id, name, folder, entry.size, seconds(entry.mtime), &entry.etag, notes)
+}
+
+fn line(value: &impl Serialize) -> Vec<u8> {
+    let mut line = serde_json::to_vec(value).expect("the value is serializable");
+    line.push(b'\n');
+    line
+}
+
+/// Returns the most recent changes in and below a folder.
+#[utoipa::path(
+    get, path = "/a/skep/recent/{path}", tag = "page", operation_id = "recent_changes",
+    params(("path" = String, Path, description = "slug/dir")),
+    responses((status = 200, body = RecentChanges), (status = 404, body = RestError))
+)]
+pub(crate) async fn recent(Path(path): Path<String>, request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.at::<ReadTree>(&path.parse()?)?;
+    Ok(answer(caller.service().recent_changes(proof, caller.context()).await?))
+}

@@ -1,0 +1,187 @@
+//! Uploads over REST, in one request or in resumable parts. Both create missing parent folders,
+//! and obey `If-Match`, `If-None-Match` and `X-OC-Mtime`.
+
+use axum::body::Body;
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::{HeaderMap, StatusCode};
+use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::Entry;
+use utoipa::ToSchema;
+
+use crate::app::App;
+use crate::error_code::{ErrorCode, Failure};
+use crate::rest::body::{Leftover, streamed};
+use crate::rest::messages::RestError;
+use crate::rest::wire::{Context, RestRequest, RestResult, answer, number};
+use crate::service::content::PutRequest;
+use crate::service::resumable::{PartRequest, ResumableId, UploadProgress};
+
+/// The file for which to open an upload.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase", default)]
+#[schema(as = skepOpenUploadRequest)]
+pub(crate) struct OpenUploadRequest {
+    path: String,
+    /// The size of the whole file in bytes.
+    #[serde(deserialize_with = "number")]
+    size: i64,
+    /// The length of every part but the last: a power of two from 64 KiB to 32 MiB.
+    part_bytes: u32,
+}
+
+/// The progress of an upload.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepUpload)]
+pub(crate) struct UploadMessage {
+    id: String,
+    size: String,
+    part_bytes: u32,
+    /// The number of stored parts, which is also the number of the next one.
+    parts: u64,
+    /// The SHA-256 of the previous digest followed by the last stored part's SHA-256, in base64.
+    /// Before the first part it is 32 zero bytes.
+    digest: String,
+}
+
+/// Stores the body as a new file or version.
+#[utoipa::path(
+    put, path = "/a/skep/files/{path}", tag = "uploads", operation_id = "put_file",
+    params(("path" = String, Path, description = "slug/dir/file")),
+    responses((status = 204, description = "stored"), (status = 412, body = RestError))
+)]
+pub(crate) async fn put_whole(
+    State(app): State<App>,
+    context: Context,
+    Path(path): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> RestResult {
+    let caller = app.caller(&headers, &context).await?;
+    let (proof, wanted) = (caller.at(&path.parse()?)?, put_request(&headers)?);
+    let (body, leftover) = Leftover::split(streamed(body));
+    let put = caller.service().put_file(proof, wanted, body, caller.context()).await;
+    leftover.discard().await;
+    Ok(stored(&put?.entry))
+}
+
+/// Opens a resumable upload. It expires a day after its last use.
+#[utoipa::path(
+    post, path = "/a/skep/uploads", tag = "uploads", operation_id = "open_upload",
+    request_body = OpenUploadRequest,
+    responses((status = 200, body = UploadMessage), (status = 412, body = RestError))
+)]
+pub(crate) async fn open(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let sent: OpenUploadRequest = request.json()?;
+    let expected_length = u64::try_from(sent.size).ok();
+    let wanted = PutRequest { expected_length, ..put_request(&request.headers)? };
+    let proof = caller.at(&sent.path.parse()?)?;
+    let (id, progress) =
+        caller.service().open_resumable(proof, &wanted, sent.part_bytes, caller.context()).await?;
+    Ok(progress_response(id, &progress))
+}
+
+/// Returns an upload's progress and renews its lease.
+#[utoipa::path(
+    get, path = "/a/skep/uploads/{id}/{path}", tag = "uploads", operation_id = "resume_upload",
+    params(("id" = String, Path), ("path" = String, Path)),
+    responses((status = 200, body = UploadMessage), (status = 404, body = RestError))
+)]
+pub(crate) async fn status(
+    Path((id, path)): Path<(String, String)>,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let (proof, id) = (caller.at(&path.parse()?)?, id.parse()?);
+    Ok(progress_response(id, &caller.service().resume(&proof, id, caller.context()).await?))
+}
+
+/// Stores the body as the next part.
+#[utoipa::path(
+    put, path = "/a/skep/uploads/{id}/{path}", tag = "uploads", operation_id = "put_upload_part",
+    params(
+        ("id" = String, Path),
+        ("path" = String, Path),
+        ("X-Skep-Part" = u64, Header, description = "the part's number, from 0"),
+        ("X-Skep-Digest" = String, Header, description = "the upload's Digest after this part")
+    ),
+    responses((status = 200, body = UploadMessage), (status = 409, body = RestError))
+)]
+pub(crate) async fn put_part(
+    State(app): State<App>,
+    context: Context,
+    Path((id, path)): Path<(String, String)>,
+    headers: HeaderMap,
+    body: Body,
+) -> RestResult {
+    let caller = app.caller(&headers, &context).await?;
+    let (proof, id) = (caller.at(&path.parse()?)?, id.parse()?);
+    let part = part_request(id, &headers).ok_or_else(|| {
+        let why = "send a number as X-Skep-Part, and 32 bytes in base64 as X-Skep-Digest";
+        Failure::new(ErrorCode::BadRequest, why)
+    })?;
+    let (body, leftover) = Leftover::split(streamed(body));
+    let progress = caller.service().put_part(proof, part, body, caller.context()).await;
+    leftover.discard().await;
+    Ok(progress_response(id, &progress?))
+}
+
+/// Commits a complete upload. After a refusal it stays open, and can be committed to another name.
+#[utoipa::path(
+    post, path = "/a/skep/uploads/{id}/{path}", tag = "uploads", operation_id = "commit_upload",
+    params(("id" = String, Path), ("path" = String, Path)),
+    responses((status = 204, description = "stored"), (status = 412, body = RestError))
+)]
+pub(crate) async fn commit(
+    Path((id, path)): Path<(String, String)>,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let (proof, id) = (caller.at(&path.parse()?)?, id.parse()?);
+    let wanted = put_request(&request.headers)?;
+    Ok(stored(&caller.service().commit_resumable(proof, id, wanted, caller.context()).await?))
+}
+
+/// Aborts an upload and frees its parts.
+#[utoipa::path(
+    delete, path = "/a/skep/uploads/{id}/{path}", tag = "uploads", operation_id = "abort_upload",
+    params(("id" = String, Path), ("path" = String, Path)),
+    responses((status = 204, description = "aborted"), (status = 404, body = RestError))
+)]
+pub(crate) async fn abort(
+    Path((id, path)): Path<(String, String)>,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let (proof, id) = (caller.at(&path.parse()?)?, id.parse()?);
+    caller.service().abort_resumable(proof, id, caller.context()).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+fn put_request(headers: &HeaderMap) -> Result<PutRequest, Failure> {
+    Ok(PutRequest { recursive: true, ..crate::dav::put::request_of(headers)? })
+}
+
+fn part_request(id: ResumableId, headers: &HeaderMap) -> Option<PartRequest> {
+    let part = headers.get("x-skep-part")?.to_str().ok()?.parse().ok()?;
+    let digest = STANDARD.decode(headers.get("x-skep-digest")?).ok()?.try_into().ok()?;
+    Some(PartRequest { id, part, digest })
+}
+
+fn stored(entry: &Entry) -> Response {
+    (StatusCode::NO_CONTENT, [("etag", format!("\"{}\"", entry.etag))]).into_response()
+}
+
+fn progress_response(id: ResumableId, progress: &UploadProgress) -> Response {
+    answer(UploadMessage {
+        id: id.to_string(),
+        size: progress.size.to_string(),
+        part_bytes: progress.part_bytes,
+        parts: progress.parts,
+        digest: STANDARD.encode(progress.digest),
+    })
+}

@@ -1,0 +1,272 @@
+//! `/a/skep/contacts` and `/a/graph/relation`: the address book with what the caller has in common
+//! with each contact.
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query};
+use serde::{Deserialize, Serialize};
+use skep_metadata::keys::OwnedKind;
+use skep_metadata::state::limits::ROLE_MEMBERS_MAX;
+use skep_metadata::state::people::{RoleHolder, is_internal};
+use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
+use skep_metadata::state::rights::{self, bits};
+use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
+use skep_placement::ids::RecordId;
+use utoipa::ToSchema;
+
+use super::messages::{RoleMessage, UserMessage};
+use super::search::scan;
+use crate::app::Caller;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::rest::messages::RestError;
+use crate::rest::wire::{RestRequest, RestResult, answer};
+use crate::service::identity::record_id;
+use crate::service::people::{Viewer, attributes, malformed, roles};
+
+/// The selection of contacts.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ContactsQuery {
+    /// `people`, `external`, `teams`, `groups` or `all` (the default).
+    kind: String,
+    /// A part of a name, login or email address.
+    search: String,
+    /// The value of `Next` in the previous page.
+    after: String,
+}
+
+/// A page of contacts by name.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct ContactsPage {
+    /// The contacts.
+    contacts: Vec<Contact>,
+    /// The position of the next page. Absent on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<String>,
+    /// The caller's allowance of external users.
+    externals: ExternalAllowance,
+}
+
+/// The number of external users that one user has created and may create.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct ExternalAllowance {
+    /// The number that exist.
+    used: usize,
+    /// The number that may exist.
+    max: u32,
+}
+
+/// A user, a team or a user group.
+#[derive(Default, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Contact {
+    /// `person`, `external`, `team` or `group`.
+    kind: &'static str,
+    /// The id.
+    uuid: String,
+    /// The login of a user.
+    login: String,
+    /// The name.
+    label: String,
+    /// The address of a user, if the caller may see it.
+    email: String,
+    /// The path of the user group.
+    group_path: String,
+    /// The name of the user who created an external user.
+    added_by: String,
+    /// True if the caller owns it.
+    mine: bool,
+    /// True if the caller may rename it.
+    can_edit: bool,
+    /// The number of a team's members whom the caller may see.
+    members: usize,
+    /// The caller's cells of which it is a member.
+    cells: Vec<CellReference>,
+}
+
+/// The names of a cell.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct CellReference {
+    /// The id.
+    #[serde(rename = "UUID")]
+    uuid: String,
+    /// The name in paths.
+    slug: String,
+    /// The name for people.
+    label: String,
+    /// Always ROOM.
+    scope: &'static str,
+}
+
+/// The cells and teams that connect the caller to another user.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = restRelationResponse)]
+pub(crate) struct RelationResponse {
+    /// The cells of which both are members.
+    shared_cells: Vec<CellReference>,
+    /// The user's teams that the caller may see.
+    belongs_to_teams: Vec<RoleMessage>,
+}
+
+/// Lists the people, teams and user groups that the caller may see.
+#[utoipa::path(
+    get, path = "/a/skep/contacts", tag = "users",
+    params(
+        ("kind" = Option<String>, Query, description = "people, external, teams, groups or all"),
+        ("search" = Option<String>, Query, description = "a part of a name, login or address"),
+        ("after" = Option<String>, Query, description = "Next of the previous page")
+    ),
+    responses((status = 200, body = ContactsPage), (status = 400, body = RestError))
+)]
+pub(crate) async fn list_contacts(
+    query: Result<Query<ContactsQuery>, QueryRejection>,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let Query(query) = query.map_err(|rejection| malformed(rejection.body_text()))?;
+    let (viewer, cells) = (Viewer::calling(&caller)?, cells_of(&caller)?);
+    Ok(answer(scan(&caller, move || page(&viewer, &cells, &query)).await?))
+}
+
+/// Returns the cells and teams that connect the caller to another user.
+#[utoipa::path(
+    get, path = "/a/graph/relation/{UserId}", tag = "users",
+    params(("UserId" = String, Path, description = "the user's login or id")),
+    responses((status = 200, body = RelationResponse), (status = 404, body = RestError))
+)]
+pub(crate) async fn relation(Path(user): Path<String>, request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let viewer = Viewer::calling(&caller)?;
+    let user = RoleHolder::User(viewer.user_named(&user)?);
+    let mut belongs_to_teams = Vec::new();
+    for team in viewer.view.teams_of(user.id()).map_err(Failure::from)? {
+        belongs_to_teams.extend(viewer.holder(team)?.map(|team| RoleMessage::of(&viewer, &team)));
+    }
+    let shared_cells = cells_with(&viewer, &cells_of(&caller)?, &user)?;
+    Ok(answer(RelationResponse { shared_cells, belongs_to_teams }))
+}
+
+fn page(
+    viewer: &Viewer,
+    cells: &[WorkspaceRecord],
+    query: &ContactsQuery,
+) -> Result<ContactsPage, Failure> {
+    let mut found = find(viewer, query)?;
+    found.sort();
+    let has_more = found.len() > limits::CONTACTS_PAGE;
+    found.truncate(limits::CONTACTS_PAGE);
+    let shown =
+        |(_, id): &(String, RecordId)| contact(viewer, cells, &roles::visible(viewer, *id)?);
+    Ok(ContactsPage {
+        contacts: found.iter().map(shown).collect::<Result<_, _>>()?,
+        next: found.pop().filter(|_| has_more).map(|(position, _)| position),
+        externals: ExternalAllowance {
+            used: viewer.view.owned(viewer.subjects.user, OwnedKind::User)?.len(),
+            max: if is_internal(&viewer.user) { viewer.view.externals_per_user()? } else { 0 },
+        },
+    })
+}
+
+/// Returns the position and id of each matching contact after `query.after`.
+fn find(viewer: &Viewer, query: &ContactsQuery) -> Result<Vec<(String, RecordId)>, Failure> {
+    let wanted: &[&str] = match query.kind.as_str() {
+        "" | "all" => &["person", "external", "team", "group"],
+        "people" => &["person"],
+        "external" => &["external"],
+        "teams" => &["team"],
+        "groups" => &["group"],
+        _ => return Err(malformed("kind: send people, external, teams, groups or all")),
+    };
+    let search = query.search.to_lowercase();
+    let is_like = |text: &str| text.to_lowercase().contains(&search);
+    let users = viewer.view.each_user().map(|user| user.map(RoleHolder::User));
+    let teams = viewer.view.each_role().map(|role| role.map(RoleHolder::Role));
+    let groups = viewer.view.user_groups()?.into_iter().map(RoleHolder::Group).map(Ok);
+    let mut found = Vec::new();
+    for holder in users.chain(teams).chain(groups) {
+        let holder = holder?;
+        let matches = is_like(holder.label())
+            || matches!(&holder, RoleHolder::User(user)
+                if is_like(&user.login) || (is_internal(&viewer.user) && is_like(&user.email)));
+        if matches && wanted.contains(&kind_of(&holder)) && viewer.sees(&holder) {
+            found
+                .push((format!("{}  {}", holder.label().to_lowercase(), holder.id()), holder.id()));
+        }
+    }
+    found.retain(|(position, _)| *position > query.after);
+    Ok(found)
+}
+
+fn kind_of(holder: &RoleHolder) -> &'static str {
+    match holder {
+        RoleHolder::User(user) if is_internal(user) => "person",
+        RoleHolder::User(_) => "external",
+        RoleHolder::Group(_) => "group",
+        RoleHolder::Role(role) if role.is_team => "team",
+        RoleHolder::Role(_) => "role",
+    }
+}
+
+fn contact(
+    viewer: &Viewer,
+    cells: &[WorkspaceRecord],
+    holder: &RoleHolder,
+) -> Result<Contact, Failure> {
+    let rules = Visibility::of_holder(holder);
+    let mut contact = Contact {
+        kind: kind_of(holder),
+        uuid: holder.id().to_string(),
+        label: holder.label().to_owned(),
+        mine: rules.owner == Some(viewer.subjects.user),
+        can_edit: viewer.may(&rules, ObjectAction::Write),
+        cells: cells_with(viewer, cells, holder)?,
+        ..Contact::default()
+    };
+    match holder {
+        RoleHolder::User(user) => {
+            let mut shown = UserMessage::brief(viewer, user)?;
+            contact.email = shown.attributes.remove(attributes::EMAIL).unwrap_or_default();
+            contact.added_by = shown.attributes.remove(attributes::ADDED_BY).unwrap_or_default();
+            contact.can_edit |= contact.mine && user.first_sign_in == 0;
+            (contact.login, contact.group_path) = (shown.login, shown.group_path);
+        }
+        RoleHolder::Group(_) => contact.group_path = viewer.view.group_path(holder.id())?,
+        RoleHolder::Role(_) => {
+            for member in viewer.view.users_with_role(holder.id(), ROLE_MEMBERS_MAX)? {
+                contact.members += usize::from(viewer.holder(member)?.is_some());
+            }
+        }
+    }
+    Ok(contact)
+}
+
+fn cells_of(caller: &Caller) -> Result<Vec<WorkspaceRecord>, Failure> {
+    let mut cells = caller.workspaces()?;
+    cells.retain(|workspace| workspace.scope() == WorkspaceScope::Room);
+    Ok(cells)
+}
+
+fn cells_with(
+    viewer: &Viewer,
+    cells: &[WorkspaceRecord],
+    member: &RoleHolder,
+) -> Result<Vec<CellReference>, Failure> {
+    let mut shared = Vec::new();
+    for cell in cells {
+        let id = record_id(&cell.id);
+        let granted = match member {
+            RoleHolder::User(user) if user.id == cell.owner => bits::ALL,
+            RoleHolder::User(user) => rights::member_rights(&viewer.view, user, cell)?,
+            _ => viewer.view.grant(member.id(), id)?.as_ref().and_then(bits::of_grant).unwrap_or(0),
+        };
+        if granted != 0 {
+            let (slug, label) = (cell.slug.clone(), cell.label.clone());
+            shared.push(CellReference { uuid: id.to_string(), slug, label, scope: "ROOM" });
+        }
+    }
+    Ok(shared)
+}

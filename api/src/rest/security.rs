@@ -1,0 +1,43 @@
+//! The calls for security policies and the audit log. All are for administrators.
+
+pub(crate) mod audit;
+pub(crate) mod chart;
+mod log_message;
+pub(crate) mod policies;
+
+use axum::Router;
+use axum::routing::{delete, get, post};
+
+use super::wire::RestRequest;
+use crate::app::{App, Caller};
+use crate::error_code::{ErrorCode, Failure};
+
+pub(super) fn routes() -> Router<App> {
+    Router::new()
+        .route("/policy", post(policies::list_policy_groups).put(policies::put_policy_group))
+        .route("/policy/{uuid}", delete(policies::delete_policy_group))
+        .route("/skep/policy/try", post(policies::try_policy_group))
+        .route("/log/audit", post(audit::search_audit))
+        .route("/log/audit/export", post(audit::export_audit))
+        .route("/log/audit/chartdata", post(chart::chart_audit))
+        .route("/skep/audit/count", post(audit::count_audit))
+        .route("/skep/audit/settings", get(audit::audit_settings).put(audit::put_audit_settings))
+}
+
+/// Authenticates an administrator, before anything of the body is looked at.
+async fn administrator(request: &RestRequest) -> Result<Caller, Failure> {
+    let caller = request.caller().await?;
+    let _proof = caller.administer()?;
+    Ok(caller)
+}
+
+/// Like [`administrator`], but also writes the audit lines that still wait on this node.
+async fn auditor(request: &RestRequest) -> Result<Caller, Failure> {
+    let caller = administrator(request).await?;
+    caller.service().audit_queue().write(caller.context().deadline()).await;
+    Ok(caller.continued())
+}
+
+fn bad(why: impl Into<String>) -> Failure {
+    Failure::new(ErrorCode::BadRequest, why)
+}

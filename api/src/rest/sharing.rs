@@ -1,0 +1,130 @@
+//! `/a/share` and `/a/skep/share`: cells and public links.
+
+mod archive;
+mod cards;
+mod cells;
+pub(crate) mod hand_over;
+pub(crate) mod links;
+mod messages;
+mod resources;
+mod rules;
+
+use axum::Router;
+use axum::response::Response;
+use axum::routing::{get, patch, post, put};
+use http::HeaderMap;
+use http::header::{ETAG, IF_MATCH};
+use skep_metadata::wire::meta::v1::WorkspaceScope;
+use skep_placement::ids::RecordId;
+use utoipa::OpenApi;
+
+use super::messages::{DoneResponse, SentNode};
+use super::wire::{RestResult, answer};
+use crate::app::{App, Caller};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::sharing::roots::Selected;
+use crate::service::sharing::{Share, no_share};
+
+#[derive(OpenApi)]
+#[openapi(paths(
+    cells::put_cell,
+    cells::get_cell,
+    cells::delete_cell,
+    cells::change_cell_members,
+    cells::leave_cell,
+    cells::try_cell,
+    links::put_link,
+    links::get_link,
+    links::delete_link,
+    links::link_qr_code,
+    resources::list_shares,
+    resources::put_share_policies,
+    rules::get_sharing_rules,
+    rules::put_sharing_rules,
+    hand_over::hand_over,
+    archive::get_archive,
+))]
+pub(crate) struct SharingApi;
+
+pub(crate) fn routes() -> Router<App> {
+    Router::new()
+        .route("/share/cell", put(cells::put_cell))
+        .route("/share/cell/{uuid}", get(cells::get_cell).delete(cells::delete_cell))
+        .route("/share/link", put(links::put_link))
+        .route("/share/link/{uuid}", get(links::get_link).delete(links::delete_link))
+        .route("/share/policies", put(resources::put_share_policies))
+        .route("/share/resources", post(resources::list_shares))
+        .route("/skep/share/cell/{uuid}/members", patch(cells::change_cell_members))
+        .route("/skep/share/cell/{uuid}/leave", post(cells::leave_cell))
+        .route("/skep/share/link/{uuid}/qr", get(links::link_qr_code))
+        .route("/skep/share/try", post(cells::try_cell))
+        .route("/skep/share/rules", get(rules::get_sharing_rules).put(rules::put_sharing_rules))
+        .route("/skep/user/{login}/hand-over", post(hand_over::hand_over))
+        .route("/skep/archive", get(archive::get_archive))
+}
+
+/// Returns the share that a PUT changes, or `None` if it creates one. Honours `If-Match`.
+async fn share_to_change(
+    caller: &Caller,
+    uuid: &str,
+    scope: WorkspaceScope,
+    headers: &HeaderMap,
+) -> Result<Option<Share>, Failure> {
+    if uuid.is_empty() {
+        return Ok(None);
+    }
+    let share = Share::named(caller, uuid, Some(scope)).await?;
+    if headers.get(IF_MATCH).is_some_and(|sent| sent != "*" && *sent != etag(&share)) {
+        let why = "the share has changed since you read it; reload it and try again";
+        return Err(Failure::new(ErrorCode::PreconditionFailed, why));
+    }
+    Ok(Some(share))
+}
+
+fn etag(share: &Share) -> String {
+    format!("\"{}\"", share.record.changed_at)
+}
+
+/// Reads a share again after the caller has changed it.
+async fn reread(caller: &Caller, id: RecordId) -> Result<(Caller, Share), Failure> {
+    let caller = caller.refreshed(&caller.context().continued()).await?;
+    let share = Share::read(caller.view(), id)?.ok_or_else(no_share)?;
+    Ok((caller, share))
+}
+
+async fn card_response(caller: &Caller, share: &Share) -> RestResult {
+    let mut response = if share.is_link() {
+        answer(cards::link(caller, share).await?)
+    } else {
+        answer(cards::cell(caller, share).await?)
+    };
+    response.headers_mut().insert(ETAG, etag(share).parse().expect("a number is a valid ETag"));
+    Ok(response)
+}
+
+fn selection_of(nodes: &[SentNode]) -> Result<Vec<Selected>, Failure> {
+    if nodes.len() > limits::SHARE_ROOTS {
+        return Err(bad(format!("RootNodes: choose at most {} items", limits::SHARE_ROOTS)));
+    }
+    let selected = |node: &SentNode| -> Result<Selected, Failure> {
+        Ok(Selected { uuid: node.uuid.clone(), path: node.path.parse()? })
+    };
+    nodes.iter().map(selected).collect()
+}
+
+/// Converts seconds to a stamp. It refuses milliseconds, with which a share would never end.
+fn stamp_of(field: &str, seconds: i64) -> Result<u64, Failure> {
+    const YEAR_10000: u64 = 253_402_300_800;
+    let seconds = u64::try_from(seconds).ok().filter(|seconds| *seconds < YEAR_10000);
+    let stamp = seconds.map(|seconds| seconds * 1_000_000);
+    stamp.ok_or_else(|| bad(format!("{field}: expected seconds since the Unix epoch")))
+}
+
+fn done(message: &str) -> Response {
+    answer(DoneResponse { success: true, message: message.to_owned() })
+}
+
+fn bad(why: impl Into<String>) -> Failure {
+    Failure::new(ErrorCode::BadRequest, why)
+}

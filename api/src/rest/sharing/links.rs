@@ -1,0 +1,168 @@
+//! The calls for public links, and the sessions that Cells' clients open on them.
+
+use axum::Extension;
+use axum::extract::Path;
+use axum::response::IntoResponse;
+use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use serde_json::json;
+use skep_metadata::state::rights::bits;
+use skep_metadata::wire::meta::v1::WorkspaceScope::Link;
+
+use super::messages::{LinkMessage, PutLinkRequest};
+use super::{bad, card_response, cards, done, reread, selection_of, share_to_change, stamp_of};
+use crate::auth::secret::Secret;
+use crate::error_code::{ErrorCode, Failure};
+use crate::public::visit::{Arrival, Visit};
+use crate::qr;
+use crate::request_context::Transport;
+use crate::rest::frontend::url_of;
+use crate::rest::messages::{DoneResponse, RestError, SessionRequest};
+use crate::rest::wire::{RestRequest, RestResult, answer, number, seconds};
+use crate::service::sharing::Share;
+use crate::service::sharing::links::{self, LinkPassword, LinkRequest};
+
+/// The header in which Cells' clients send the hash of the link that they want a session for.
+pub(crate) const MINISITE_HEADER: &str = "x-pydio-minisite";
+
+/// The rights of visitors, by the names that clients use.
+pub(super) const PERMISSIONS: [(&str, u32); 3] =
+    [("Preview", bits::READ), ("Download", bits::READING), ("Upload", bits::ADD)];
+
+/// Creates or changes a public link.
+#[utoipa::path(
+    put,
+    path = "/a/share/link",
+    tag = "sharing",
+    request_body = PutLinkRequest,
+    responses((status = 200, body = LinkMessage), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn put_link(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let sent: PutLinkRequest = request.json()?;
+    let was = share_to_change(&caller, &sent.share_link.uuid, Link, &request.headers).await?;
+    let id = links::put(&caller, was.as_ref(), request_of(sent)?).await?;
+    let (caller, link) = reread(&caller, id).await?;
+    card_response(&caller, &link).await
+}
+
+/// Returns the card of a link.
+#[utoipa::path(
+    get,
+    path = "/a/share/link/{Uuid}",
+    tag = "sharing",
+    params(("Uuid" = String, Path, description = "the id of the share")),
+    responses((status = 200, body = LinkMessage), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn get_link(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    card_response(&caller, &Share::named(&caller, &uuid, Some(Link)).await?).await
+}
+
+/// Deletes a link. Its files stay where they are.
+#[utoipa::path(
+    delete,
+    path = "/a/share/link/{Uuid}",
+    tag = "sharing",
+    params(("Uuid" = String, Path, description = "the id of the share")),
+    responses((status = 200, body = DoneResponse), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn delete_link(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    Share::named(&caller, &uuid, Some(Link)).await?.delete(&caller).await?;
+    Ok(done("the link was deleted; its files remain"))
+}
+
+/// Returns a link's URL as a QR code, for its owner and administrators.
+#[utoipa::path(
+    get,
+    path = "/a/skep/share/link/{Uuid}/qr",
+    tag = "sharing",
+    params(("Uuid" = String, Path, description = "the id of the share")),
+    responses(
+        (status = 200, content_type = "image/svg+xml", body = String),
+        (status = "4XX", body = RestError)
+    )
+)]
+pub(crate) async fn link_qr_code(
+    Path(uuid): Path<String>,
+    transport: Option<Extension<Transport>>,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let link = Share::named(&caller, &uuid, Some(Link)).await?;
+    let mut url = cards::link(&caller, &link).await?.link_url;
+    if url.is_empty() {
+        let why = "only the owner of a link and administrators can see its address";
+        return Err(Failure::new(ErrorCode::Forbidden, why).into());
+    }
+    if url.starts_with('/') {
+        url.insert_str(0, &url_of(&request.headers, transport.is_some_and(|used| used.secure)));
+    }
+    let headers = [(CONTENT_TYPE, "image/svg+xml"), (CACHE_CONTROL, "no-store")];
+    Ok((headers, qr::svg(&url)?).into_response())
+}
+
+/// Answers `POST /a/frontend/session` with a visitor's token. Any login is accepted.
+pub(crate) async fn visitor_session(request: &RestRequest) -> RestResult {
+    let mut sent: SessionRequest = request.json()?;
+    if sent.logout {
+        return Ok(answer(json!({})));
+    }
+    let password = sent.auth_info.remove("password").map(Secret::new);
+    let hash = request.headers.get(MINISITE_HEADER).and_then(|hash| hash.to_str().ok());
+    let arrival = Arrival {
+        hash: hash.unwrap_or_default(),
+        password: password.as_ref(),
+        ..Arrival::default()
+    };
+    let session = Visit::begin(&request.app, arrival, &request.context).await?.session;
+    let (token, ends) = (session.token(request.app.service()), seconds(session.expires_at));
+    Ok(answer(json!({
+        "JWT": token.expose(),
+        "ExpireTime": i32::try_from(ends).unwrap_or(i32::MAX),
+        "Token": {"AccessToken": token.expose(), "ExpiresAt": ends.to_string()},
+    })))
+}
+
+fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
+    let link = sent.share_link;
+    if link.restrict_to_target_users || !link.target_users.is_empty() {
+        let why = "TargetUsers: a link cannot be restricted to named people; use a cell";
+        return Err(Failure::new(ErrorCode::Unsupported, why));
+    }
+    let choose = || bad("Permissions: choose from Preview, Download and Upload");
+    let mut rights = 0;
+    for permission in &link.permissions {
+        rights |= PERMISSIONS.iter().find(|(name, _)| name == permission).ok_or_else(choose)?.1;
+    }
+    if rights == 0 {
+        return Err(choose());
+    }
+    let secret = |text: String| (!text.is_empty()).then(|| Secret::new(text));
+    let new = [sent.update_password, sent.create_password].into_iter().find_map(secret);
+    let password = match (new, sent.password_enabled) {
+        (Some(_), Some(false)) => return Err(bad("PasswordEnabled: turn it on to set a password")),
+        (Some(new), _) => LinkPassword::New(new),
+        (None, enabled) if enabled.unwrap_or(link.password_required) => LinkPassword::Unchanged,
+        (None, _) => LinkPassword::None,
+    };
+    let quota = link.quota_bytes.map(|value| count_of("QuotaBytes", number(value).ok()));
+    Ok(LinkRequest {
+        label: link.label,
+        description: link.description,
+        roots: selection_of(&link.root_nodes)?,
+        rights,
+        access_start: stamp_of("AccessStart", link.access_start)?,
+        access_end: stamp_of("AccessEnd", link.access_end)?,
+        downloads_max: count_of("MaxDownloads", Some(link.max_downloads))?,
+        quota_bytes: quota.transpose()?,
+        template: link.view_template_name,
+        hash: secret(sent.update_custom_hash),
+        password,
+    })
+}
+
+fn count_of(field: &str, number: Option<i64>) -> Result<u64, Failure> {
+    let count = number.and_then(|number| u64::try_from(number).ok());
+    count.ok_or_else(|| bad(format!("{field}: expected a positive number, or 0 for no limit")))
+}

@@ -1,0 +1,143 @@
+//! The calls for both kinds of share: listing them, and changing who sees their cards.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use skep_metadata::keys::OwnedKind;
+use skep_metadata::state::resource_policy::Subjects;
+use skep_metadata::wire::meta::v1::WorkspaceScope;
+use skep_placement::ids::{EntryId, RecordId};
+
+use super::messages::{
+    ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
+};
+use super::{bad, cards, reread};
+use crate::app::Caller;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::rest::messages::RestError;
+use crate::rest::people::policies_of;
+use crate::rest::wire::{RestRequest, RestResult, answer};
+use crate::service::by_id::place_of_text;
+use crate::service::identity::record_id;
+use crate::service::sharing::{Share, no_share, viewer};
+
+/// Lists the shares that a user owns or is a member of, or the shares of one entry.
+#[utoipa::path(
+    post,
+    path = "/a/share/resources",
+    tag = "sharing",
+    request_body = ListSharesRequest,
+    responses((status = 200, body = SharesResponse), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let sent: ListSharesRequest = request.json()?;
+    let scope = match sent.share_type.as_str() {
+        "" | "ANY" => None,
+        "LINKS" => Some(WorkspaceScope::Link),
+        "CELLS" => Some(WorkspaceScope::Room),
+        _ => return Err(bad("ShareType: use ANY, LINKS or CELLS").into()),
+    };
+    let (Ok(offset), Ok(limit)) = (usize::try_from(sent.offset), usize::try_from(sent.limit))
+    else {
+        return Err(bad("Offset and Limit cannot be negative").into());
+    };
+    let limit = if limit == 0 { limits::SHARES_LISTED } else { limit.min(limits::SHARES_LISTED) };
+    let subject = subject_of(&caller, &sent.subject)?;
+    let owner = subject.as_ref().filter(|_| sent.owned_by_subject).map(|subject| subject.user);
+    let mut found = Vec::new();
+    for id in candidates(&caller, subject.as_ref(), &sent.node_uuid).await? {
+        if let Some(share) = Share::visible(&caller, id).await?
+            && scope.is_none_or(|scope| scope == share.record.scope())
+            && owner.is_none_or(|owner| owner == share.owner())
+        {
+            found.push((Reverse(share.record.created_at), id));
+        }
+        tokio::task::consume_budget().await;
+    }
+    found.sort_unstable();
+    let mut resources = Vec::new();
+    let mut memory = caller.service().collected_size(caller.context());
+    for (_, id) in found.iter().skip(offset).take(limit) {
+        let share = Share::read(caller.view(), *id)?.ok_or_else(no_share)?;
+        memory.add((share.members.len() + share.record.roots.len()) * limits::CARD_ROW_BYTES)?;
+        resources.push(resource_of(&caller, &share).await?);
+    }
+    Ok(answer(SharesResponse { resources, offset, limit, total: found.len() }))
+}
+
+/// Returns the user whom a request asks about, or `None` for everybody.
+fn subject_of(caller: &Caller, sent: &str) -> Result<Option<Subjects>, Failure> {
+    let (viewer, name) = (viewer(caller)?, sent.strip_prefix("user:").unwrap_or(sent));
+    if ["", caller.login(), &caller.user().to_string()].contains(&name) {
+        return Ok(Some(viewer.subjects));
+    }
+    let _may_ask_about_others = caller.administer()?;
+    if name == "*" {
+        return Ok(None);
+    }
+    Ok(Some(Subjects::of(caller.view(), &viewer.user_named(name)?)?))
+}
+
+/// Returns the workspaces that may belong in the list. Only the list of everybody's needs a scan.
+async fn candidates(
+    caller: &Caller,
+    subject: Option<&Subjects>,
+    node: &str,
+) -> Result<BTreeSet<RecordId>, Failure> {
+    let view = caller.view();
+    if !node.is_empty() {
+        let datasource = place_of_text(caller, node).await?.datasource();
+        let entry = EntryId(node.parse::<RecordId>().unwrap_or_default().0);
+        let rooted = view.workspaces_at(datasource, entry)?;
+        return Ok(rooted.iter().map(|share| record_id(&share.id)).collect());
+    }
+    let Some(subject) = subject else {
+        return Ok(view.workspaces()?.iter().map(|share| record_id(&share.id)).collect());
+    };
+    let mut ids = BTreeSet::new();
+    ids.extend(view.owned(subject.user, OwnedKind::Cell)?);
+    ids.extend(view.owned(subject.user, OwnedKind::Link)?);
+    for role in &subject.roles {
+        for grant in view.grants_of(*role)? {
+            let cell = Share::read(view, record_id(&grant.workspace))?;
+            ids.extend(cell.filter(|cell| cell.has_member(subject)).map(|cell| cell.id()));
+        }
+    }
+    Ok(ids)
+}
+
+async fn resource_of(caller: &Caller, share: &Share) -> Result<SharedResource, Failure> {
+    let (node, link, cells) = if share.is_link() {
+        let link = cards::link(caller, share).await?;
+        (link.card.root_nodes.first().cloned(), Some(link), None)
+    } else {
+        let cell = cards::cell(caller, share).await?;
+        (cell.card.root_nodes.first().cloned(), None, Some(vec![cell]))
+    };
+    Ok(SharedResource { node: node.unwrap_or_else(crate::rest::node::root_node), link, cells })
+}
+
+/// Changes who may see or edit a share's card. This never gives access to its files.
+#[utoipa::path(
+    put,
+    path = "/a/share/policies",
+    tag = "sharing",
+    request_body = SharePoliciesRequest,
+    responses((status = 200, body = SharePoliciesResponse), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn put_share_policies(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let sent: SharePoliciesRequest = request.json()?;
+    let share = Share::named(&caller, &sent.uuid, None).await?;
+    let id = share.id();
+    share.set_policies(&caller, policies_of(&sent.policies)?).await?;
+    let (caller, share) = reread(&caller, id).await?;
+    let card = cards::card(&caller, &share).await?;
+    Ok(answer(SharePoliciesResponse {
+        success: true,
+        policies: card.policies,
+        policies_context_editable: card.policies_context_editable,
+    }))
+}

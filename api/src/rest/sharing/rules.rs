@@ -1,0 +1,54 @@
+//! `/a/skep/share/rules`: the limits that administrators put on sharing.
+
+use skep_metadata::wire::meta::v1::SharingRules;
+
+use super::messages::SharingRulesMessage;
+use crate::auth::rights::ReadAccount;
+use crate::error_code::Failure;
+use crate::rest::messages::RestError;
+use crate::rest::wire::{RestRequest, RestResult, answer};
+
+/// Returns the sharing rules, so that a dialog can lock the settings that they fix.
+#[utoipa::path(
+    get,
+    path = "/a/skep/share/rules",
+    tag = "sharing",
+    responses((status = 200, body = SharingRulesMessage), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn get_sharing_rules(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let _has_account = caller.own::<ReadAccount>()?;
+    let rules = caller.view().sharing_rules().map_err(Failure::from)?;
+    Ok(answer(SharingRulesMessage {
+        no_cells: rules.no_cells,
+        no_links: rules.no_links,
+        force_password: rules.force_password,
+        link_days_max: rules.link_days_max,
+        link_days_default: rules.link_days_default,
+        externals_per_user: rules.externals_per_user,
+    }))
+}
+
+/// Replaces the sharing rules. Existing links keep working and list the rules that they break.
+#[utoipa::path(
+    put,
+    path = "/a/skep/share/rules",
+    tag = "sharing",
+    request_body = SharingRulesMessage,
+    responses((status = 200, body = SharingRulesMessage), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn put_sharing_rules(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.administer()?;
+    let sent: SharingRulesMessage = request.json()?;
+    let rules = SharingRules {
+        no_cells: sent.no_cells,
+        no_links: sent.no_links,
+        force_password: sent.force_password,
+        link_days_max: sent.link_days_max,
+        link_days_default: sent.link_days_default,
+        externals_per_user: sent.externals_per_user,
+    };
+    caller.service().put_sharing_rules(proof, rules, caller.context()).await?;
+    Ok(answer(sent))
+}

@@ -1,0 +1,92 @@
+//! The REST calls for sessions, second factors, forgotten passwords and mail.
+
+mod factors;
+mod mail;
+mod passwords;
+mod sessions;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::response::Response;
+use axum::routing::{delete, get, post, put};
+use http::Uri;
+use serde::Deserialize;
+use skep_placement::ids::RecordId;
+use utoipa::{IntoParams, OpenApi};
+
+use super::messages::DoneResponse;
+use super::wire::answer;
+use crate::app::{App, Caller};
+use crate::auth::rights::Account;
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::identity::{by_login, record_id};
+use crate::service::sign_in::AccountProof;
+
+/// The description of these calls.
+#[derive(OpenApi)]
+#[openapi(paths(
+    sessions::list,
+    sessions::end,
+    sessions::end_others,
+    sessions::document_token,
+    sessions::revoke,
+    factors::list,
+    factors::draw,
+    factors::add,
+    factors::remove,
+    factors::rules,
+    factors::put_rules,
+    passwords::request_reset,
+    passwords::reset,
+    passwords::invite,
+    mail::settings,
+    mail::put_settings,
+    mail::send_test,
+    mail::send,
+))]
+pub(crate) struct SignInApi;
+
+pub(super) fn routes() -> Router<App> {
+    Router::new()
+        .route("/skep/sessions", get(sessions::list).delete(sessions::end_others))
+        .route("/skep/sessions/{uuid}", delete(sessions::end))
+        .route("/auth/token/document", post(sessions::document_token))
+        .route("/auth/token/revoke", post(sessions::revoke))
+        .route("/skep/factors", get(factors::list).post(factors::add))
+        .route("/skep/factors/new", post(factors::draw))
+        .route("/skep/factors/remove", post(factors::remove))
+        .route("/skep/sign-in/rules", get(factors::rules).put(factors::put_rules))
+        .route("/auth/reset-password-token/{login}", put(passwords::request_reset))
+        .route("/auth/reset-password", post(passwords::reset))
+        .route("/skep/user/{login}/invite", post(passwords::invite))
+        .route("/skep/mail", get(mail::settings).put(mail::put_settings))
+        .route("/skep/mail/test", post(mail::send_test))
+        .route("/mailer/send", post(mail::send))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct AccountQuery {
+    /// The login of another account, for administrators.
+    user: Option<String>,
+}
+
+/// Authorizes access to the credentials of the account that the query names, or of the caller.
+fn account(caller: &Caller, uri: &Uri) -> Result<AccountProof, Failure> {
+    let Query(query) = Query::<AccountQuery>::try_from_uri(uri)
+        .map_err(|rejection| Failure::new(ErrorCode::BadRequest, rejection.body_text()))?;
+    let Some(login) = query.user.filter(|login| login != caller.login()) else {
+        return caller.own();
+    };
+    // This comes before the lookup, so that nobody else learns whether the login exists.
+    let _may_administer = caller.administer()?;
+    caller.authorize(Account(record_id(&by_login(caller.view(), &login)?.id)))
+}
+
+fn uuid_of(text: &str) -> Result<RecordId, Failure> {
+    text.parse().map_err(|_no_uuid| Failure::new(ErrorCode::BadRequest, "the id is not a UUID"))
+}
+
+fn done(message: &str) -> Response {
+    answer(DoneResponse { success: true, message: message.to_owned() })
+}

@@ -1,0 +1,34 @@
+//! Grants and denials as administrators edit them, and questions about the rights that result.
+
+use skep_metadata::state::rights::Target;
+use skep_metadata::wire::meta::v1::{Query, StatQuery, answer, query};
+
+use super::Service;
+use super::place::Place;
+use super::tree::entry_id;
+use crate::error_code::Failure;
+use crate::request_context::RequestContext;
+
+mod abandoned_locks;
+pub(crate) mod acl;
+pub(crate) mod acl_rows;
+pub(super) mod carried_denials;
+pub(crate) mod explanation;
+pub(crate) mod holders;
+
+impl Service {
+    /// Finds the chain of a place regardless of rights, in order to ask who has any there.
+    async fn target_at(&self, place: &Place, context: &RequestContext) -> Result<Target, Failure> {
+        place.refuse_top_level()?;
+        let missing = || Failure::not_found(&place.path().to_string());
+        let stat = StatQuery { path: Some(place.entry()), ..StatQuery::default() };
+        let question = Query { what: Some(query::What::Stat(stat)), reach: None };
+        let found = self.metadata().query(place.group(), question, context.deadline()).await?;
+        let Some(answer::What::Entry(entry)) = found.what else { return Err(missing()) };
+        let (datasource, entry) = (place.datasource(), entry_id(&entry));
+        let (names, mut chain) =
+            self.locate(datasource, entry, context).await?.ok_or_else(missing)?;
+        chain.push(entry);
+        Ok(Target { datasource, chain, names })
+    }
+}

@@ -1,0 +1,63 @@
+//! Removes the locks of people who may no longer change the locked entry. Otherwise somebody who
+//! was removed from a cell could keep everyone else out for days.
+
+use skep_metadata::state::rights::{self, Holder, Question, bits};
+use skep_metadata::wire::meta::v1::{LocksQuery, RemoveLock, answer, query, tree_command};
+
+use crate::auth::rights::{Authorized, WriteTree};
+use crate::error_code::{ErrorCode, Failure};
+use crate::request_context::RequestContext;
+use crate::service::Service;
+use crate::service::identity::record_id;
+use crate::service::place::Place;
+use crate::service::tree::absent_or_fault;
+
+impl Service {
+    /// Removes the abandoned locks on an entry, and returns their number.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Forbidden`] if there is none; [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
+    pub async fn break_abandoned_locks(
+        &self,
+        mut proof: Authorized<WriteTree, Place>,
+        context: &RequestContext,
+    ) -> Result<u64, Failure> {
+        let path = Some(proof.subject().entry());
+        let question = query::What::Locks(LocksQuery { path: path.clone(), below: false });
+        let mut locks = match self.ask(&mut proof, question, context).await? {
+            answer::What::Locks(page) => page.locks,
+            other => return Err(absent_or_fault(proof.subject(), Some(other))),
+        };
+        let target = self.target_at(proof.subject(), context).await?;
+        locks.retain(|held| {
+            target.chain.last().is_some_and(|entry| held.entry == entry.0.as_slice())
+        });
+        if !locks.is_empty() {
+            let view = self.metadata().system(context.deadline()).await?;
+            let question = Question { target: &target, needs: bits::CHANGE, draft: None };
+            let editors = rights::who_may(&view, self.now_micros(), &question)?;
+            locks.retain(|held| {
+                let owner = held.lock.as_ref().and_then(|lock| lock.owner.as_ref());
+                let owner =
+                    Holder::User(owner.map(|owner| record_id(&owner.user)).unwrap_or_default());
+                !editors.groups_only && editors.lines.iter().all(|line| line.holder != owner)
+            });
+        }
+        if locks.is_empty() {
+            let why = "you can only break a lock whose holder may no longer change the entry";
+            return Err(Failure::new(ErrorCode::Forbidden, why));
+        }
+        let mut broken = 0;
+        for lock in locks.into_iter().filter_map(|held| held.lock) {
+            let remove = RemoveLock {
+                path: path.clone(),
+                token: lock.token,
+                anybodys: true,
+                ..RemoveLock::default()
+            };
+            let what = tree_command::What::RemoveLock(remove);
+            broken += self.propose_tree(&proof, what, &context.once()).await?.done.count;
+        }
+        Ok(broken)
+    }
+}

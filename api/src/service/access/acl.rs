@@ -1,0 +1,296 @@
+//! Searches, adds and deletes the rows of access control lists.
+//!
+//! Invariant: a grant is replaced only if it is still as it was read, so concurrent changes to its
+//! rows are never lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_metadata::state::rights::{DENIALS, ROOT_GROUP, bits};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    EntryRights, GrantId, GrantRecord, Permission, PutGrants, WorkspaceRecord, WorkspaceScope,
+    identity_command,
+};
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+
+use super::acl_rows::{AclAction, AclFilter, AclNode, AclRow, AclRows, DATASOURCE_ROOT};
+use crate::auth::rights::{Administer, Authorized, Cluster};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request_context::RequestContext;
+use crate::service::identity::record_id;
+use crate::service::lookup::datasource_named;
+use crate::service::workspaces::WorkspaceChange;
+use crate::service::{Service, id_bytes, is_outdated};
+
+/// A row that an administrator wants to add.
+#[derive(Clone, Debug)]
+pub(crate) struct NewAclRow {
+    pub(crate) role: RecordId,
+    pub(crate) workspace: Option<RecordId>,
+    /// The entry as clients name it. Empty for all roots of the workspace.
+    pub(crate) node: String,
+    pub(crate) action: AclAction,
+    pub(crate) value: String,
+}
+
+impl Service {
+    /// Visits the rows of all admin workspaces, all denials, and the rows of the shares that
+    /// `filters` name by workspace or by member.
+    pub(crate) fn visit_acl(
+        &self,
+        _proof: Authorized<Administer, Cluster>,
+        view: &SystemView,
+        filters: &[AclFilter],
+        mut visit: impl FnMut(AclRow),
+    ) -> Result<(), Failure> {
+        let mut named = BTreeSet::new();
+        for filter in filters {
+            named.extend(filter.workspaces.iter().copied());
+            for role in &filter.roles {
+                named
+                    .extend(view.grants_of(*role)?.iter().map(|grant| record_id(&grant.workspace)));
+            }
+        }
+        let is_narrowed = !filters.is_empty()
+            && filters.iter().all(|filter| !filter.negated && !filter.workspaces.is_empty());
+        let mut workspaces = editable_workspaces(view)?;
+        workspaces.retain(|id, _| !is_narrowed || *id == DENIALS);
+        for id in named {
+            workspaces.extend(view.workspace(id)?.map(|record| (id, record)));
+        }
+        let (rows, mut examined) = (AclRows::new(view)?, 0);
+        for (id, workspace) in &workspaces {
+            let grants = view.grants_on(*id)?;
+            let of_grants = grants.iter().flat_map(|grant| rows.of_grant(workspace, grant));
+            for row in rows.of_workspace(workspace).into_iter().chain(of_grants) {
+                examined += 1;
+                if examined > limits::ACL_ROWS_EXAMINED {
+                    return Err(Failure::new(
+                        ErrorCode::TooLarge,
+                        "there are too many rows; name some WorkspaceIDs",
+                    ));
+                }
+                visit(row);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a row, and returns it as searches show it.
+    pub(crate) async fn put_acl(
+        &self,
+        proof: Authorized<Administer, Cluster>,
+        view: &SystemView,
+        new: NewAclRow,
+        context: &RequestContext,
+    ) -> Result<AclRow, Failure> {
+        let workspace = new.workspace.map(|id| admin_workspace(view, id)).transpose()?;
+        let (node, is_all_roots) = self.acl_node(view, workspace.as_ref(), &new, context).await?;
+        let row = AclRow {
+            role: Some(new.role),
+            workspace: new.workspace.filter(|_| new.action != AclAction::Deny).unwrap_or(DENIALS),
+            node: AclRows::new(view)?.node(node.0, &node.1),
+            inner: (new.action == AclAction::Deny || !is_all_roots).then_some(node),
+            action: new.action,
+            value: new.value,
+        };
+        if let Some(workspace) = workspace.filter(|_| row.action == AclAction::Quota) {
+            let change = WorkspaceChange {
+                quota_bytes: Some(quota_of(&row)?),
+                ..WorkspaceChange::default()
+            };
+            self.change_workspace(proof, &workspace.slug, change, context).await?;
+            return Ok(row);
+        }
+        let plan = |view: &SystemView| {
+            let empty = GrantRecord {
+                user: id_bytes(new.role.0),
+                workspace: id_bytes(row.workspace.0),
+                ..GrantRecord::default()
+            };
+            let mut grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
+            add_row(&mut grant, &row);
+            Ok((vec![grant], 1))
+        };
+        self.change_grants(&proof, plan, context).await?;
+        Ok(row)
+    }
+
+    /// Atomically deletes the matching rights and denials, and returns the number of their rows.
+    pub(crate) async fn delete_acl(
+        &self,
+        proof: Authorized<Administer, Cluster>,
+        matches: impl Fn(&AclRow) -> bool,
+        context: &RequestContext,
+    ) -> Result<usize, Failure> {
+        let plan = |view: &SystemView| {
+            let (rows, mut changed, mut count) = (AclRows::new(view)?, Vec::new(), 0);
+            for (id, workspace) in editable_workspaces(view)? {
+                for mut grant in view.grants_on(id)? {
+                    let mut found = rows.of_grant(&workspace, &grant);
+                    found.retain(&matches);
+                    found.iter().for_each(|row| remove_row(&mut grant, row));
+                    count += found.len();
+                    changed.extend((!found.is_empty()).then_some(grant));
+                }
+            }
+            Ok((changed, count))
+        };
+        self.change_grants(&proof, plan, context).await
+    }
+
+    /// Stores the grants that `plan` has read and changed, and returns its count of rows.
+    async fn change_grants(
+        &self,
+        proof: &Authorized<Administer, Cluster>,
+        plan: impl Fn(&SystemView) -> Result<(Vec<GrantRecord>, usize), Failure>,
+        context: &RequestContext,
+    ) -> Result<usize, Failure> {
+        loop {
+            let view = self.metadata().system(context.deadline()).await?;
+            let (grants, rows) = plan(&view)?;
+            if grants.is_empty() {
+                return Ok(rows);
+            }
+            let mut command = PutGrants::default();
+            for grant in grants {
+                let id = GrantId {
+                    role: grant.user.clone(),
+                    workspace: grant.workspace.clone(),
+                    granted_at_was: grant.granted_at,
+                };
+                command.unchanged.push(id.clone());
+                if bits::of_grant(&grant).is_none() && grant.at.is_empty() {
+                    command.delete.push(id);
+                } else {
+                    command.put.push(grant);
+                }
+            }
+            let what = identity_command::What::PutGrants(command);
+            let done = self.propose_identity(proof, what, context).await;
+            if !is_outdated(&done, context) {
+                return done.map(|()| rows);
+            }
+        }
+    }
+
+    /// Finds the entry of a new row. Also returns true if the row stands for all roots.
+    async fn acl_node(
+        &self,
+        view: &SystemView,
+        workspace: Option<&WorkspaceRecord>,
+        new: &NewAclRow,
+        context: &RequestContext,
+    ) -> Result<(AclNode, bool), Failure> {
+        let is_denial = new.action == AclAction::Deny;
+        if workspace.is_none() && !is_denial {
+            return Err(bad("WorkspaceID: rights are always granted through a workspace"));
+        }
+        let roots = workspace.map_or(&[][..], |workspace| &workspace.roots);
+        if new.node.is_empty() || new.workspace.is_some_and(|id| id.to_string() == new.node) {
+            let root = roots.first().filter(|_| !is_denial || roots.len() == 1);
+            let root = root.ok_or_else(|| bad("NodeID: name the file or folder to deny"))?;
+            return Ok(((root.datasource, root.entry.clone()), true));
+        }
+        let (datasource, entry, above) = self.locate_anywhere(view, &new.node, context).await?;
+        let is_root = |entry: &EntryId| {
+            roots
+                .iter()
+                .any(|root| root.datasource == datasource && root.entry == entry.0.as_slice())
+        };
+        if !is_denial && !is_root(&entry) && !above.iter().any(is_root) {
+            return Err(bad("NodeID: this entry is not in the workspace"));
+        }
+        Ok(((datasource, id_bytes(entry.0)), roots.len() == 1 && is_root(&entry)))
+    }
+
+    /// Returns the datasource, the id and the ancestors of the entry that a client names.
+    async fn locate_anywhere(
+        &self,
+        view: &SystemView,
+        node: &str,
+        context: &RequestContext,
+    ) -> Result<(u64, EntryId, Vec<EntryId>), Failure> {
+        if let Some(name) = node.strip_prefix(DATASOURCE_ROOT) {
+            return Ok((datasource_named(view, name)?.id, EntryId::ROOT, Vec::new()));
+        }
+        let entry = node.parse().ok().filter(|entry| *entry != EntryId::ROOT);
+        let entry = entry.ok_or_else(|| bad("NodeID: expected a UUID or DATASOURCE:name"))?;
+        let mut failure = Failure::not_found(node);
+        for datasource in view.datasources()? {
+            match self.locate(DatasourceId(datasource.id), entry, &context.continued()).await {
+                Ok(Some((_, above))) => return Ok((datasource.id, entry, above)),
+                Ok(None) => {}
+                Err(unavailable) => failure = unavailable,
+            }
+        }
+        Err(failure)
+    }
+}
+
+/// Looks up a workspace whose rights administrators edit directly.
+pub(crate) fn admin_workspace(view: &SystemView, id: RecordId) -> Result<WorkspaceRecord, Failure> {
+    let workspace = view.workspace(id)?.ok_or_else(|| Failure::not_found(&id.to_string()))?;
+    if workspace.scope() != WorkspaceScope::Admin {
+        return Err(bad("WorkspaceID: cells and links are changed through /a/share"));
+    }
+    Ok(workspace)
+}
+
+/// Returns the admin workspaces, and an empty record under which the denials are listed.
+fn editable_workspaces(view: &SystemView) -> Result<BTreeMap<RecordId, WorkspaceRecord>, Failure> {
+    let denials = WorkspaceRecord { id: id_bytes(DENIALS.0), ..WorkspaceRecord::default() };
+    let all = view.admin_workspaces()?.into_iter().chain([denials]);
+    Ok(all.map(|workspace| (record_id(&workspace.id), workspace)).collect())
+}
+
+fn quota_of(row: &AclRow) -> Result<u64, Failure> {
+    if row.role != Some(ROOT_GROUP) || row.inner.is_some() {
+        return Err(bad(
+            "a quota applies to a whole workspace and ROOT_GROUP; for one user, use /a/user",
+        ));
+    }
+    row.value.parse().map_err(|_no_number| bad("Action.Value: expected a number of bytes"))
+}
+
+fn add_row(grant: &mut GrantRecord, row: &AclRow) {
+    if row.action == AclAction::Policy {
+        grant.policy_group.clone_from(&row.value);
+    }
+    change_rights(grant, row, |rights| {
+        Some(match row.action {
+            AclAction::Policy => rights.unwrap_or(bits::ALL),
+            action if row.value == "0" => rights.unwrap_or(0) & !action.bits(),
+            action => rights.unwrap_or(0) | action.bits(),
+        })
+    });
+}
+
+/// Removes a row. Rights that a policy has limited go with it, instead of losing their limit.
+fn remove_row(grant: &mut GrantRecord, row: &AclRow) {
+    let removed = if row.action == AclAction::Policy { bits::ALL } else { row.action.bits() };
+    change_rights(grant, row, |rights| {
+        rights.map(|rights| rights & !removed).filter(|left| *left != 0)
+    });
+}
+
+/// Changes the rights at a row's entry. `None` means that the grant says nothing about it.
+fn change_rights(
+    grant: &mut GrantRecord,
+    row: &AclRow,
+    change: impl FnOnce(Option<u32>) -> Option<u32>,
+) {
+    let Some((datasource, entry)) = row.inner.clone() else {
+        grant.rights = change(bits::of_grant(grant));
+        grant.set_permission(Permission::Unspecified);
+        return;
+    };
+    let index = grant.at.iter().position(|at| at.datasource == datasource && at.entry == entry);
+    let rights = change(index.map(|index| grant.at.remove(index).rights));
+    grant.at.extend(rights.map(|rights| EntryRights { datasource, entry, rights }));
+}
+
+fn bad(why: &str) -> Failure {
+    Failure::new(ErrorCode::BadRequest, why)
+}

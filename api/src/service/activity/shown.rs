@@ -1,0 +1,188 @@
+//! Turns notices into activities that one reader may see.
+//!
+//! Source: Activity Streams 2.0, in the flat form of Cells.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use skep_metadata::state::people::label_of;
+use skep_metadata::wire::meta::v1::{EntryKind, NoticeKind, NoticeRecord, WorkspaceScope};
+use skep_placement::ids::{DatasourceId, EntryId};
+use utoipa::ToSchema;
+
+use super::PeopleAnswers;
+use crate::app::Caller;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::by_id::entry_finder::{EntryFinder, ReadableEntry};
+use crate::service::identity::record_id;
+use crate::service::instant;
+
+/// Something that somebody did.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ActivityItem {
+    /// The same text on every node, by which clients recognise an activity.
+    id: String,
+    /// Create, Update, Move, Delete, UpdateComment, Mention, Share or Remove.
+    #[serde(rename = "type")]
+    kind: &'static str,
+    /// A sentence in plain text.
+    summary: String,
+    /// The time, as RFC 3339.
+    updated: String,
+    /// True for an activity in the inbox that has not been read yet.
+    unread: bool,
+    /// The person who did it.
+    actor: ActivityParty,
+    /// The file, folder, cell or link.
+    object: ActivityParty,
+}
+
+/// The actor or the object of an activity.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ActivityParty {
+    /// Person, Document, Folder, Cell or Link.
+    #[serde(rename = "type")]
+    kind: &'static str,
+    /// The login of a person, or a UUID.
+    id: String,
+    /// The name for people.
+    name: String,
+    /// The reader's path to it, if there is one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    href: String,
+}
+
+/// Returns up to `limit` of the notices that the caller may see now, newest first.
+pub(crate) async fn newest(
+    caller: &Caller,
+    answers: &PeopleAnswers,
+    limit: usize,
+) -> Result<Vec<ActivityItem>, Failure> {
+    let mut notices = Vec::new();
+    for (datasource, answer) in answers {
+        let read = answer.participant.map_or(u64::MAX, |counters| counters.read);
+        notices.extend(answer.notices.iter().map(|row| (*datasource, row, row.number > read)));
+    }
+    if notices.is_empty() {
+        return Ok(Vec::new());
+    }
+    notices.sort_by_key(|(_, notice, _)| Reverse(notice.stamp));
+    notices.truncate(limits::ACTIVITIES_EXAMINED);
+    let caller = caller.refreshed(&caller.context().continued()).await?;
+    let open = caller.workspaces()?.into_iter().map(|workspace| workspace.id).collect();
+    let finder = EntryFinder::new(&caller)?;
+    let mut reader = NoticeReader { caller: &caller, open, finder, entries: BTreeMap::new() };
+    let mut items = Vec::new();
+    for (datasource, notice, unread) in notices {
+        if items.len() == limit {
+            break;
+        }
+        let item = reader.show(datasource, notice).await?;
+        items.extend(item.map(|item| ActivityItem { unread, ..item }));
+    }
+    Ok(items)
+}
+
+struct NoticeReader<'a> {
+    caller: &'a Caller,
+    /// The ids of the workspaces that the caller can open.
+    open: Vec<bytes::Bytes>,
+    finder: EntryFinder<'a>,
+    entries: BTreeMap<(DatasourceId, EntryId), Option<ReadableEntry>>,
+}
+
+impl NoticeReader<'_> {
+    async fn show(
+        &mut self,
+        datasource: DatasourceId,
+        notice: &NoticeRecord,
+    ) -> Result<Option<ActivityItem>, Failure> {
+        let (mut kind, mut verb) = wording(notice.kind());
+        let object = if let Ok(id) = EntryId::try_from(notice.entry.as_ref()) {
+            let found = match self.entries.get(&(datasource, id)) {
+                Some(known) => known.clone(),
+                None => self.finder.find(datasource, id).await?,
+            };
+            self.entries.insert((datasource, id), found.clone());
+            // An entry that is gone for good may have been hidden from this reader.
+            let found =
+                found.filter(|it| it.hides_nothing || notice.kind() != NoticeKind::DeletedIn);
+            let Some(found) = found.filter(|it| notice.stamp >= it.since()) else {
+                return Ok(None);
+            };
+            match notice.kind() {
+                _ if !found.place.is_in_recycle_bin() => {}
+                NoticeKind::Created if found.place.below().len() == 1 => return Ok(None),
+                NoticeKind::Moved if notice.stamp == found.entry.changed_at => {
+                    (kind, verb) = ("Delete", "deleted");
+                }
+                _ => {}
+            }
+            party_of(&found)
+        } else {
+            let Some(share) = self.share(notice)? else { return Ok(None) };
+            share
+        };
+        let actor = self.actor(notice)?;
+        Ok(Some(ActivityItem {
+            id: format!("{}.{}.{}", datasource.0, notice.stamp, notice.number),
+            kind,
+            summary: format!("{} {verb} {}", actor.name, object.name),
+            updated: instant::show(notice.stamp),
+            unread: false,
+            actor,
+            object,
+        }))
+    }
+
+    fn share(&self, notice: &NoticeRecord) -> Result<Option<ActivityParty>, Failure> {
+        let id = record_id(&notice.workspace);
+        let can_open = self.open.contains(&notice.workspace);
+        let share = self.caller.view().workspace(id)?;
+        let share = share.filter(|share| can_open || record_id(&share.owner) == self.caller.user());
+        Ok(share.map(|share| ActivityParty {
+            kind: if share.scope() == WorkspaceScope::Link { "Link" } else { "Cell" },
+            id: id.to_string(),
+            name: share.label,
+            href: if can_open { share.slug } else { String::new() },
+        }))
+    }
+
+    fn actor(&self, notice: &NoticeRecord) -> Result<ActivityParty, Failure> {
+        let user = self.caller.view().user(record_id(&notice.actor))?;
+        Ok(ActivityParty {
+            kind: "Person",
+            name: user.as_ref().map_or("Somebody", label_of).to_owned(),
+            id: user.map(|user| user.login).unwrap_or_default(),
+            href: String::new(),
+        })
+    }
+}
+
+fn party_of(found: &ReadableEntry) -> ActivityParty {
+    let label = &found.place.workspace().label;
+    ActivityParty {
+        kind: if found.entry.kind() == EntryKind::Folder { "Folder" } else { "Document" },
+        id: found.id.to_string(),
+        name: found.place.name().unwrap_or(label).to_owned(),
+        href: found.place.path().to_string(),
+    }
+}
+
+/// Returns the type of the activity, and the words between its actor and its object.
+fn wording(kind: NoticeKind) -> (&'static str, &'static str) {
+    match kind {
+        NoticeKind::Created => ("Create", "created"),
+        NoticeKind::Updated | NoticeKind::Unspecified => ("Update", "changed"),
+        NoticeKind::Moved => ("Move", "moved or renamed"),
+        NoticeKind::DeletedIn => ("Delete", "permanently deleted something in"),
+        NoticeKind::Commented => ("UpdateComment", "commented on"),
+        NoticeKind::Mentioned => ("Mention", "mentioned you in"),
+        NoticeKind::Shared => ("Share", "added you to"),
+        NoticeKind::ShareChanged => ("Share", "added members to"),
+        NoticeKind::ShareEnded => ("Remove", "moved, deleted or closed what you shared in"),
+        NoticeKind::Dropped => ("Create", "uploaded files through"),
+    }
+}

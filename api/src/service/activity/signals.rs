@@ -1,0 +1,71 @@
+//! Wakes the sockets whose room or inbox may have changed.
+//!
+//! A group keeps a small table of stamps, in which each message and notice raises one slot. All
+//! sockets of a node share one reading of it, so writing files costs one query per node and pause,
+//! however many sockets are open.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use skep_metadata::keys::SignalKey;
+use skep_metadata::wire::meta::v1::PeopleAnswer;
+use skep_metadata::wire::meta::v1::people_query::What;
+use skep_placement::ids::DatasourceId;
+use tokio::sync::OnceCell;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::Service;
+
+/// The latest reading of each datasource's table.
+#[derive(Debug, Default)]
+pub(crate) struct Signals(Mutex<BTreeMap<DatasourceId, Arc<SignalReading>>>);
+
+#[derive(Debug)]
+struct SignalReading {
+    /// The table includes everything that was applied before this time.
+    begun: Instant,
+    table: OnceCell<Result<PeopleAnswer, Failure>>,
+}
+
+impl Signals {
+    fn reading_after(&self, datasource: DatasourceId, time: Instant) -> Arc<SignalReading> {
+        let mut latest = self.0.lock().expect("no holder of this lock panics");
+        if let Some(reading) = latest.get(&datasource).filter(|reading| reading.begun > time) {
+            return Arc::clone(reading);
+        }
+        let reading = Arc::new(SignalReading { begun: Instant::now(), table: OnceCell::new() });
+        latest.insert(datasource, Arc::clone(&reading));
+        reading
+    }
+}
+
+impl Service {
+    /// Waits until a slot differs from `seen`, and returns its value. Outlasts a missing leader.
+    ///
+    /// # Cancel safety
+    /// No change is lost if the future is dropped.
+    pub(crate) async fn signal(&self, datasource: DatasourceId, key: SignalKey, seen: u64) -> u64 {
+        loop {
+            let mut applied = self.metadata().watch_applied(datasource.into());
+            if let Some(applied) = &mut applied {
+                applied.borrow_and_update();
+            }
+            let noticed = Instant::now();
+            sleep(limits::SIGNAL_PAUSE).await;
+            let reading = self.signals.reading_after(datasource, noticed);
+            let read = || self.query_people(datasource, What::Signals(true));
+            let table = reading.table.get_or_init(read).await.as_ref().ok();
+            let slot = u32::from(key.slot);
+            let stamp = table.map(|table| table.signals.get(&slot).copied().unwrap_or(0));
+            match (stamp, applied) {
+                (Some(stamp), _) if stamp != seen => return stamp,
+                (Some(_), Some(mut applied)) => {
+                    let _look_again = timeout(limits::FEED_HEARTBEAT, applied.changed()).await;
+                }
+                _ => sleep(limits::FEED_POLL_INTERVAL).await,
+            }
+        }
+    }
+}

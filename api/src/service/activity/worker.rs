@@ -1,0 +1,98 @@
+//! The activity worker. For each datasource that its node leads, it turns changes into notices and
+//! removes the rows of deleted cells, entries and users.
+//!
+//! It keeps no progress in memory, so a new leader simply continues.
+
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1::people_command::What;
+use skep_metadata::wire::meta::v1::{PutActivities, RoomId, people_query};
+use skep_placement::ids::DatasourceId;
+use tokio::time::{Instant, sleep};
+
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::Service;
+use crate::service::identity::record_id;
+
+/// Runs until the future is dropped.
+pub(crate) async fn run(service: &Service) {
+    let notify = async {
+        loop {
+            let mut is_behind = false;
+            for datasource in led_datasources(service).await {
+                match advance(service, datasource).await {
+                    Ok(more) => is_behind |= more,
+                    Err(failure) => tracing::debug!(%failure, "watchers will be notified later"),
+                }
+            }
+            sleep(if is_behind { limits::SIGNAL_PAUSE } else { limits::ACTIVITY_INTERVAL }).await;
+        }
+    };
+    let sweep = async {
+        loop {
+            for datasource in led_datasources(service).await {
+                if let Err(failure) = sweep(service, datasource).await {
+                    tracing::info!(%failure, "orphaned chats and inboxes will be deleted later");
+                }
+            }
+            sleep(limits::HOUSEKEEPING).await;
+        }
+    };
+    let ((), ()) = tokio::join!(notify, sweep);
+}
+
+async fn led_datasources(service: &Service) -> Vec<DatasourceId> {
+    let all = service.metadata().system_stale().datasources().map_err(Failure::from);
+    let mut led = Vec::new();
+    for record in all.unwrap_or_default() {
+        if service.metadata().is_leader(DatasourceId(record.id).into()).await {
+            led.push(DatasourceId(record.id));
+        }
+    }
+    led
+}
+
+/// Notifies the watchers of the next changes. Returns true if more changes are waiting.
+async fn advance(service: &Service, datasource: DatasourceId) -> Result<bool, Failure> {
+    if !service.query_people(datasource, people_query::What::ActivitiesDue(true)).await?.more {
+        return Ok(false);
+    }
+    let done = service.propose_upkeep(datasource, What::PutActivities(PutActivities {})).await?;
+    Ok(!done.cursor.is_empty())
+}
+
+/// Each view is read after the rows that it judges, so it cannot mistake new objects for deleted.
+async fn sweep(service: &Service, datasource: DatasourceId) -> Result<(), Failure> {
+    let fresh_view = || service.metadata().system(Instant::now() + limits::METADATA_WAIT);
+    let mut after = Some(RoomId::default());
+    while let Some(last) = after.take() {
+        let page = service.query_people(datasource, people_query::What::RoomsAfter(last)).await?;
+        let view = fresh_view().await?;
+        for found in page.rooms {
+            let room = found.room.unwrap_or_default();
+            let is_gone = room.is_cell && view.workspace(record_id(&room.object))?.is_none();
+            if is_gone || found.is_orphaned {
+                finish(service, datasource, What::DeleteRoom(room.clone())).await?;
+            }
+            after = Some(room);
+        }
+    }
+    let mut after = Some(Bytes::new());
+    while let Some(last) = after.take() {
+        let question = people_query::What::ParticipantsAfter(last);
+        let page = service.query_people(datasource, question).await?;
+        let view = fresh_view().await?;
+        for user in page.ids {
+            if view.user(record_id(&user))?.is_none() {
+                finish(service, datasource, What::ForgetParticipant(user.clone())).await?;
+            }
+            after = Some(user);
+        }
+    }
+    Ok(())
+}
+
+async fn finish(service: &Service, datasource: DatasourceId, step: What) -> Result<(), Failure> {
+    while !service.propose_upkeep(datasource, step.clone()).await?.cursor.is_empty() {}
+    Ok(())
+}

@@ -1,0 +1,168 @@
+//! Exports audit lines as CSV or XLSX, oldest first.
+//!
+//! Invariants: the export is in the audit log before its first byte is sent. A failure breaks the
+//! download off, so that nobody takes a part for the whole.
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt, stream};
+use rust_xlsxwriter::{Workbook, XlsxError};
+use skep_metadata::state::audit::event;
+use skep_metadata::wire::meta::v1::{AuditRecord, AuditSearch};
+use skep_placement::ids::{GroupId, RecordId};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+
+use super::reader::{AuditCursor, AuditReader, FoundLine};
+use super::{queue, syntax};
+use crate::auth::rights::{Administer, Authorized, Cluster};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request_context::RequestContext;
+use crate::service::Service;
+
+const HEADER: &str = "Time,MsgId,UserName,Action,NodePath,Outcome,Detail,Rule,Count,TransferSize,\
+    RemoteAddress,UserAgent,RequestMethod,RequestURI,Profile,UserUuid,NodeUuid,WsUuid,\
+    SpanUuid,Node";
+/// The number of rows that fit below the header of a sheet.
+const SHEET_ROWS: u32 = 1_048_575;
+
+impl Service {
+    /// Records an export in the audit log, and opens the lines that were written before it.
+    pub(crate) async fn export_audit(
+        &self,
+        proof: Authorized<Administer, Cluster>,
+        query: &str,
+        context: &RequestContext,
+    ) -> Result<AuditReader, Failure> {
+        let search = syntax::parse(query)?;
+        if search.since == 0 {
+            let why = "Query: an export needs a period, such as +Ts:>1700000000";
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        let line = self.audit_line(&proof, "export-audit", context);
+        let what = queue::note(vec![AuditRecord { subject: query.to_owned(), ..line }]);
+        let noted = self.propose(&proof, GroupId::SYSTEM, what, &context.once()).await?;
+        // Without an end, the export of a busy cluster might never finish.
+        let until = search.until.min(noted.stamp.0 + limits::AUDIT_EXPORT_LEEWAY_MICROS);
+        let search = AuditSearch { oldest_first: true, until, ..search };
+        self.read_audit(proof, search, &AuditCursor::default(), context).await
+    }
+}
+
+/// Streams the lines as CSV.
+pub(crate) fn as_csv(reader: AuditReader) -> impl Stream<Item = Result<Bytes, Failure>> + Send {
+    let header = Bytes::from(format!("{HEADER}\n"));
+    stream::iter([Ok(header)]).chain(stream::try_unfold(reader, next_csv))
+}
+
+async fn next_csv(mut reader: AuditReader) -> Result<Option<(Bytes, AuditReader)>, Failure> {
+    let lines = reader.next_lines(limits::AUDIT_PAGE_LINES, u64::MAX).await?;
+    if lines.is_empty() {
+        return Ok(None);
+    }
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    for line in lines {
+        writer.write_record(cells_of(line.record)).map_err(failed)?;
+    }
+    Ok(Some((writer.into_inner().map_err(failed)?.into(), reader)))
+}
+
+/// Builds a workbook. Its rows wait in temporary files, but the compressed result is in memory.
+pub(crate) async fn as_xlsx(mut reader: AuditReader) -> Result<Vec<u8>, Failure> {
+    static BUILDING: Semaphore = Semaphore::const_new(limits::AUDIT_WORKBOOKS_AT_ONCE);
+    let _turn = BUILDING.try_acquire().map_err(|_taken| {
+        Failure::new(ErrorCode::TooBusy, "other exports are running on this node; try again")
+    })?;
+    let mut sheets = spawn_blocking(Sheets::new).await.map_err(failed)?.map_err(failed)?;
+    let mut rows = 0;
+    while !reader.is_finished() {
+        let lines = reader.next_lines(limits::AUDIT_PAGE_LINES, u64::MAX).await?;
+        rows += lines.len();
+        if rows > limits::AUDIT_WORKBOOK_ROWS {
+            let why = "there are too many lines for XLSX; choose CSV or a shorter period";
+            return Err(Failure::new(ErrorCode::TooLarge, why));
+        }
+        sheets =
+            spawn_blocking(move || sheets.with(lines)).await.map_err(failed)?.map_err(failed)?;
+    }
+    spawn_blocking(move || sheets.workbook.save_to_buffer()).await.map_err(failed)?.map_err(failed)
+}
+
+struct Sheets {
+    workbook: Workbook,
+    count: usize,
+    last_row: u32,
+}
+
+impl Sheets {
+    fn new() -> Result<Self, XlsxError> {
+        let mut sheets = Self { workbook: Workbook::new(), count: 0, last_row: 0 };
+        sheets.add_sheet()?;
+        Ok(sheets)
+    }
+
+    fn add_sheet(&mut self) -> Result<(), XlsxError> {
+        self.workbook.add_worksheet_with_constant_memory()?.write_row(0, 0, HEADER.split(','))?;
+        (self.count, self.last_row) = (self.count + 1, 0);
+        Ok(())
+    }
+
+    fn with(mut self, lines: Vec<FoundLine>) -> Result<Self, XlsxError> {
+        for line in lines {
+            if self.last_row == SHEET_ROWS {
+                self.add_sheet()?;
+            }
+            self.last_row += 1;
+            let sheet = self.workbook.worksheet_from_index(self.count - 1)?;
+            sheet.write_row(self.last_row, 0, cells_of(line.record))?;
+        }
+        Ok(self)
+    }
+}
+
+/// Returns the cells of a line in the order of [`HEADER`].
+fn cells_of(record: AuditRecord) -> [String; 20] {
+    let message_id = event::message_id(&record);
+    let (actor, origin) = (record.actor.unwrap_or_default(), record.origin.unwrap_or_default());
+    let facts = origin.facts.unwrap_or_default();
+    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(record.stamp) * 1_000);
+    [
+        time.ok().and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_default(),
+        message_id.map(|id| id.to_string()).unwrap_or_default(),
+        actor.login,
+        record.action,
+        record.subject,
+        record.outcome,
+        record.detail,
+        record.rule,
+        record.count.max(1).to_string(),
+        record.bytes.to_string(),
+        record.from,
+        facts.user_agent,
+        facts.method,
+        facts.path,
+        origin.profile,
+        uuid_text(&actor.user),
+        uuid_text(&record.entry),
+        uuid_text(&origin.workspace),
+        record.request_id,
+        origin.node.to_string(),
+    ]
+    .map(harmless)
+}
+
+/// Keeps a spreadsheet from running a text as a formula. Strangers choose some of these texts.
+fn harmless(text: String) -> String {
+    if text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']) { format!("'{text}") } else { text }
+}
+
+/// Formats an id, or returns an empty text if the line has none.
+pub(crate) fn uuid_text(id: &[u8]) -> String {
+    RecordId::try_from(id).map(|id| id.to_string()).unwrap_or_default()
+}
+
+fn failed(error: impl std::fmt::Display) -> Failure {
+    Failure::new(ErrorCode::Internal, format!("the export cannot be written: {error}"))
+}

@@ -1,0 +1,150 @@
+//! Holds the audit lines that belong to no command until they are written, many at a time.
+//!
+//! Invariants: no request waits for the write, no line is written twice, and lines that are dropped
+//! for lack of room or quorum are counted.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use futures_util::future::join_all;
+use skep_metadata::wire::meta::v1::{
+    AuditRecord, Command, IdentityCommand, NoteRefusal, command, identity_command,
+};
+use skep_placement::ids::GroupId;
+use skep_raft::errors::ProposeError;
+use skep_raft::handle::Metadata;
+use tokio::time::Instant;
+
+use crate::{limits, metrics};
+
+/// The lines that wait on this node. Each group has its own room, so reads, which go to the groups
+/// of their files, cannot crowd out refusals, which go to the system group.
+#[derive(Debug)]
+pub(crate) struct AuditQueue {
+    metadata: Metadata,
+    waiting: Mutex<BTreeMap<GroupId, VecDeque<AuditRecord>>>,
+    /// Held during a write, so that a holder who finds the queue empty knows that no write is in
+    /// flight.
+    writing: tokio::sync::Mutex<()>,
+    /// Wakes the writer early when a group's room is filling up.
+    filling: tokio::sync::Notify,
+}
+
+impl AuditQueue {
+    pub(crate) fn new(metadata: Metadata) -> Self {
+        Self {
+            metadata,
+            waiting: Mutex::default(),
+            writing: tokio::sync::Mutex::default(),
+            filling: tokio::sync::Notify::new(),
+        }
+    }
+
+    /// Queues a line. Returns false if there was no room for it.
+    pub(crate) fn add(&self, group: GroupId, record: AuditRecord) -> bool {
+        let mut waiting = self.waiting();
+        let lines = waiting.entry(group).or_default();
+        if lines.len() >= limits::REFUSALS_WAITING {
+            metrics::queued_audit_lines(group, false, 1);
+            return false;
+        }
+        lines.push_back(record);
+        if group != GroupId::SYSTEM && lines.len() == limits::REFUSALS_PER_COMMAND {
+            self.filling.notify_one();
+        }
+        true
+    }
+
+    /// Waits until a whole command's worth of reads is queued.
+    pub(crate) async fn filling(&self) {
+        self.filling.notified().await;
+    }
+
+    /// Writes the queued reads, and at most one batch of refusals: a client that is refused over
+    /// and over must not keep the system group busy.
+    pub(crate) async fn write(&self, deadline: Instant) {
+        let _writing = self.writing.lock().await;
+        self.write_some(GroupId::SYSTEM, deadline).await;
+        self.drain(|group| *group != GroupId::SYSTEM, deadline).await;
+    }
+
+    /// Writes only the queued reads.
+    pub(crate) async fn write_reads(&self, deadline: Instant) {
+        let _writing = self.writing.lock().await;
+        self.drain(|group| *group != GroupId::SYSTEM, deadline).await;
+    }
+
+    /// Writes all lines. Any that remain at the deadline are counted as dropped.
+    pub(crate) async fn flush(&self, deadline: Instant) {
+        let _writing = self.writing.lock().await;
+        self.drain(|_group| true, deadline).await;
+        let left = std::mem::take(&mut *self.waiting());
+        for (group, lines) in left.into_iter().filter(|(_, lines)| !lines.is_empty()) {
+            tracing::warn!(
+                count = lines.len(),
+                "audit lines were not written before the node stopped"
+            );
+            metrics::queued_audit_lines(group, false, lines.len());
+        }
+    }
+
+    async fn drain(&self, is_wanted: fn(&GroupId) -> bool, deadline: Instant) {
+        let groups: Vec<GroupId> = self.waiting().keys().copied().filter(is_wanted).collect();
+        let mut drains = Vec::new();
+        for group in groups {
+            drains.push(async move {
+                while Instant::now() < deadline && self.write_some(group, deadline).await {}
+            });
+        }
+        join_all(drains).await;
+    }
+
+    /// Writes one batch. Returns true if it was full, so that another may follow immediately.
+    async fn write_some(&self, group: GroupId, deadline: Instant) -> bool {
+        let some: Vec<AuditRecord> = {
+            let mut waiting = self.waiting();
+            let lines = waiting.entry(group).or_default();
+            lines.drain(..lines.len().min(limits::REFUSALS_PER_COMMAND)).collect()
+        };
+        if some.is_empty() {
+            return false;
+        }
+        let command = Command { what: Some(note(some.clone())), ..Command::default() };
+        match self.metadata.propose(group, command, deadline).await {
+            Ok(_done) => metrics::queued_audit_lines(group, true, some.len()),
+            Err(
+                ProposeError::Unavailable { .. } | ProposeError::TooBusy | ProposeError::NoSpace,
+            ) => {
+                self.put_back(group, some);
+                return false;
+            }
+            Err(error) => {
+                // The batch may have been written, so a retry could duplicate it.
+                tracing::warn!(count = some.len(), %error, "audit lines may be missing");
+                metrics::queued_audit_lines(group, false, some.len());
+            }
+        }
+        some.len() == limits::REFUSALS_PER_COMMAND
+    }
+
+    fn put_back(&self, group: GroupId, some: Vec<AuditRecord>) {
+        let mut waiting = self.waiting();
+        let lines = waiting.entry(group).or_default();
+        some.into_iter().rev().for_each(|record| lines.push_front(record));
+        let beyond = lines.len().saturating_sub(limits::REFUSALS_WAITING);
+        if beyond > 0 {
+            lines.truncate(limits::REFUSALS_WAITING);
+            metrics::queued_audit_lines(group, false, beyond);
+        }
+    }
+
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<GroupId, VecDeque<AuditRecord>>> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns the command that appends lines to a group's audit log.
+pub(super) fn note(lines: Vec<AuditRecord>) -> command::What {
+    let what = Some(identity_command::What::NoteRefusal(NoteRefusal { refusals: lines }));
+    command::What::Identity(IdentityCommand { what })
+}

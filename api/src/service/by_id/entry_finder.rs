@@ -1,0 +1,95 @@
+//! Finds entries by id for comments and activities, which need to know how far back the caller may
+//! look.
+
+use skep_metadata::wire::meta::v1::Entry;
+use skep_placement::ids::{DatasourceId, EntryId};
+
+use super::{VisibleRoot, below_root, place_of_uuid, roots};
+use crate::app::Caller;
+use crate::auth::rights::{ReadTree, if_allowed};
+use crate::error_code::Failure;
+use crate::service::place::Place;
+use crate::service::tree::StatRequest;
+
+/// An entry that the caller may read.
+#[derive(Clone, Debug)]
+pub(crate) struct ReadableEntry {
+    pub id: EntryId,
+    pub entry: Entry,
+    /// Its place in the workspace that shows the most of its past.
+    pub place: Place,
+    /// True if nothing in that workspace can be hidden from the caller.
+    pub hides_nothing: bool,
+}
+
+impl ReadableEntry {
+    /// Finds the entry that a client names by its id, or by that of a workspace with one root.
+    pub(crate) async fn named(caller: &Caller, uuid: EntryId) -> Result<Self, Failure> {
+        let missing = || Failure::not_found(&uuid.to_string());
+        let place = place_of_uuid(caller, uuid).await?;
+        place.refuse_top_level()?;
+        let (datasource, mut id) = (place.datasource(), uuid);
+        if place.id().0 == uuid.0 {
+            id = Self::at(caller, place).await?.ok_or_else(missing)?.id;
+        }
+        EntryFinder::new(caller)?.find(datasource, id).await?.ok_or_else(missing)
+    }
+
+    /// Returns the stamp before which everything about the entry is hidden from the caller.
+    pub(crate) fn since(&self) -> u64 {
+        self.place.root_record().shared_at
+    }
+
+    async fn at(caller: &Caller, place: Place) -> Result<Option<Self>, Failure> {
+        let proof = caller.authorize::<ReadTree, _>(place.clone())?;
+        let (hides_nothing, context) = (proof.reach().is_none(), caller.context().continued());
+        let found = caller.service().stat(proof, StatRequest::default(), &context).await;
+        Ok(if_allowed(found)?.and_then(|entry| {
+            let id = EntryId::try_from(entry.entry.as_ref()).ok()?;
+            Some(Self { id, entry, place, hides_nothing })
+        }))
+    }
+}
+
+/// The roots of one caller, read once for many look-ups.
+pub(crate) struct EntryFinder<'a> {
+    caller: &'a Caller,
+    roots: Vec<VisibleRoot>,
+}
+
+impl<'a> EntryFinder<'a> {
+    pub(crate) fn new(caller: &'a Caller) -> Result<Self, Failure> {
+        let mut roots = roots(caller)?;
+        roots.sort_by_key(|root| root.place.root_record().shared_at);
+        Ok(Self { caller, roots })
+    }
+
+    /// Returns `None` if the entry does not exist or is hidden from the caller.
+    pub(crate) async fn find(
+        &self,
+        datasource: DatasourceId,
+        id: EntryId,
+    ) -> Result<Option<ReadableEntry>, Failure> {
+        let context = self.caller.context().continued();
+        let mut tried = None;
+        // A path misses its entry if that is renamed meanwhile, so look until it holds still.
+        loop {
+            let located = self.caller.service().locate(datasource, id, &context).await?;
+            let Some((names, ancestors)) = located.as_ref().filter(|_| located != tried) else {
+                return Ok(None);
+            };
+            for root in &self.roots {
+                if root.place.datasource() == datasource
+                    && let Some(below) = below_root(&root.place, root.base, id, names, ancestors)
+                {
+                    let place = root.place.with_path(root.place.path().descendant(below)?);
+                    let found = ReadableEntry::at(self.caller, place).await?;
+                    if found.as_ref().is_some_and(|found| found.id == id) {
+                        return Ok(found);
+                    }
+                }
+            }
+            tried = located;
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! The chat of a cell, and the comments on a file or folder.
+//!
+//! Invariant: messages are read first and rights are decided afterwards, so nobody receives a
+//! message that was posted after they were removed.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use ring::digest::{SHA256, digest};
+use skep_metadata::keys::Room;
+use skep_metadata::state::limits::MENTIONS_MAX;
+use skep_metadata::state::rights::{self, bits};
+use skep_metadata::wire::meta::v1::people_command::What;
+use skep_metadata::wire::meta::v1::{
+    DeleteMessage, MessageRecord, MessagesQuery, PeopleAnswer, PostMessage, WorkspaceScope,
+    people_query,
+};
+use skep_placement::ids::{DatasourceId, RecordId};
+
+use super::by_id::entry_finder::{EntryFinder, ReadableEntry};
+use super::id_bytes;
+use super::identity::record_id;
+use super::people::Viewer;
+use super::place::Place;
+use super::user_path::UserPath;
+use crate::app::Caller;
+use crate::auth::rights::{ReadTree, if_allowed};
+use crate::error_code::Failure;
+
+/// A room that a caller was found to have access to. Each use decides that again.
+#[derive(Clone, Debug)]
+pub(crate) struct OpenRoom {
+    pub room: Room,
+    pub datasource: DatasourceId,
+    place: Place,
+    /// The stamp before which messages are hidden from the caller.
+    since: u64,
+}
+
+/// A message to post.
+#[derive(Debug)]
+pub(crate) struct NewMessage {
+    pub text: String,
+    /// The same text in each retry. If it is empty, each attempt is a new message.
+    pub client_id: String,
+}
+
+impl OpenRoom {
+    /// Opens a room. A hidden room, a missing one and a cell without a chat fail alike.
+    pub(crate) async fn open(caller: &Caller, room: Room) -> Result<Self, Failure> {
+        let opened = match room {
+            Room::Cell(cell) => Self::of_cell(caller, cell),
+            Room::Entry(entry) => ReadableEntry::named(caller, entry).await.map(Self::of_entry),
+        };
+        if_allowed(opened)?.ok_or_else(no_room)
+    }
+
+    fn of_cell(caller: &Caller, id: RecordId) -> Result<Self, Failure> {
+        let cell = caller.view().workspace(id)?;
+        let cell = cell.filter(|cell| cell.scope() == WorkspaceScope::Room && cell.chat != 0);
+        let cell = cell.ok_or_else(no_room)?;
+        let proof = caller.at::<ReadTree>(&UserPath::default().child(&cell.slug)?)?;
+        let (datasource, place) = (DatasourceId(cell.chat), proof.subject().clone());
+        Ok(Self { room: Room::Cell(id), datasource, place, since: 0 })
+    }
+
+    fn of_entry(found: ReadableEntry) -> Self {
+        let (datasource, since) = (found.place.datasource(), found.since());
+        Self { room: Room::Entry(found.id), datasource, place: found.place, since }
+    }
+
+    async fn reopen(&self, caller: &Caller) -> Result<Self, Failure> {
+        let again = match self.room {
+            Room::Cell(cell) => if_allowed(Self::of_cell(caller, cell))?,
+            Room::Entry(entry) => {
+                EntryFinder::new(caller)?.find(self.datasource, entry).await?.map(Self::of_entry)
+            }
+        };
+        again.filter(|again| again.datasource == self.datasource).ok_or_else(no_room)
+    }
+
+    pub(crate) fn label(&self) -> &str {
+        let label = &self.place.workspace().label;
+        self.place.name().unwrap_or(label)
+    }
+
+    /// Returns true if the user may delete the messages of others.
+    pub(crate) fn is_moderated_by(&self, user: RecordId) -> bool {
+        matches!(self.room, Room::Cell(_)) && record_id(&self.place.workspace().owner) == user
+    }
+
+    /// Returns the logins of a cell's owner and of the members who were added by name.
+    pub(crate) fn members(&self, caller: &Caller) -> Result<BTreeSet<String>, Failure> {
+        let mut logins = BTreeSet::new();
+        let Room::Cell(cell) = self.room else { return Ok(logins) };
+        let mut grants = caller.view().grants_on(cell)?;
+        grants.retain(|grant| bits::of_grant(grant).is_some_and(|rights| rights != 0));
+        for id in grants.iter().map(|grant| &grant.user).chain([&self.place.workspace().owner]) {
+            logins.extend(caller.view().user(record_id(id))?.map(|user| user.login));
+        }
+        Ok(logins)
+    }
+
+    /// Reads a page of messages, and leaves `caller` with the view that allowed it.
+    pub(crate) async fn read(
+        &self,
+        caller: &mut Caller,
+        query: MessagesQuery,
+    ) -> Result<PeopleAnswer, Failure> {
+        let after = query.after.map(|after| after.max(self.since));
+        let query = MessagesQuery { room: Some(self.room.into()), after, before: query.before };
+        let what = people_query::What::Messages(query);
+        let mut page = caller.service().query_people(self.datasource, what).await?;
+        *caller = caller.refreshed(&caller.context().continued()).await?;
+        let since = self.reopen(caller).await?.since;
+        let is_shown = |message: &MessageRecord| message.stamp > since;
+        if since > self.since && !page.messages.iter().all(is_shown) {
+            // The way through which the room was opened is gone, so the client must join again.
+            return Err(no_room());
+        }
+        page.more &= page.messages.iter().all(is_shown);
+        page.messages.retain(is_shown);
+        page.room_changed_at = page.room_changed_at.max(since);
+        Ok(page)
+    }
+
+    /// Posts a message, unless the caller has posted one with this client id before.
+    pub(crate) async fn post(&self, caller: &Caller, message: NewMessage) -> Result<(), Failure> {
+        let NewMessage { text, client_id } = message;
+        let room = self.reopen(caller).await?;
+        let id = if client_id.is_empty() {
+            id_bytes(caller.service().draw_id())
+        } else {
+            // The author is part of the id, so that nobody can block the message of another.
+            let hash =
+                digest(&SHA256, &[caller.user().0.as_slice(), client_id.as_bytes()].concat());
+            hash.as_ref().iter().copied().take(size_of::<RecordId>()).collect()
+        };
+        let mentioned = room.mentioned(caller, &text)?;
+        let post = PostMessage { room: Some(room.room.into()), id, text, client_id, mentioned };
+        room.propose(caller, What::PostMessage(post)).await
+    }
+
+    /// Deletes a message of the caller, or any message in the caller's own cell.
+    pub(crate) async fn delete(&self, caller: &Caller, message: RecordId) -> Result<(), Failure> {
+        let room = self.reopen(caller).await?;
+        let (id, anybodys) = (id_bytes(message.0), room.is_moderated_by(caller.user()));
+        let delete = DeleteMessage { room: Some(room.room.into()), id, anybodys };
+        room.propose(caller, What::DeleteMessage(delete)).await
+    }
+
+    async fn propose(self, caller: &Caller, what: What) -> Result<(), Failure> {
+        let proof = caller.authorize::<ReadTree, _>(self.place)?;
+        caller.service().propose_people(proof, self.datasource, what, caller.context()).await
+    }
+
+    /// Returns the users whom a text names as `@login`: members of the cell and, in a comment,
+    /// people in the author's address book. Nobody can fill the inbox of a stranger.
+    fn mentioned(&self, caller: &Caller, text: &str) -> Result<Vec<Bytes>, Failure> {
+        let (viewer, workspace) = (Viewer::calling(caller)?, self.place.workspace());
+        let mut users = Vec::new();
+        let words = text.split_whitespace().filter_map(|word| word.strip_prefix('@'));
+        for word in words.take(MENTIONS_MAX) {
+            let login = word.trim_end_matches(['.', ',', ':', ';', '!', '?', ')']).to_lowercase();
+            let Some(user) = viewer.view.user_by_login(&login)? else { continue };
+            let is_member = self.place.is_share()
+                && (user.id == workspace.owner
+                    || rights::member_rights(&viewer.view, &user, workspace)? & bits::READ != 0);
+            let is_comment = matches!(self.room, Room::Entry(_));
+            if is_member || (is_comment && viewer.user_by_login(&login)?.is_some()) {
+                users.push(user.id);
+            }
+        }
+        Ok(users)
+    }
+}
+
+fn no_room() -> Failure {
+    Failure::not_found("the room")
+}

@@ -1,0 +1,69 @@
+//! Decides a download again while it runs.
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryPath, query};
+
+use super::Service;
+use super::place::Place;
+use crate::auth::rights::{Authorized, PreviewContent};
+use crate::error_code::Failure;
+use crate::metrics;
+use crate::ports::{BodyError, ByteStream};
+use crate::request_context::RequestContext;
+
+/// Wraps the bytes of `file` in a stream that fails once the caller may no longer read them.
+pub(super) fn with_rights_checks(
+    bytes: ByteStream,
+    service: Service,
+    proof: Authorized<PreviewContent, Place>,
+    file: &Entry,
+    context: RequestContext,
+) -> ByteStream {
+    let download = CheckedDownload { bytes, service, proof, file: file.entry.clone(), context };
+    Box::pin(stream::try_unfold(download, CheckedDownload::next))
+}
+
+struct CheckedDownload {
+    bytes: ByteStream,
+    service: Service,
+    proof: Authorized<PreviewContent, Place>,
+    file: Bytes,
+    context: RequestContext,
+}
+
+impl CheckedDownload {
+    async fn next(mut self) -> Result<Option<(Bytes, Self)>, BodyError> {
+        let Some(piece) = self.bytes.next().await.transpose()? else { return Ok(None) };
+        if let Err(failure) = self.check().await {
+            tracing::info!(
+                request_id = %self.context.request_id,
+                code = failure.code.name(),
+                "aborted a download that could not be reauthorized"
+            );
+            return Err(BodyError::Broken(
+                "read access was revoked or could not be checked".to_owned(),
+            ));
+        }
+        metrics::sent(u64::try_from(piece.len()).unwrap_or(u64::MAX));
+        Ok(Some((piece, self)))
+    }
+
+    async fn check(&mut self) -> Result<(), Failure> {
+        let is_renewed = self.service.renew_if_due(&mut self.proof, &self.context).await?;
+        if !is_renewed || self.proof.reach().is_none() {
+            return Ok(());
+        }
+        // Only the group knows whether the reach covers the file, which may have been renamed.
+        let (place, at) = (self.proof.subject(), self.proof.subject().instant());
+        let by_id = EntryPath { base: self.file.clone(), names: Vec::new() };
+        let path = Some(if at == 0 { by_id } else { place.entry() });
+        let question = query::What::Content(ContentQuery {
+            path,
+            at,
+            chunks_max: 1,
+            ..ContentQuery::default()
+        });
+        self.service.ask(&mut self.proof, question, &self.context.continued()).await.map(drop)
+    }
+}

@@ -1,0 +1,34 @@
+//! Carries out an administrator's changes to nodes, devices and datasources.
+
+use skep_metadata::system_view::SystemView;
+
+use super::Service;
+use crate::auth::rights::{Administer, Authorized, Cluster};
+use crate::auth::secret::Secret;
+use crate::error_code::Failure;
+use crate::ports::ClusterAction;
+use crate::request_context::RequestContext;
+
+impl Service {
+    /// Checks and commits an action. Returns the join token if the action creates one.
+    ///
+    /// # Errors
+    /// As [`NodePort::prepare`](crate::ports::NodePort::prepare), or the system group's refusal.
+    pub async fn change_cluster(
+        &self,
+        proof: Authorized<Administer, Cluster>,
+        view: &SystemView,
+        action: ClusterAction,
+        context: &RequestContext,
+    ) -> Result<Option<Secret>, Failure> {
+        let prepared = self.node().prepare(view, action).await?;
+        // Probing a node may have used up the deadline.
+        let mut context = context.continued();
+        if prepared.join_token.is_some() {
+            // A repeated request has drawn a new secret, which is valid only if it is stored too.
+            context = context.repeatable(None);
+        }
+        self.propose_cluster(&proof, prepared.command, &context).await?;
+        Ok(prepared.join_token)
+    }
+}

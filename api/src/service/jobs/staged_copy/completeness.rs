@@ -1,0 +1,70 @@
+//! Checks that the copy of a move lacks nothing. A job reads with its user's rights, which skip
+//! whatever is hidden at that moment, but it removes the whole source.
+//!
+//! These checks read without a reach, and reveal only that they failed.
+
+use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, Query, StatQuery, answer, query};
+
+use super::StagedCopy;
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::jobs::position::JobPosition;
+use crate::service::place::Place;
+
+impl StagedCopy<'_> {
+    /// Fails unless the staged folder has as many files, folders and bytes as its source.
+    pub(super) async fn check_totals(&self, position: &JobPosition) -> Result<(), Failure> {
+        let (from, to) = (self.endpoints.source.subject(), self.endpoints.target.subject());
+        let source = self.stat_unrestricted(from, self.source_root.clone()).await?;
+        let source = source.ok_or_else(incomplete)?;
+        // A source that has changed again cannot be removed until the copy has caught up.
+        if position.source_etag.as_ref() != Some(&source.etag) {
+            return Ok(());
+        }
+        let copy = self.stat_unrestricted(to, self.built_path(&[])).await?;
+        let totals = |entry: Entry| entry.sums.map(|sums| (sums.files, sums.folders, sums.bytes));
+        if copy.and_then(totals) == totals(source) { Ok(()) } else { Err(incomplete()) }
+    }
+
+    /// Fails if the source has other differences than the `seen` ones. The totals would not show a
+    /// new version of the same size.
+    pub(super) async fn check_differences(
+        &self,
+        question: DiffQuery,
+        seen: u64,
+    ) -> Result<(), Failure> {
+        if self.endpoints.source.reach().is_none() {
+            return Ok(());
+        }
+        let question = query::What::Diff(DiffQuery { limit: 1, ..question });
+        match self.ask_unrestricted(self.endpoints.source.subject(), question).await? {
+            Some(answer::What::Diff(page)) if page.total == seen => Ok(()),
+            _ => Err(incomplete()),
+        }
+    }
+
+    async fn stat_unrestricted(
+        &self,
+        place: &Place,
+        path: EntryPath,
+    ) -> Result<Option<Entry>, Failure> {
+        let question = query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() });
+        match self.ask_unrestricted(place, question).await? {
+            Some(answer::What::Entry(entry)) => Ok(Some(entry)),
+            _ => Ok(None),
+        }
+    }
+
+    async fn ask_unrestricted(
+        &self,
+        place: &Place,
+        what: query::What,
+    ) -> Result<Option<answer::What>, Failure> {
+        let question = Query { what: Some(what), reach: None };
+        let deadline = self.running.context().deadline();
+        Ok(self.running.service().metadata().query(place.group(), question, deadline).await?.what)
+    }
+}
+
+fn incomplete() -> Failure {
+    Failure::new(ErrorCode::Conflict, "not everything in it could be copied, so it was not moved")
+}

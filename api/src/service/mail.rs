@@ -1,0 +1,157 @@
+//! Outgoing mail: its settings, and the queue in the system group.
+//!
+//! Invariants: a mail is encoded once, so every attempt has the same `Message-ID`. Its link starts
+//! with the configured URL, never with a `Host` header that a stranger could have chosen.
+
+mod delivery;
+pub(crate) mod share_mail;
+
+use lettre::message::Mailbox;
+use lettre::message::header::ContentType;
+use lettre::{Address, Message};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::sign_in_command::What;
+use skep_metadata::wire::meta::v1::{
+    MailRecord, MailSecurity, MailSettings, QueueMails, UserRecord,
+};
+use skep_placement::ids::RecordId;
+
+use super::{Service, id_bytes};
+use crate::auth::rights::{Administer, Authorized, Cluster};
+use crate::auth::secret::Secret;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request_context::RequestContext;
+
+const MESSAGE_PURPOSE: &str = "mail";
+const PASSWORD_PURPOSE: &str = "SMTP password";
+
+/// A mail in plain text, for one recipient.
+#[derive(Clone)]
+pub(crate) struct Mail {
+    /// The recipient's address.
+    pub(crate) to: String,
+    pub(crate) subject: String,
+    pub(crate) text: String,
+    /// A path on this site, which is appended as a full URL. It may be empty.
+    pub(crate) path: String,
+}
+
+impl Service {
+    /// Queues mails, skipping invalid addresses. They count against the hourly limit of `sender`.
+    /// Returns false if mail is not set up.
+    pub(crate) async fn queue_mails(
+        &self,
+        sender: Option<RecordId>,
+        mails: Vec<Mail>,
+        context: &RequestContext,
+    ) -> Result<bool, Failure> {
+        let view = self.metadata().system(context.deadline()).await?;
+        let Some(settings) = view.mail_settings()? else { return Ok(false) };
+        let mails: Vec<_> = mails.iter().filter_map(|mail| self.compose(&settings, mail)).collect();
+        if !mails.is_empty() {
+            let sender = sender.map(|user| id_bytes(user.0)).unwrap_or_default();
+            let queue = QueueMails { mails, sender, ticket: None };
+            self.propose_for_cluster(What::QueueMails(queue), context).await?;
+        }
+        Ok(true)
+    }
+
+    /// Replaces the settings. Without `password`, the stored one is kept for the same server.
+    pub(crate) async fn put_mail_settings(
+        &self,
+        proof: Authorized<Administer, Cluster>,
+        view: &SystemView,
+        mut settings: MailSettings,
+        password: Option<Secret>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        if settings.host.is_empty() {
+            settings = MailSettings::default();
+        } else {
+            check(&settings)?;
+        }
+        if !settings.user.is_empty() {
+            let stored = view
+                .mail_settings()?
+                .filter(|was| was.host == settings.host && was.user == settings.user);
+            settings.password_sealed = password
+                .map(|password| self.seal(PASSWORD_PURPOSE, password.expose().as_bytes()))
+                .or_else(|| stored.map(|was| was.password_sealed))
+                .ok_or_else(|| bad_request("Password: enter it for this host and user"))?;
+        }
+        self.propose_sign_in(&proof, What::PutMailSettings(settings), context).await.map(drop)
+    }
+
+    /// Sends a mail at once, so that the administrator sees the SMTP server's answer.
+    pub(crate) async fn send_test_mail(
+        &self,
+        _proof: Authorized<Administer, Cluster>,
+        view: &SystemView,
+        to: String,
+    ) -> Result<(), Failure> {
+        let settings = settings_of(view)?;
+        let text = "Your mail settings work. Links in mails will start with:".to_owned();
+        let mail = Mail { to, subject: "Test from Skep".to_owned(), text, path: "/".to_owned() };
+        let mail = self.compose(&settings, &mail);
+        let mail = mail.ok_or_else(|| bad_request("To: this is not an email address"))?;
+        self.deliver(&settings, &mail)
+            .await
+            .map_err(|error| bad_request(format!("the mail was not sent: {error}")))
+    }
+
+    /// Encodes and seals a mail. Returns `None` if its address is invalid.
+    pub(super) fn compose(&self, settings: &MailSettings, mail: &Mail) -> Option<MailRecord> {
+        let (from, to): (Mailbox, Address) = (settings.from.parse().ok()?, mail.to.parse().ok()?);
+        let id = RecordId(self.draw_id());
+        let subject = mail.subject.chars().filter(|letter| !letter.is_control());
+        let mut text = mail.text.clone();
+        text.truncate(text.floor_char_boundary(limits::MAIL_TEXT_BYTES));
+        if !mail.path.is_empty() {
+            text = format!("{text}\n\n{}{}\n", settings.site_url, mail.path);
+        }
+        let message = Message::builder()
+            .message_id(Some(format!("<{id}@{}>", from.email.domain())))
+            .from(from)
+            .to(Mailbox::new(None, to))
+            .subject(subject.take(limits::NAME_BYTES).collect::<String>())
+            .header(lettre::message::header::MIME_VERSION_1_0)
+            .header(ContentType::TEXT_PLAIN)
+            .body(text)
+            .ok()?;
+        let message_sealed = self.seal(MESSAGE_PURPOSE, &message.formatted());
+        Some(MailRecord { id: id_bytes(id.0), to: mail.to.clone(), message_sealed, attempts: 0 })
+    }
+}
+
+/// Returns the settings for a request that cannot do without mail.
+pub(super) fn settings_of(view: &SystemView) -> Result<MailSettings, Failure> {
+    let why = "this server is not set up to send mail; ask an administrator";
+    view.mail_settings()?.ok_or_else(|| Failure::new(ErrorCode::Unsupported, why))
+}
+
+/// Names a user in a mail. The login is always shown, because users choose their display names.
+pub(super) fn sender_name(user: &UserRecord) -> String {
+    match user.display_name.as_str() {
+        "" => user.login.clone(),
+        name => format!("{name} ({})", user.login),
+    }
+}
+
+fn check(settings: &MailSettings) -> Result<(), Failure> {
+    let is_site = settings.site_url.parse::<http::Uri>().is_ok_and(|url| {
+        matches!(url.scheme_str(), Some("http" | "https")) && url.query().is_none()
+    });
+    let is_local = matches!(settings.host.as_str(), "localhost" | "127.0.0.1" | "::1");
+    let is_exposed = settings.security() == MailSecurity::None && !is_local;
+    let faults = [
+        (settings.from.parse::<Mailbox>().is_err(), "From: this is not an email address"),
+        (!is_site, "SiteUrl: give the URL at which people reach Skep, starting with https://"),
+        (is_exposed && !settings.user.is_empty(), "Security: a password needs tls or starttls"),
+    ];
+    faults.into_iter().find(|fault| fault.0).map_or(Ok(()), |(_, why)| Err(bad_request(why)))
+}
+
+fn bad_request(why: impl Into<String>) -> Failure {
+    Failure::new(ErrorCode::BadRequest, why)
+}

@@ -1,0 +1,105 @@
+//! The mails with which users announce their cells and public links.
+//!
+//! Invariant: the server writes the subject and the link. A sender adds only a short note, which is
+//! marked as a quotation.
+
+use lettre::Address;
+use skep_metadata::state::rights::member_rights;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::sign_in_command::What;
+use skep_metadata::wire::meta::v1::{QueueMails, WorkspaceRecord, WorkspaceScope};
+
+use super::{Mail, bad_request, sender_name, settings_of};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request_context::RequestContext;
+use crate::service::Service;
+use crate::service::people::Viewer;
+use crate::service::sign_in::AccountProof;
+
+/// A request to announce a share.
+pub(crate) struct ShareMail {
+    /// The id of the share, or the hash of a link.
+    pub(crate) share: String,
+    pub(crate) recipients: Vec<Recipient>,
+    pub(crate) note: String,
+}
+
+/// A person to whom a share is announced.
+pub(crate) enum Recipient {
+    /// A user, by id or login.
+    User(String),
+    /// Anyone with an email address. This is only for links.
+    Address(String),
+}
+
+impl Service {
+    /// Queues one mail per recipient. The proof is for the sender's own account.
+    pub(crate) async fn mail_share(
+        &self,
+        proof: AccountProof,
+        view: &SystemView,
+        request: ShareMail,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        if !(1..=limits::MAIL_RECIPIENTS).contains(&request.recipients.len()) {
+            return Err(bad_request(format!("To: name 1 to {} people", limits::MAIL_RECIPIENTS)));
+        }
+        if request.note.len() > limits::MAIL_NOTE_BYTES {
+            let most = limits::MAIL_NOTE_BYTES;
+            return Err(bad_request(format!("Message: it may have at most {most} bytes")));
+        }
+        let sender = Viewer::of(view, proof.subject().0)?;
+        let share = managed_share(&sender, &request.share)?;
+        let settings = settings_of(view)?;
+        let subject = format!("{} shared \"{}\" with you", sender_name(&sender.user), share.label);
+        let quoted: String = request.note.lines().flat_map(|line| ["\n> ", line]).collect();
+        let path = match &share.link {
+            Some(link) => format!("/public/{}", link.hash),
+            None => format!("/f/{}", share.slug),
+        };
+        let text = format!("{subject}.\n{quoted}");
+        let mut mail = Mail { to: String::new(), subject, text, path };
+        let mut queue = QueueMails { sender: sender.user.id.clone(), ..QueueMails::default() };
+        for recipient in request.recipients {
+            mail.to = address_of(&sender, &share, recipient)?;
+            queue.mails.extend(self.compose(&settings, &mail));
+        }
+        self.propose_sign_in(&proof, What::QueueMails(queue), context).await.map(drop)
+    }
+}
+
+/// Finds a share of which the sender is the owner or an administrator.
+fn managed_share(sender: &Viewer, name: &str) -> Result<WorkspaceRecord, Failure> {
+    let share = match name.parse() {
+        Ok(id) => sender.view.workspace(id)?,
+        Err(_not_an_id) => sender.view.link_by_hash(name)?,
+    };
+    share
+        .filter(|share| matches!(share.scope(), WorkspaceScope::Room | WorkspaceScope::Link))
+        .filter(|share| share.owner == sender.user.id || sender.subjects.is_admin())
+        .ok_or_else(|| Failure::not_found("the share"))
+}
+
+fn address_of(
+    sender: &Viewer,
+    share: &WorkspaceRecord,
+    recipient: Recipient,
+) -> Result<String, Failure> {
+    let (name, address, is_member) = match recipient {
+        Recipient::Address(address) => (address.clone(), address, false),
+        Recipient::User(name) => {
+            let user = sender.user_named(&name)?;
+            let is_member = share.link.is_none() && member_rights(&sender.view, &user, share)? != 0;
+            (name, user.email, is_member)
+        }
+    };
+    if share.link.is_none() && !is_member {
+        let why = format!("To: {name} is not a member of this cell");
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    match address.parse::<Address>() {
+        Ok(_) => Ok(address),
+        Err(_invalid) => Err(bad_request(format!("To: {name} has no valid email address"))),
+    }
+}

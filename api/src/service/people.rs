@@ -1,0 +1,162 @@
+//! Users, user groups, roles and teams, as one user may see and change them.
+//!
+//! Invariants:
+//! - An object that the viewer may not read is reported exactly like one that does not exist.
+//! - A change takes effect only under the rights with which it was planned.
+
+pub(crate) mod attributes;
+pub(crate) mod creations;
+pub(crate) mod groups;
+mod policies;
+pub(crate) mod roles;
+pub(crate) mod users;
+
+use skep_metadata::state::people::{RoleHolder, is_internal};
+use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
+use skep_metadata::state::rights;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::UserRecord;
+use skep_metadata::wire::meta::v1::identity_command::What;
+use skep_placement::ids::RecordId;
+
+use super::is_outdated;
+use crate::app::Caller;
+use crate::auth::authenticator::SignedIn;
+use crate::auth::rights::{ChangeAccount, ReadAccount, Subject};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+
+/// A user who looks at other people, with the view on which that is decided.
+#[derive(Clone, Debug)]
+pub(crate) struct Viewer {
+    pub view: SystemView,
+    pub user: UserRecord,
+    pub subjects: Subjects,
+}
+
+impl Viewer {
+    pub(crate) fn of(view: &SystemView, user: RecordId) -> Result<Self, Failure> {
+        let user = view.user(user)?.ok_or_else(|| forbidden("this needs a user account"))?;
+        Ok(Self { view: view.clone(), subjects: Subjects::of(view, &user)?, user })
+    }
+
+    /// Returns the viewer of a request. Scoped tokens and link visitors are refused.
+    pub(crate) fn calling(caller: &Caller) -> Result<Self, Failure> {
+        Self::of(caller.view(), caller.own::<ReadAccount>()?.subject().0)
+    }
+
+    pub(crate) fn is_admin(&self) -> bool {
+        self.subjects.is_admin()
+    }
+
+    pub(crate) fn may(&self, object: &Visibility, action: ObjectAction) -> bool {
+        object.allows(&self.subjects, action)
+    }
+
+    pub(crate) fn sees(&self, holder: &RoleHolder) -> bool {
+        self.may(&Visibility::of_holder(holder), ObjectAction::Read)
+    }
+
+    /// Looks up a visible user, user group, role or team.
+    pub(crate) fn holder(&self, role: RecordId) -> Result<Option<RoleHolder>, Failure> {
+        Ok(self.view.role_holder(role)?.filter(|holder| self.sees(holder)))
+    }
+
+    /// Looks up a visible user by login.
+    pub(crate) fn user_by_login(&self, login: &str) -> Result<Option<UserRecord>, Failure> {
+        let user = self.view.user_by_login(login)?;
+        Ok(user.filter(|user| self.may(&Visibility::of_user(user), ObjectAction::Read)))
+    }
+
+    /// Looks up a visible user by id or by login.
+    pub(crate) fn user_named(&self, name: &str) -> Result<UserRecord, Failure> {
+        if let Ok(id) = name.parse()
+            && let Some(RoleHolder::User(user)) = self.holder(id)?
+        {
+            return Ok(user);
+        }
+        self.user_by_login(name)?.ok_or_else(|| Failure::not_found("the user"))
+    }
+
+    /// Refuses a field that only administrators may set.
+    fn require_admin(&self, field: &str) -> Result<(), Failure> {
+        require(self.is_admin(), field)
+    }
+
+    fn require_internal(&self) -> Result<(), Failure> {
+        if is_internal(&self.user) {
+            return Ok(());
+        }
+        Err(forbidden("external users cannot create users or teams"))
+    }
+}
+
+/// Plans a command on a fresh view and proposes it, and plans it again if rights or the record
+/// change in between. A plan of `None` changes nothing. Returns a viewer that sees the result.
+async fn change(
+    caller: &Caller,
+    plan: impl Fn(&Viewer) -> Result<Option<What>, Failure>,
+) -> Result<Viewer, Failure> {
+    let context = caller.context().continued();
+    loop {
+        let caller = caller.refreshed(&context).await?;
+        let planned = Planned { user: caller.user(), revision: caller.view().rights_revision()? };
+        let proof = caller.authorize::<ChangeAccount, _>(planned)?;
+        let viewer = Viewer::calling(&caller)?;
+        let Some(what) = plan(&viewer)? else { return Ok(viewer) };
+        let done = caller.service().propose_identity(&proof, what, &context).await;
+        if !is_outdated(&done, &context) {
+            done?;
+            let view = caller.service().metadata().system(context.continued().deadline()).await?;
+            return Viewer::of(&view, caller.user());
+        }
+    }
+}
+
+/// A change that a user was found to be allowed to make at one revision of the rights.
+struct Planned {
+    user: RecordId,
+    revision: u64,
+}
+
+impl Subject for Planned {
+    fn resource(&self) -> rights::Resource {
+        rights::Resource::Account(self.user)
+    }
+
+    fn shown(&self) -> String {
+        "the address book".to_owned()
+    }
+
+    fn check(
+        &self,
+        view: &SystemView,
+        _who: &SignedIn,
+        _action: rights::Action,
+    ) -> Result<(), Failure> {
+        if view.rights_revision()? == self.revision {
+            return Ok(());
+        }
+        Err(Failure::new(ErrorCode::Conflict, "rights kept changing meanwhile; try again"))
+    }
+}
+
+/// Refuses a name that would not fit on one line of a list or in the header of a mail.
+fn check_label(label: &str, field: &str) -> Result<(), Failure> {
+    if label.len() <= limits::NAME_BYTES && !label.chars().any(char::is_control) {
+        return Ok(());
+    }
+    Err(malformed(format!("{field}: send one line of at most {} bytes", limits::NAME_BYTES)))
+}
+
+fn require(is_allowed: bool, field: &str) -> Result<(), Failure> {
+    if is_allowed { Ok(()) } else { Err(forbidden(format!("{field}: you may not change this"))) }
+}
+
+fn forbidden(why: impl Into<String>) -> Failure {
+    Failure::new(ErrorCode::Forbidden, why)
+}
+
+pub(crate) fn malformed(why: impl Into<String>) -> Failure {
+    Failure::new(ErrorCode::BadRequest, why)
+}

@@ -1,0 +1,165 @@
+//! The attributes of a user: which of them a viewer is shown, and which it may change.
+//!
+//! Clients send whole records back, so a value that the viewer is shown is always accepted. A value
+//! that it is not shown is never compared, so that it cannot be found by guessing.
+
+use std::collections::BTreeMap;
+
+use skep_metadata::state::people::{
+    is_internal, label_of, profile_name, profile_named, profile_of,
+};
+use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
+use skep_metadata::wire::meta::v1::{UserProfile, UserRecord};
+
+use super::{Viewer, check_label, forbidden, malformed, require};
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::identity::record_id;
+
+pub(crate) const DISPLAY_NAME: &str = "displayName";
+pub(crate) const EMAIL: &str = "email";
+pub(crate) const PROFILE: &str = "profile";
+/// The name of the user who created an external user.
+pub(crate) const ADDED_BY: &str = "skep:added_by";
+const AVATAR: &str = "avatar";
+const LANGUAGE: &str = "parameter:core.conf:lang";
+const LOCKS: &str = "locks";
+const LOCKED_OUT: &str = "logout";
+const CHANGE_PASSWORD: &str = "pass_change";
+/// The quota for each of the user's personal folders.
+const QUOTA_BYTES: &str = "skep:quota_bytes";
+const QUOTA_ENTRIES: &str = "skep:quota_entries";
+const OWNER: &str = "skep:owner";
+const SIGNED_IN: &str = "skep:signed_in";
+/// The stamp of the record. It is an attribute, so that every client sends it back.
+const REVISION: &str = "skep:revision";
+
+/// Returns the attributes of a visible user that the viewer may see.
+pub(crate) fn shown(
+    viewer: &Viewer,
+    user: &UserRecord,
+) -> Result<BTreeMap<String, String>, Failure> {
+    let sees_all = viewer.is_admin() || viewer.user.id == user.id;
+    let is_owner = viewer.user.id == user.owner;
+    let edits = is_owner || viewer.may(&Visibility::of_user(user), ObjectAction::Write);
+    let mut shown = user.attributes.clone();
+    shown.retain(|name, _| sees_all || name == AVATAR || (edits && name == LANGUAGE));
+    let mut show = |is_shown: bool, name: &str, value: &str| {
+        if is_shown {
+            shown.insert(name.to_owned(), value.to_owned());
+        }
+    };
+    show(true, DISPLAY_NAME, &user.display_name);
+    show(sees_all || is_internal(&viewer.user), EMAIL, &user.email);
+    show(sees_all || !is_internal(user), PROFILE, profile_name(profile_of(user)));
+    show(edits, REVISION, &user.changed_at.to_string());
+    show(sees_all || is_owner, SIGNED_IN, &(user.first_sign_in != 0).to_string());
+    let locks = [(user.disabled, LOCKED_OUT), (user.must_change_password, CHANGE_PASSWORD)];
+    let locks: Vec<&str> = locks.iter().filter(|lock| lock.0).map(|lock| lock.1).collect();
+    show(sees_all && !locks.is_empty(), LOCKS, &serde_json::json!(locks).to_string());
+    for (name, quota) in [(QUOTA_BYTES, user.quota_bytes), (QUOTA_ENTRIES, user.quota_entries)] {
+        show(sees_all && quota != 0, name, &quota.to_string());
+    }
+    if !user.owner.is_empty()
+        && let Some(owner) = viewer.view.user(record_id(&user.owner))?
+    {
+        show(true, ADDED_BY, label_of(&owner));
+        show(sees_all || is_owner, OWNER, &record_id(&owner.id).to_string());
+    }
+    Ok(shown)
+}
+
+/// A viewer's change to the attributes of one user.
+pub(super) struct AttributeEdit<'a> {
+    pub viewer: &'a Viewer,
+    pub was: &'a UserRecord,
+    /// True if the viewer is that user and has just given the current password.
+    pub is_confirmed: bool,
+}
+
+impl AttributeEdit<'_> {
+    /// Returns the changed record. Fails if the viewer may not make one of the changes.
+    pub(super) fn apply(&self, sent: &BTreeMap<String, String>) -> Result<UserRecord, Failure> {
+        let shown = shown(self.viewer, self.was)?;
+        let mut user = self.was.clone();
+        for (name, value) in sent {
+            let value = if name == LOCKS && value == "[]" { "" } else { value };
+            if shown.get(name).map_or("", String::as_str) == value {
+                continue;
+            }
+            match name.as_str() {
+                ADDED_BY | SIGNED_IN => {}
+                REVISION => {
+                    let why = "the user has changed since you read it; reload it and try again";
+                    return Err(Failure::new(ErrorCode::Conflict, why));
+                }
+                _ => {
+                    self.authorize(name)?;
+                    set(&mut user, name, value)?;
+                }
+            }
+        }
+        if self.viewer.user.id == user.id && (user.disabled || user.admin != self.was.admin) {
+            return Err(forbidden("you cannot disable or demote your own account"));
+        }
+        Ok(user)
+    }
+
+    fn authorize(&self, name: &str) -> Result<(), Failure> {
+        let Self { viewer, was, is_confirmed } = *self;
+        let is_preparing = viewer.user.id == was.owner && was.first_sign_in == 0;
+        let is_allowed = match name {
+            _ if viewer.is_admin() => true,
+            DISPLAY_NAME | AVATAR | LANGUAGE => {
+                is_preparing || viewer.may(&Visibility::of_user(was), ObjectAction::Write)
+            }
+            EMAIL if viewer.user.id == was.id && !is_confirmed => {
+                return Err(forbidden("OldPassword: send it to change your email address"));
+            }
+            EMAIL => is_preparing || is_confirmed,
+            _ => false,
+        };
+        require(is_allowed, &format!("Attributes.{name}"))
+    }
+}
+
+fn set(user: &mut UserRecord, name: &str, value: &str) -> Result<(), Failure> {
+    let expected = |what: &str| malformed(format!("Attributes.{name}: {value:?} is not {what}"));
+    let quota = || match value {
+        "" => Ok(0),
+        _ => value.parse::<u64>().map_err(|_no_number| expected("a whole number")),
+    };
+    match name {
+        DISPLAY_NAME | EMAIL => {
+            check_label(value, name)?;
+            value.clone_into(if name == EMAIL { &mut user.email } else { &mut user.display_name });
+        }
+        PROFILE => {
+            let profile = profile_named(value).ok_or_else(|| expected("a profile"))?;
+            user.set_profile(profile);
+            user.admin = profile == UserProfile::Admin;
+            if is_internal(user) {
+                // The former owner could otherwise take over a colleague who has not signed in yet.
+                user.owner.clear();
+            }
+        }
+        LOCKS => {
+            let locks: Vec<&str> =
+                serde_json::from_str(if value.is_empty() { "[]" } else { value })
+                    .ok()
+                    .filter(|all: &Vec<&str>| {
+                        all.iter().all(|lock| matches!(*lock, LOCKED_OUT | CHANGE_PASSWORD))
+                    })
+                    .ok_or_else(|| expected("a JSON list of logout and pass_change"))?;
+            user.disabled = locks.contains(&LOCKED_OUT);
+            user.must_change_password = locks.contains(&CHANGE_PASSWORD);
+        }
+        QUOTA_BYTES => user.quota_bytes = quota()?,
+        QUOTA_ENTRIES => user.quota_entries = quota()?,
+        _ if name.starts_with("skep:") => {
+            return Err(malformed(format!("Attributes.{name}: it is unknown or read-only")));
+        }
+        _ if value.is_empty() => drop(user.attributes.remove(name)),
+        _ => drop(user.attributes.insert(name.to_owned(), value.to_owned())),
+    }
+    Ok(())
+}

@@ -1,0 +1,198 @@
+//! Roles, teams and their members. Administrators manage roles, and users manage teams.
+
+use bytes::Bytes;
+use skep_metadata::state::limits::USERS_NAMED_MAX;
+use skep_metadata::state::people::{RoleHolder, group_of};
+use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
+use skep_metadata::wire::meta::v1::identity_command::What;
+use skep_metadata::wire::meta::v1::{
+    DeleteRole, PutRole, ResourcePolicy, RoleRecord, SetMembers, SetRoles, UserProfile, UserRecord,
+};
+use skep_placement::ids::RecordId;
+
+use super::{Viewer, change, check_label, forbidden, malformed, require};
+use crate::app::Caller;
+use crate::error_code::Failure;
+use crate::service::id_bytes;
+use crate::service::identity::record_id;
+
+/// The fields that a client sent for a role or team. Those that are absent stay unchanged.
+#[derive(Debug)]
+pub(crate) struct RoleForm {
+    pub id: RecordId,
+    pub label: Option<String>,
+    pub is_team: Option<bool>,
+    pub auto_applies: Option<Vec<UserProfile>>,
+    pub force_override: Option<bool>,
+    pub policies: Option<Vec<ResourcePolicy>>,
+}
+
+/// The users to add to a team and to remove from it, each by id or login.
+#[derive(Debug)]
+pub(crate) struct TeamChange {
+    pub team: RecordId,
+    pub add: Vec<String>,
+    pub remove: Vec<String>,
+}
+
+/// Creates or changes a role or a team.
+pub(crate) async fn save(caller: &Caller, form: &RoleForm) -> Result<Viewer, Failure> {
+    change(caller, |viewer| plan(viewer, form)).await
+}
+
+fn plan(viewer: &Viewer, form: &RoleForm) -> Result<Option<What>, Failure> {
+    let was = match viewer.holder(form.id)? {
+        Some(RoleHolder::Role(role)) => role,
+        // The system group refuses the id if anything else has it.
+        _ => blank(viewer, form)?,
+    };
+    let (rules, mut role) = (Visibility::of_role(&was), was.clone());
+    role.label = form.label.clone().unwrap_or(role.label);
+    role.is_team = form.is_team.unwrap_or(role.is_team);
+    role.force_override = form.force_override.unwrap_or(role.force_override);
+    if let Some(profiles) = &form.auto_applies {
+        role.auto_applies = profiles.iter().map(|profile| i32::from(*profile)).collect();
+    }
+    if (role.is_team, role.force_override, &role.auto_applies)
+        != (was.is_team, was.force_override, &was.auto_applies)
+    {
+        viewer.require_admin("IsTeam, AutoApplies and ForceOverride")?;
+    }
+    require(role.label == was.label || viewer.is_admin() || edits_team(viewer, &was), "Label")?;
+    check_label(&role.label, "Label")?;
+    if role.label.trim().is_empty() {
+        return Err(malformed("Label: send a name"));
+    }
+    let policies = form.policies.as_ref().filter(|rows| was.changed_at != 0 || !rows.is_empty());
+    viewer.set_policies(&rules, policies, &mut role.policies)?;
+    let is_changed = role != was;
+    let put = PutRole { role: Some(role), changed_at_was: was.changed_at };
+    Ok(is_changed.then_some(What::PutRole(put)))
+}
+
+fn blank(viewer: &Viewer, form: &RoleForm) -> Result<RoleRecord, Failure> {
+    viewer.require_internal()?;
+    let is_team = form.is_team == Some(true);
+    if !is_team && !viewer.is_admin() {
+        return Err(forbidden("only an administrator can create a role; send IsTeam for a team"));
+    }
+    let owner = if is_team { viewer.user.id.clone() } else { Bytes::new() };
+    Ok(RoleRecord { id: id_bytes(form.id.0), is_team, owner, ..RoleRecord::default() })
+}
+
+/// Deletes a role or a team.
+pub(crate) async fn delete(caller: &Caller, id: RecordId) -> Result<(), Failure> {
+    let plan = |viewer: &Viewer| {
+        let role = record(viewer, id)?;
+        if !Visibility::of_role(&role).is_managed_by(&viewer.subjects) {
+            return Err(forbidden("only its owner or an administrator can delete it"));
+        }
+        Ok(Some(What::DeleteRole(DeleteRole { role: role.id })))
+    };
+    change(caller, plan).await.map(drop)
+}
+
+/// Adds visible users to a team and removes others.
+pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result<Viewer, Failure> {
+    if sent.add.len() + sent.remove.len() > USERS_NAMED_MAX {
+        return Err(malformed(format!("name at most {USERS_NAMED_MAX} users at once")));
+    }
+    let plan = |viewer: &Viewer| {
+        let team = record(viewer, sent.team)?;
+        require(edits_team(viewer, &team), "the members")?;
+        let find = |name: &String| viewer.user_named(name).map(|user| user.id);
+        // A member who has become invisible can still be removed by id, which reveals nothing.
+        let any = |name: &String| match name.parse::<RecordId>() {
+            Ok(id) => Ok(id_bytes(id.0)),
+            Err(_login) => find(name),
+        };
+        let add = sent.add.iter().map(find).collect::<Result<_, _>>()?;
+        let remove = sent.remove.iter().map(any).collect::<Result<_, _>>()?;
+        Ok(Some(What::SetMembers(SetMembers { team: team.id, add, remove })))
+    };
+    change(caller, plan).await
+}
+
+/// Replaces those roles and teams of a user that the caller may change.
+pub(crate) async fn replace(
+    caller: &Caller,
+    login: &str,
+    sent: &[RecordId],
+) -> Result<Viewer, Failure> {
+    let plan = |viewer: &Viewer| {
+        Ok(replacement(viewer, &viewer.user_named(login)?, sent)?.map(What::SetRoles))
+    };
+    change(caller, plan).await
+}
+
+/// Returns the command for [`replace`], or `None` if it would change nothing.
+pub(super) fn replacement(
+    viewer: &Viewer,
+    user: &UserRecord,
+    sent: &[RecordId],
+) -> Result<Option<SetRoles>, Failure> {
+    let id = record_id(&user.id);
+    let teams = viewer.view.teams_of(id)?;
+    let given = viewer.view.roles_given_to(id)?.into_iter().map(|role| id_bytes(role.0));
+    let unchanged =
+        SetRoles { user: user.id.clone(), roles: given.collect(), ..SetRoles::default() };
+    let mut set = unchanged.clone();
+    if viewer.is_admin() {
+        set.roles.clear();
+    }
+    for role in sent.iter().filter(|role| **role != id && !teams.contains(role)) {
+        match viewer.holder(*role)? {
+            Some(RoleHolder::Role(team)) if edits_team(viewer, &team) => set.join.push(team.id),
+            _ if !viewer.is_admin() => {}
+            Some(RoleHolder::Role(role)) => set.roles.push(role.id),
+            // Clients send back the roles of the user's groups, which follow from GroupPath.
+            Some(RoleHolder::Group(_)) => {}
+            Some(RoleHolder::User(_)) | None => {
+                return Err(malformed(format!("Roles: {role} is neither a role nor a team")));
+            }
+        }
+    }
+    for team in teams.iter().filter(|team| !sent.contains(team)) {
+        let team = viewer.view.role(*team)?.filter(|team| edits_team(viewer, team));
+        set.leave.extend(team.map(|team| team.id));
+    }
+    Ok((set != unchanged).then_some(set))
+}
+
+/// Returns the roles to show in a user's record. Others see only the teams that they can change.
+/// Roles that apply automatically are left out, because a client would send them back as given.
+pub(crate) fn shown(viewer: &Viewer, user: &UserRecord) -> Result<Vec<RoleHolder>, Failure> {
+    let id = record_id(&user.id);
+    let sees_all = viewer.is_admin() || viewer.user.id == user.id;
+    let mut ids = viewer.view.teams_of(id)?;
+    if sees_all {
+        let groups = viewer.view.groups_down_to(group_of(user))?;
+        ids = [groups, viewer.view.roles_given_to(id)?, ids, vec![id]].concat();
+    }
+    let mut shown = Vec::new();
+    for id in ids {
+        shown.extend(viewer.holder(id)?.filter(|holder| {
+            sees_all || matches!(holder, RoleHolder::Role(team) if edits_team(viewer, team))
+        }));
+    }
+    Ok(shown)
+}
+
+/// Looks up a visible role of any kind.
+pub(crate) fn visible(viewer: &Viewer, id: RecordId) -> Result<RoleHolder, Failure> {
+    viewer.holder(id)?.ok_or_else(|| Failure::not_found("the role"))
+}
+
+fn record(viewer: &Viewer, id: RecordId) -> Result<RoleRecord, Failure> {
+    match visible(viewer, id)? {
+        RoleHolder::Role(role) => Ok(role),
+        _ => Err(malformed("this role stands for a user or a user group; use /a/user")),
+    }
+}
+
+fn edits_team(viewer: &Viewer, role: &RoleRecord) -> bool {
+    let rules = Visibility::of_role(role);
+    role.is_team
+        && viewer.may(&rules, ObjectAction::Read)
+        && viewer.may(&rules, ObjectAction::Write)
+}

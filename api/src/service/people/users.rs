@@ -1,0 +1,167 @@
+//! Creates and changes users, deciding for each field whether the caller may set it.
+//!
+//! Invariant: a request is one command, so a refused field leaves all others unchanged too.
+
+use std::collections::BTreeMap;
+
+use skep_metadata::state::people::{RoleHolder, group_of};
+use skep_metadata::state::resource_policy::Visibility;
+use skep_metadata::wire::meta::v1::identity_command::What;
+use skep_metadata::wire::meta::v1::{
+    DeleteUser, PutUser, ResourcePolicy, SaveUser, SetPassword, SetRoles, UserProfile, UserRecord,
+};
+use skep_placement::ids::RecordId;
+
+use super::attributes::AttributeEdit;
+use super::{Viewer, change, forbidden, groups, malformed, require, roles};
+use crate::app::Caller;
+use crate::auth::secret::Secret;
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::id_bytes;
+use crate::service::identity::record_id;
+use crate::service::name::check_login;
+
+/// The fields that a client sent for a user. Those that are absent stay unchanged.
+#[derive(Debug)]
+pub(crate) struct UserForm {
+    pub login: String,
+    pub id: Option<RecordId>,
+    pub group_path: Option<String>,
+    pub attributes: BTreeMap<String, String>,
+    pub password: Option<Secret>,
+    pub old_password: Option<Secret>,
+    pub roles: Option<Vec<RecordId>>,
+    pub policies: Option<Vec<ResourcePolicy>>,
+    /// Refuses the request if the user exists.
+    pub create_only: bool,
+}
+
+/// Creates or changes a user.
+pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Failure> {
+    let (service, authenticator) = (caller.service(), caller.app().authenticator());
+    let viewer = Viewer::calling(caller)?;
+    let new_id = form.id.filter(|_| viewer.is_admin());
+    let new_id = new_id.unwrap_or_else(|| RecordId(service.draw_id()));
+    let mut plan = UserPlan { form, new_id, password_phc: String::new(), confirmed: None };
+    if let Some(old) = form.old_password.as_ref().filter(|_| form.login == viewer.user.login) {
+        let checked = authenticator.by_password(&form.login, old, caller.sign_in_context()).await?;
+        plan.confirmed = Some(checked.identity().revision);
+    }
+    // Refuse what can be refused before the new password is hashed, which is expensive.
+    plan.command(&viewer)?;
+    if !viewer.is_admin() && plan.stored(&viewer)?.is_none() {
+        service.creations.count(caller.user())?;
+    }
+    if let Some(password) = form.password.clone() {
+        plan.password_phc = authenticator.passwords().hash(password, service.random()).await?;
+    }
+    change(caller, |viewer| plan.command(viewer)).await
+}
+
+/// Deletes an external user on behalf of its owner, unless that user has signed in.
+pub(crate) async fn withdraw(caller: &Caller, login: &str) -> Result<(), Failure> {
+    let plan = |viewer: &Viewer| {
+        let user = viewer.user_named(login)?;
+        if user.owner != viewer.user.id || user.first_sign_in != 0 {
+            return Err(forbidden("only an administrator can delete this user"));
+        }
+        Ok(Some(What::DeleteUser(DeleteUser { user: user.id })))
+    };
+    change(caller, plan).await.map(drop)
+}
+
+/// A form, with everything that need not be computed again when the change is planned again.
+struct UserPlan<'a> {
+    form: &'a UserForm,
+    new_id: RecordId,
+    password_phc: String,
+    /// The revision of the caller's own account at which the old password was checked.
+    confirmed: Option<u64>,
+}
+
+impl UserPlan<'_> {
+    fn stored(&self, viewer: &Viewer) -> Result<Option<UserRecord>, Failure> {
+        if self.form.create_only { Ok(None) } else { viewer.user_by_login(&self.form.login) }
+    }
+
+    fn command(&self, viewer: &Viewer) -> Result<Option<What>, Failure> {
+        let stored = self.stored(viewer)?;
+        let is_new = stored.is_none();
+        let was = stored.map_or_else(|| self.blank(viewer), Ok)?;
+        if !is_new && self.form.id.is_some_and(|id| id != record_id(&was.id)) {
+            return Err(Failure::new(ErrorCode::Conflict, "Uuid: another user has this login"));
+        }
+        let is_confirmed = viewer.user.id == was.id && self.confirmed == Some(was.revision);
+        let edit = AttributeEdit { viewer, was: &was, is_confirmed };
+        let mut user = edit.apply(&self.form.attributes)?;
+        // A user's new external user is always in the root group.
+        if let Some(path) = self.form.group_path.as_ref().filter(|_| viewer.is_admin() || !is_new)
+            && path.trim_matches('/') != viewer.view.group_path(group_of(&was))?.trim_matches('/')
+        {
+            viewer.require_admin("GroupPath")?;
+            user.group = groups::at(viewer, path)?.id;
+        }
+        let policies = self.form.policies.as_ref().filter(|rows| !is_new || !rows.is_empty());
+        viewer.set_policies(&Visibility::of_user(&was), policies, &mut user.policies)?;
+        let roles = self.roles(viewer, &was)?;
+        let password = if is_new { None } else { self.password(&edit)? };
+        let is_changed = is_new || user != was;
+        let put = PutUser { user: Some(user), changed_at_was: was.changed_at };
+        Ok(match (roles, password) {
+            (None, None) => is_changed.then_some(What::PutUser(put)),
+            (None, Some(password)) if !is_changed => Some(What::SetPassword(password)),
+            (roles, password) => {
+                Some(What::SaveUser(SaveUser { user: Some(put), roles, password }))
+            }
+        })
+    }
+
+    /// Returns a new user before any field is set.
+    fn blank(&self, viewer: &Viewer) -> Result<UserRecord, Failure> {
+        viewer.require_internal()?;
+        check_login(&self.form.login)?;
+        if self.form.login.parse::<RecordId>().is_ok() {
+            return Err(malformed("a login cannot be a UUID, which would name another user"));
+        }
+        let mut user = UserRecord {
+            id: id_bytes(self.new_id.0),
+            login: self.form.login.clone(),
+            password_phc: self.password_phc.clone(),
+            ..UserRecord::default()
+        };
+        if !viewer.is_admin() {
+            user.set_profile(UserProfile::Shared);
+            user.owner = viewer.user.id.clone();
+            user.must_change_password = self.form.password.is_some();
+        }
+        Ok(user)
+    }
+
+    fn roles(&self, viewer: &Viewer, was: &UserRecord) -> Result<Option<SetRoles>, Failure> {
+        let Some(sent) = &self.form.roles else { return Ok(None) };
+        if viewer.is_admin() {
+            return roles::replacement(viewer, was, sent);
+        }
+        let shown = roles::shown(viewer, was)?;
+        let is_as_shown = shown.iter().map(RoleHolder::id).eq(sent.iter().copied());
+        require(sent.is_empty() || is_as_shown, "Roles").map(|()| None)
+    }
+
+    fn password(&self, edit: &AttributeEdit<'_>) -> Result<Option<SetPassword>, Failure> {
+        if self.form.password.is_none() {
+            return Ok(None);
+        }
+        let is_own = edit.viewer.user.id == edit.was.id;
+        if is_own && !edit.is_confirmed {
+            return Err(forbidden("OldPassword: send it to change your password"));
+        }
+        require(is_own || edit.viewer.is_admin(), "Password")?;
+        Ok(Some(SetPassword {
+            user: edit.was.id.clone(),
+            password_phc: self.password_phc.clone(),
+            revision_was: if is_own { edit.was.revision } else { 0 },
+            // An account whose password an administrator resets may have been stolen.
+            end_tokens: !is_own,
+        }))
+    }
+}

@@ -1,0 +1,250 @@
+//! The one way in which commands are proposed on behalf of a caller.
+//!
+//! Invariant: each attempt is decided against a fresh view, and carries the reach and the revision
+//! of that decision. A group that knows a later revision rejects it without effect, and it is
+//! decided again, so only a caller who has really lost the right notices.
+
+use std::sync::Arc;
+
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    Command, PutFile, Reach, RejectionCode, TreeCommand, command, tree_command,
+};
+use skep_placement::ids::GroupId;
+use skep_raft::errors::ProposeError;
+use skep_raft::handle::Proposed;
+use tokio::time::Instant;
+
+use super::place::Place;
+use super::{Service, command_of};
+use crate::auth::gate;
+use crate::auth::rights::{Action, Authorized, Subject};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::ports::{Proposal, Written};
+use crate::request_context::RequestContext;
+
+impl Service {
+    /// Proposes a command under a proof.
+    pub(crate) async fn propose<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        group: GroupId,
+        what: command::What,
+        context: &RequestContext,
+    ) -> Result<Proposed, Failure> {
+        self.propose_with(proof, group, what, context, |_command| ()).await
+    }
+
+    /// Like [`Service::propose`], but lets `adjust` complete the command before it is authorized.
+    pub(crate) async fn propose_with<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        group: GroupId,
+        what: command::What,
+        context: &RequestContext,
+        adjust: impl FnOnce(&mut Command),
+    ) -> Result<Proposed, Failure> {
+        let mut command = self.command_for(proof, what, context);
+        adjust(&mut command);
+        self.submit(proof, group, command, context, &|_view, _command| Ok(())).await
+    }
+
+    /// Proposes a tree command to the datasource of the proof's place.
+    pub(crate) async fn propose_tree<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        what: tree_command::What,
+        context: &RequestContext,
+    ) -> Result<Proposed, Failure> {
+        let proposed = self.propose_jointly(proof, what, context, &|_view, _command| Ok(())).await;
+        proposed.map_err(|failure| failure.at(&proof.subject().shown()))
+    }
+
+    /// Proposes a tree command that moves or copies from one place to another in its datasource.
+    pub(crate) async fn propose_transfer<F: Action, T: Action>(
+        &self,
+        from: &Authorized<F, Place>,
+        to: &Authorized<T, Place>,
+        what: tree_command::What,
+        context: &RequestContext,
+    ) -> Result<Proposed, Failure> {
+        let source = |view: &SystemView, command: &mut Command| {
+            command.source_reach =
+                source_reach(from.reach_in(view, self.now_micros())?, command.reach.as_ref());
+            Ok(())
+        };
+        let proposed = self.propose_jointly(to, what, context, &source).await;
+        proposed.map_err(|failure| failure.at(&to.subject().shown()))
+    }
+
+    /// Proposes a tree command that needs further decisions against the same view.
+    pub(super) async fn propose_jointly<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        what: tree_command::What,
+        context: &RequestContext,
+        further: &FurtherDecisions<'_>,
+    ) -> Result<Proposed, Failure> {
+        let place = proof.subject();
+        place.refuse_top_level()?;
+        let command =
+            self.command_for(proof, command::What::Tree(TreeCommand { what: Some(what) }), context);
+        let proposed = self.submit(proof, place.group(), command, context, further).await;
+        if let (Err(failure), Some(home)) = (&proposed, place.home())
+            && matches!(failure.code, ErrorCode::NotFound | ErrorCode::ParentNotFound)
+        {
+            self.forget_home(home);
+        }
+        proposed
+    }
+
+    /// Commits written content. A change of rights that does not concern the caller never costs
+    /// the upload.
+    pub(crate) async fn commit_content<A: Action>(
+        &self,
+        proof: Authorized<A, Place>,
+        put: PutFile,
+        written: Written,
+        context: &RequestContext,
+    ) -> Result<Proposed, Failure> {
+        let what = TreeCommand { what: Some(tree_command::What::PutFile(put)) };
+        let mut command = self.command_for(&proof, command::What::Tree(what), context);
+        let deadline = context.deadline();
+        self.authorize(&proof, &mut command, deadline).await?;
+        let proof = Arc::new(proof);
+        let owned = (self.clone(), Arc::clone(&proof));
+        let proposal = Proposal::renewable(command, move |mut command| {
+            let (service, proof) = owned.clone();
+            Box::pin(async move {
+                service.authorize(&proof, &mut command, deadline).await.ok()?;
+                (Instant::now() < deadline).then_some(command)
+            })
+        });
+        let error = match written.commit(proposal, deadline).await {
+            Ok(proposed) => return Ok(proposed),
+            Err(error) => error,
+        };
+        if rejection_code(&error) == Some(RejectionCode::RightsStale) {
+            // The decision tells the caller why the command was not repeated.
+            self.authorize(&proof, &mut Command::default(), deadline).await?;
+        }
+        Err(failure_for(&proof, error))
+    }
+
+    /// Builds a caller's command, which has yet to be authorized.
+    fn command_for<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        what: command::What,
+        context: &RequestContext,
+    ) -> Command {
+        Command {
+            quotas: proof.quotas(),
+            origin: Some(self.origin(proof, context)),
+            ..command_of(proof.actor(), proof.index(), what, context)
+        }
+    }
+
+    /// Authorizes a command against a fresh view, which it returns.
+    async fn authorize<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        command: &mut Command,
+        deadline: Instant,
+    ) -> Result<SystemView, Failure> {
+        // An operator's rights cannot change.
+        let view = if proof.who().is_operator() {
+            self.metadata().system_stale()
+        } else {
+            self.metadata().system(deadline).await?
+        };
+        proof.authorize_command(&view, self.now_micros(), command)?;
+        gate::refuse_lock_out(&view, proof.who(), command)?;
+        Ok(view)
+    }
+
+    async fn submit<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        group: GroupId,
+        mut command: Command,
+        context: &RequestContext,
+        further: &FurtherDecisions<'_>,
+    ) -> Result<Proposed, Failure> {
+        let (deadline, who) = (context.deadline(), proof.who().identity());
+        let is_paced = group == GroupId::SYSTEM && !who.admin;
+        loop {
+            if is_paced {
+                self.rights_pace.wait(who.user, deadline).await?;
+            }
+            let view = self.authorize(proof, &mut command, deadline).await?;
+            further(&view, &mut command)?;
+            drop(view);
+            match self.metadata().propose(group, command.clone(), deadline).await {
+                Ok(proposed) => {
+                    if is_paced && self.has_changed_rights(&proposed, deadline).await {
+                        self.rights_pace.count(who.user);
+                    }
+                    return Ok(proposed);
+                }
+                Err(error) if self.prepare_retry(group, &error, context).await => {}
+                Err(error) => return Err(failure_for(proof, error)),
+            }
+        }
+    }
+
+    /// Returns true if a command of the system group was the latest change of rights.
+    async fn has_changed_rights(&self, proposed: &Proposed, deadline: Instant) -> bool {
+        let Ok(view) = self.metadata().system(deadline).await else { return false };
+        view.rights_revision().is_ok_and(|revision| revision == proposed.index)
+    }
+
+    /// Removes the cause of a rejection if it can. Returns true if the command should be retried.
+    async fn prepare_retry(
+        &self,
+        group: GroupId,
+        error: &ProposeError,
+        context: &RequestContext,
+    ) -> bool {
+        if Instant::now() + 2 * limits::RIGHTS_CHANGE_INTERVAL >= context.deadline() {
+            return false;
+        }
+        match rejection_code(error) {
+            Some(RejectionCode::RightsStale) => true,
+            Some(RejectionCode::TooFrequent) => {
+                tokio::time::sleep(limits::RIGHTS_CHANGE_INTERVAL).await;
+                true
+            }
+            _ => self.release_orphaned_root(group, error, context).await,
+        }
+    }
+}
+
+/// The decisions for a command's other proofs, which put their results into the command.
+pub(super) type FurtherDecisions<'a> =
+    dyn Fn(&SystemView, &mut Command) -> Result<(), Failure> + Sync + 'a;
+
+/// Returns the reach to send for the source of a transfer. `None` stands for that of the target.
+pub(super) fn source_reach(source: Option<Reach>, target: Option<&Reach>) -> Option<Reach> {
+    (source.as_ref() != target).then(|| source.unwrap_or_default())
+}
+
+fn rejection_code(error: &ProposeError) -> Option<RejectionCode> {
+    let ProposeError::Rejected(rejection) = error else { return None };
+    Some(rejection.code())
+}
+
+/// Converts an error, without details about folders that may lie beyond the caller's reach.
+fn failure_for<A: Action, S: Subject>(
+    proof: &Authorized<A, S>,
+    mut error: ProposeError,
+) -> Failure {
+    if let ProposeError::Rejected(rejection) = &mut error
+        && proof.reach().is_some()
+        && matches!(rejection.code(), RejectionCode::QuotaExceeded | RejectionCode::HoldsWorkspace)
+    {
+        rejection.detail.clear();
+    }
+    error.into()
+}

@@ -1,0 +1,281 @@
+//! Resumable uploads: registered uploads whose parts arrive in separate requests, through any node.
+//!
+//! Invariants:
+//! - A part is acknowledged only after one command has recorded both its chunks and the progress.
+//!   From then on the group owns and repairs them. Only the owner's abort or the end of the lease
+//!   frees them; a failed request or a refused commit never does.
+//! - The group accepts each part number once and in order, so of two racing requests one wins, and
+//!   the hashes in the progress always describe the recorded chunks.
+//! - Each part names the digest of the file up to its end, so two files are never mixed.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use skep_metadata::wire::meta::v1::{
+    AbortUpload, AppendUpload, Command, ContentCommand, Entry, NewContent, OpenUpload, PutFile,
+    RejectionCode, RenewUpload, TreeCommand, command, content_command, new_content, tree_command,
+};
+use skep_raft::errors::ProposeError;
+use uuid::Uuid;
+
+use super::content::PutRequest;
+use super::place::Place;
+use super::quota::Growth;
+use super::tree::{StatRequest, entry_of};
+use super::{Service, command_of, id_bytes};
+use crate::auth::rights::{Authorized, WriteContent};
+use crate::error_code::{ErrorCode, Failure};
+use crate::ports::{ByteStream, ContentWriteRequest, Written};
+use crate::request_context::RequestContext;
+use crate::{limits, metrics};
+
+mod progress;
+
+pub(crate) use progress::UploadProgress;
+
+const LEASE_SECONDS: u64 = limits::RESUMABLE_UPLOAD_LEASE.as_secs();
+
+/// The id of a resumable upload. Its random half tells apart equal numbers of different groups.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ResumableId {
+    upload: u64,
+    version: [u8; 16],
+}
+
+/// A part as the client announces it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PartRequest {
+    pub(crate) id: ResumableId,
+    /// The part's number, from 0.
+    pub(crate) part: u64,
+    /// The value that [`UploadProgress::digest`] must have after this part.
+    pub(crate) digest: [u8; 32],
+}
+
+impl Service {
+    /// Opens an upload, unless its commit would certainly be refused.
+    pub(crate) async fn open_resumable(
+        &self,
+        mut proof: Authorized<WriteContent, Place>,
+        request: &PutRequest,
+        part_bytes: u32,
+        context: &RequestContext,
+    ) -> Result<(ResumableId, UploadProgress), Failure> {
+        // Visitors must not learn which names are taken, or hold storage between requests.
+        if proof.who().link_session().is_some() {
+            let why = "uploads through a public link cannot be resumed; send the whole file";
+            return Err(Failure::new(ErrorCode::Forbidden, why));
+        }
+        let (version, bytes) = (self.draw_version().0, request.expected_length);
+        let progress = UploadProgress::new(version, bytes.unwrap_or(0), part_bytes)?;
+        self.ensure_home(&mut proof, context).await?;
+        let growth = self
+            .refuse_early(&mut proof, request.condition.as_ref(), request.recursive, context)
+            .await?;
+        self.refuse_over_quota(&mut proof, Growth { bytes, ..growth }, context).await?;
+        let open = content_command::What::OpenUpload(OpenUpload {
+            begun: self.now_micros(),
+            lease_seconds: LEASE_SECONDS,
+            job: Bytes::new(),
+            progress: progress.encode(),
+        });
+        let (group, command) = (proof.subject().group(), upload_command(&proof, open, context));
+        let opened = self.metadata().propose(group, command, context.deadline()).await?;
+        Ok((ResumableId { upload: opened.done.number, version }, progress))
+    }
+
+    /// Renews an upload's lease and returns its progress.
+    pub(crate) async fn resume(
+        &self,
+        proof: &Authorized<WriteContent, Place>,
+        id: ResumableId,
+        context: &RequestContext,
+    ) -> Result<UploadProgress, Failure> {
+        let renew = RenewUpload { upload: id.upload, lease_seconds: LEASE_SECONDS };
+        let command = upload_command(proof, content_command::What::RenewUpload(renew), context);
+        let renewed = self.metadata().propose(proof.subject().group(), command, context.deadline());
+        let stored = renewed.await.map_err(upload_failure)?.done.cursor;
+        let progress = serde_json::from_slice::<UploadProgress>(&stored).ok();
+        progress.filter(|progress| progress.version == id.version).ok_or_else(no_upload)
+    }
+
+    /// Stores the next part. Repeating the last part succeeds and changes nothing.
+    pub(crate) async fn put_part(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        request: PartRequest,
+        body: ByteStream,
+        context: &RequestContext,
+    ) -> Result<UploadProgress, Failure> {
+        let mut progress = self.resume(&proof, request.id, context).await?;
+        if progress.parts.checked_sub(1) == Some(request.part) && progress.digest == request.digest
+        {
+            return Ok(progress);
+        }
+        if request.part != progress.parts || progress.next_part_bytes() == 0 {
+            return Err(out_of_order());
+        }
+        let written = self.write_part(&proof, &mut progress, body, context).await?;
+        if progress.digest != request.digest {
+            let why = "the part was not stored: it or an earlier part does not match the digest";
+            return Err(Failure::new(ErrorCode::ChecksumMismatch, why));
+        }
+        let append = content_command::What::AppendUpload(AppendUpload {
+            upload: request.id.upload,
+            part: request.part,
+            chunks: Vec::new(),
+            lease_seconds: LEASE_SECONDS,
+            progress: progress.encode(),
+        });
+        let command = upload_command(&proof, append, context);
+        written.commit(command, context.continued().deadline()).await.map_err(upload_failure)?;
+        Ok(progress)
+    }
+
+    /// Makes the next part durable and adds it to `progress`.
+    async fn write_part(
+        &self,
+        proof: &Authorized<WriteContent, Place>,
+        progress: &mut UploadProgress,
+        body: ByteStream,
+        context: &RequestContext,
+    ) -> Result<Written, Failure> {
+        let writing = ContentWriteRequest {
+            datasource: proof.subject().datasource(),
+            actor: proof.actor(),
+            expected_length: Some(progress.next_part_bytes()),
+            want_md5: false,
+            is_part: true,
+            request_id: context.request_id.to_string(),
+            from: context.remote.to_string(),
+            rights_index: proof.index(),
+        };
+        let hashes = Arc::new(Mutex::new(progress.begin_part()));
+        let running = Arc::clone(&hashes);
+        let hashed: ByteStream = Box::pin(body.inspect_ok(move |piece| {
+            metrics::received(u64::try_from(piece.len()).unwrap_or(u64::MAX));
+            running.lock().expect("no holder of this lock panics").update(piece);
+        }));
+        let written = self.chunks().write(writing, hashed).await?;
+        progress.finish_part(&hashes.lock().expect("no holder of this lock panics"));
+        Ok(written)
+    }
+
+    /// Makes a complete upload a version of the file at the proof's place, which may be any place
+    /// in its datasource. A repeated commit succeeds as long as that version is the current one.
+    pub(crate) async fn commit_resumable(
+        &self,
+        mut proof: Authorized<WriteContent, Place>,
+        id: ResumableId,
+        request: PutRequest,
+        context: &RequestContext,
+    ) -> Result<Entry, Failure> {
+        let failure = match self.commit_open_upload(&proof, id, request, &context.once()).await {
+            Ok(entry) => return Ok(entry),
+            Err(failure) => failure,
+        };
+        match self.stat_if_exists(&mut proof, StatRequest::default(), &context.continued()).await {
+            Ok(Some(entry)) if entry.version.as_ref() == id.version => Ok(entry),
+            Err(unread) if failure.code != ErrorCode::Unknown => Err(unread),
+            Ok(_) | Err(_) => Err(failure),
+        }
+    }
+
+    async fn commit_open_upload(
+        &self,
+        proof: &Authorized<WriteContent, Place>,
+        id: ResumableId,
+        request: PutRequest,
+        context: &RequestContext,
+    ) -> Result<Entry, Failure> {
+        let progress = self.resume(proof, id, context).await?;
+        let blake3 = progress.blake3.ok_or_else(|| {
+            Failure::new(ErrorCode::Conflict, format!("part {} is missing", progress.parts))
+        })?;
+        let place = proof.subject();
+        let from = Some(new_content::From::Upload(id.upload));
+        let put = tree_command::What::PutFile(PutFile {
+            path: Some(place.entry()),
+            entry: id_bytes(self.draw_entry().0),
+            version: id_bytes(id.version),
+            size: progress.size,
+            blake3: Bytes::copy_from_slice(&blake3),
+            mtime: request.mtime,
+            condition: request.condition,
+            content: Some(NewContent { from, key_version: 0 }),
+            recursive: request.recursive,
+            parents: self.parent_ids(place, request.recursive),
+            ..PutFile::default()
+        });
+        let what = command::What::Tree(TreeCommand { what: Some(put) });
+        let proposed = self.propose(proof, place.group(), what, context).await;
+        entry_of(proposed.map_err(|failure| failure.at(&place.path().to_string()))?, place)
+    }
+
+    /// Frees the parts of an upload that has not been committed.
+    pub(crate) async fn abort_resumable(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        id: ResumableId,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        self.resume(&proof, id, context).await?;
+        let abort = content_command::What::AbortUpload(AbortUpload { upload: id.upload });
+        let (group, command) = (proof.subject().group(), upload_command(&proof, abort, context));
+        self.metadata()
+            .propose(group, command, context.deadline())
+            .await
+            .map_err(upload_failure)?;
+        Ok(())
+    }
+}
+
+/// Builds a command that touches no entry. Locks and conditions apply only to the commit.
+fn upload_command(
+    proof: &Authorized<WriteContent, Place>,
+    what: content_command::What,
+    context: &RequestContext,
+) -> Command {
+    let what = command::What::Content(ContentCommand { what: Some(what) });
+    command_of(proof.actor(), proof.index(), what, &context.aside().once())
+}
+
+/// Converts a failure. Another user's upload is answered like a missing one.
+fn upload_failure(error: ProposeError) -> Failure {
+    use RejectionCode::{Forbidden, UploadExpired, UploadNotFound, UploadOutOfOrder};
+    let ProposeError::Rejected(rejection) = &error else { return error.into() };
+    match rejection.code() {
+        UploadNotFound | UploadExpired | Forbidden => no_upload(),
+        UploadOutOfOrder => out_of_order(),
+        _ => error.into(),
+    }
+}
+
+fn no_upload() -> Failure {
+    Failure::new(ErrorCode::NotFound, "this upload does not exist or has ended")
+}
+
+fn out_of_order() -> Failure {
+    Failure::new(ErrorCode::Conflict, "this is not the next part; ask for the upload's progress")
+}
+
+impl fmt::Display for ResumableId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.upload, Uuid::from_bytes(self.version))
+    }
+}
+
+impl FromStr for ResumableId {
+    type Err = Failure;
+
+    fn from_str(text: &str) -> Result<Self, Failure> {
+        let (upload, version) = text.split_once('.').ok_or_else(no_upload)?;
+        match (upload.parse(), Uuid::try_parse(version)) {
+            (Ok(upload), Ok(version)) => Ok(Self { upload, version: version.into_bytes() }),
+            _malformed => Err(no_upload()),
+        }
+    }
+}

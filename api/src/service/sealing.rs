@@ -1,0 +1,56 @@
+//! Encrypts the secrets that the cluster must be able to read again, with AES-256-GCM.
+//!
+//! The key is not part of the metadata. The purpose is authenticated too, so that one sealed secret
+//! cannot be substituted for another.
+
+use bytes::Bytes;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use zeroize::Zeroizing;
+
+use super::Service;
+use crate::error_code::{ErrorCode, Failure};
+
+impl Service {
+    /// Returns a random nonce followed by the encrypted secret and its tag.
+    pub(crate) fn seal(&self, purpose: &str, secret: &[u8]) -> Bytes {
+        let mut nonce = [0; NONCE_LEN];
+        self.random().fill(&mut nonce);
+        let mut sealed = secret.to_vec();
+        self.sealing_key()
+            .seal_in_place_append_tag(
+                Nonce::assume_unique_for_key(nonce),
+                Aad::from(purpose),
+                &mut sealed,
+            )
+            .expect("a secret is far shorter than the limit of AES-GCM");
+        [nonce.as_slice(), &sealed].concat().into()
+    }
+
+    /// Returns the secret, or `None` if this cluster did not seal it for this purpose.
+    pub(crate) fn unseal(&self, purpose: &str, sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        let (nonce, rest) = sealed.split_first_chunk::<NONCE_LEN>()?;
+        let nonce = Nonce::assume_unique_for_key(*nonce);
+        let mut secret = Zeroizing::new(rest.to_vec());
+        let length =
+            self.sealing_key().open_in_place(nonce, Aad::from(purpose), &mut secret).ok()?.len();
+        secret.truncate(length);
+        Some(secret)
+    }
+
+    /// Returns a secret from the metadata, where a broken seal is the server's fault.
+    pub(super) fn unseal_stored(
+        &self,
+        purpose: &str,
+        sealed: &[u8],
+    ) -> Result<Zeroizing<Vec<u8>>, Failure> {
+        self.unseal(purpose, sealed).ok_or_else(|| {
+            let why = format!("this node's master key cannot decrypt the stored {purpose}");
+            Failure::new(ErrorCode::Internal, why)
+        })
+    }
+
+    fn sealing_key(&self) -> LessSafeKey {
+        let key = UnboundKey::new(&AES_256_GCM, self.node().sealing_key().as_slice());
+        LessSafeKey::new(key.expect("the key has 256 bits"))
+    }
+}

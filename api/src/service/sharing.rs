@@ -1,0 +1,328 @@
+//! Creates, changes and deletes shares, which are cells and public links.
+//!
+//! This module decides who may do what with a share as an object. Access to its files is decided
+//! like any other, and is always limited by the owner's present rights. So the checks here that
+//! concern files only give early and clear answers.
+//!
+//! Invariant: a share whose card the caller may not read is answered like one that does not exist.
+
+pub(crate) mod cells;
+mod downloads;
+pub(crate) mod hand_over;
+pub(crate) mod icons;
+pub(crate) mod links;
+pub(crate) mod roots;
+pub(crate) mod sweep;
+pub(crate) mod uploads;
+pub(crate) mod visitors;
+
+use std::collections::BTreeMap;
+
+use skep_metadata::state::people::is_internal;
+use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
+use skep_metadata::state::rights::{self, bits};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    ClusterCommand, DeleteShare, GrantRecord, PutShare, PutSharingRules, ResourcePolicy,
+    SharingRules, UserProfile, WorkspaceCommand, WorkspaceRecord, WorkspaceScope, cluster_command,
+    command, workspace_command,
+};
+use skep_placement::ids::{GroupId, RecordId};
+
+use super::identity::record_id;
+use super::people::Viewer;
+use super::{Service, id_bytes};
+use crate::app::Caller;
+use crate::auth::authenticator::SignedIn;
+use crate::auth::rights::{Administer, Authorized, ChangeAccount, Cluster, Subject};
+use crate::error_code::{ErrorCode, Failure};
+use crate::request_context::RequestContext;
+
+/// The rights of a cell's members, by role. No rights exclude a person.
+pub(crate) type Members = BTreeMap<RecordId, u32>;
+
+/// A cell or a link, as it is stored or about to be stored.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Share {
+    pub(crate) record: WorkspaceRecord,
+    pub(crate) members: Members,
+}
+
+impl Share {
+    /// Reads a share without asking who may see it. Returns `None` for an admin workspace.
+    pub(crate) fn read(view: &SystemView, id: RecordId) -> Result<Option<Self>, Failure> {
+        let found = view.workspace(id)?.filter(|record| record.scope() != WorkspaceScope::Admin);
+        let Some(record) = found else { return Ok(None) };
+        let members = view
+            .grants_on(id)?
+            .iter()
+            .map(|grant| (record_id(&grant.user), bits::of_grant(grant).unwrap_or(0)))
+            .collect();
+        Ok(Some(Self { record, members }))
+    }
+
+    /// Reads a share whose card the caller may see. Anyone but the owner and administrators must
+    /// also be able to open the target of a link.
+    pub(crate) async fn visible(caller: &Caller, id: RecordId) -> Result<Option<Self>, Failure> {
+        let viewer = viewer(caller)?;
+        let Some(share) = Self::read(caller.view(), id)? else { return Ok(None) };
+        if !share.allows(&viewer.subjects, ObjectAction::Read) {
+            return Ok(None);
+        }
+        let needs_target = share.is_link() && !share.is_managed_by(&viewer.subjects);
+        if needs_target && roots::seen_by(caller, &share).await?.iter().all(Option::is_none) {
+            return Ok(None);
+        }
+        Ok(Some(share))
+    }
+
+    /// Like [`Share::visible`], for an id that a client sent. `scope` restricts the kind of share.
+    pub(crate) async fn named(
+        caller: &Caller,
+        uuid: &str,
+        scope: Option<WorkspaceScope>,
+    ) -> Result<Self, Failure> {
+        let found = Self::visible(caller, uuid.parse().unwrap_or_default()).await?;
+        found
+            .filter(|share| scope.is_none_or(|scope| scope == share.record.scope()))
+            .ok_or_else(no_share)
+    }
+
+    /// Starts a new share of the caller's, if the caller may have one.
+    fn new(caller: &Caller, scope: WorkspaceScope) -> Result<Self, Failure> {
+        let _may_create = authorize(caller, ShareOperation::Create(scope))?;
+        let record = WorkspaceRecord {
+            id: id_bytes(caller.service().draw_id()),
+            owner: id_bytes(caller.user().0),
+            scope: scope.into(),
+            ..WorkspaceRecord::default()
+        };
+        Ok(Self { record, members: Members::new() })
+    }
+
+    pub(crate) fn id(&self) -> RecordId {
+        record_id(&self.record.id)
+    }
+
+    pub(crate) fn owner(&self) -> RecordId {
+        record_id(&self.record.owner)
+    }
+
+    pub(crate) fn is_link(&self) -> bool {
+        self.record.link.is_some()
+    }
+
+    /// Returns the roles that have rights in the cell.
+    pub(crate) fn roles(&self) -> Vec<RecordId> {
+        self.members.iter().filter(|(_, rights)| **rights != 0).map(|(role, _)| *role).collect()
+    }
+
+    pub(crate) fn visibility(&self) -> Visibility {
+        Visibility::of_workspace(&self.record, &self.roles())
+    }
+
+    /// Applies the resource policies. An excluded person gains nothing from the members' rows.
+    pub(crate) fn allows(&self, subjects: &Subjects, action: ObjectAction) -> bool {
+        let roles = if self.has_member(subjects) { subjects.roles.as_slice() } else { &[] };
+        Visibility::of_workspace(&self.record, roles).allows(subjects, action)
+    }
+
+    /// Returns true if the grants give a person any right, whatever the date.
+    pub(crate) fn has_member(&self, subjects: &Subjects) -> bool {
+        let counts = |role: &&RecordId| {
+            **role != rights::ROOT_GROUP || subjects.profile != UserProfile::Shared
+        };
+        match self.members.get(&subjects.user) {
+            Some(own) => *own != 0,
+            None => subjects
+                .roles
+                .iter()
+                .filter(counts)
+                .any(|role| self.members.get(role).is_some_and(|rights| *rights != 0)),
+        }
+    }
+
+    pub(crate) fn is_managed_by(&self, subjects: &Subjects) -> bool {
+        subjects.is_admin() || subjects.user == self.owner()
+    }
+
+    /// Returns the operation that turns `was` into this share.
+    fn operation_since(&self, was: Option<&Self>) -> ShareOperation {
+        let Some(was) = was else { return ShareOperation::Create(self.record.scope()) };
+        let mut described = was.clone();
+        described.record.label.clone_from(&self.record.label);
+        described.record.description.clone_from(&self.record.description);
+        if let Some((old, new)) = described.record.link.as_mut().zip(self.record.link.as_ref()) {
+            old.label_follows_name = new.label_follows_name;
+        }
+        if described == *self {
+            ShareOperation::Card(self.id(), ObjectAction::Write)
+        } else {
+            ShareOperation::Manage(self.id())
+        }
+    }
+
+    /// Stores the share, unless it has changed since it was read. Returns its id, which differs
+    /// from [`Share::id`] if an earlier attempt of the same request has created the share.
+    async fn store(&self, caller: &Caller, proof: ShareProof) -> Result<RecordId, Failure> {
+        let put = PutShare {
+            workspace: Some(self.record.clone()),
+            grants: grants_of(&self.members),
+            changed_at_was: self.record.changed_at,
+        };
+        propose(caller, proof, workspace_command::What::PutShare(put)).await
+    }
+
+    /// Replaces the resource policies that are not locked.
+    pub(crate) async fn set_policies(
+        mut self,
+        caller: &Caller,
+        sent: Vec<ResourcePolicy>,
+    ) -> Result<(), Failure> {
+        let proof = authorize(caller, ShareOperation::Card(self.id(), ObjectAction::EditRules))?;
+        if let Some(policies) = viewer(caller)?.changed_policies(&self.visibility(), sent)? {
+            self.record.policies = policies;
+            self.store(caller, proof).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the share. Its files stay where they are.
+    pub(crate) async fn delete(self, caller: &Caller) -> Result<(), Failure> {
+        let proof = authorize(caller, ShareOperation::Manage(self.id()))?;
+        let delete = DeleteShare { workspace: self.record.id.clone(), is_link: self.is_link() };
+        propose(caller, proof, workspace_command::What::DeleteShare(delete)).await?;
+        if self.is_link() {
+            caller.service().forget_downloads(&self.record, caller.context()).await;
+        }
+        Ok(())
+    }
+}
+
+/// An operation on a share as an object.
+#[derive(Clone, Copy, Debug)]
+enum ShareOperation {
+    Create(WorkspaceScope),
+    /// An action that the share's resource policies decide.
+    Card(RecordId, ObjectAction),
+    /// A change that only the owner and administrators may make.
+    Manage(RecordId),
+    Leave(RecordId),
+}
+
+/// A user's operation on a share. It is checked again before each proposal.
+#[derive(Debug)]
+struct ShareAccess {
+    user: RecordId,
+    operation: ShareOperation,
+}
+
+type ShareProof = Authorized<ChangeAccount, ShareAccess>;
+
+impl Subject for ShareAccess {
+    fn resource(&self) -> rights::Resource {
+        rights::Resource::Account(self.user)
+    }
+
+    fn shown(&self) -> String {
+        "the share".to_owned()
+    }
+
+    fn check(&self, view: &SystemView, _: &SignedIn, _: rights::Action) -> Result<(), Failure> {
+        let viewer = Viewer::of(view, self.user)?;
+        let share = |id| Share::read(view, id)?.ok_or_else(no_share);
+        let (is_allowed, why) = match self.operation {
+            ShareOperation::Create(_) if !is_internal(&viewer.user) => {
+                (false, "external users cannot share")
+            }
+            ShareOperation::Create(WorkspaceScope::Link) => {
+                (!view.sharing_rules()?.no_links, "public links are turned off")
+            }
+            ShareOperation::Create(_) => (!view.sharing_rules()?.no_cells, "cells are turned off"),
+            ShareOperation::Card(id, action) => {
+                (share(id)?.allows(&viewer.subjects, action), "you may not change this share")
+            }
+            ShareOperation::Manage(id) => (
+                share(id)?.is_managed_by(&viewer.subjects),
+                "only the owner of a share and administrators can do this",
+            ),
+            ShareOperation::Leave(id) => (
+                share(id)?.has_member(&viewer.subjects),
+                "only members can leave a cell; its owner can delete it",
+            ),
+        };
+        if is_allowed { Ok(()) } else { Err(forbidden(why)) }
+    }
+}
+
+fn authorize(caller: &Caller, operation: ShareOperation) -> Result<ShareProof, Failure> {
+    caller.authorize(ShareAccess { user: caller.user(), operation })
+}
+
+/// Returns the caller as a reader of cards. Scoped tokens and link visitors are refused.
+pub(crate) fn viewer(caller: &Caller) -> Result<Viewer, Failure> {
+    let _has_account = caller.own::<ChangeAccount>()?;
+    Viewer::of(caller.view(), caller.user())
+}
+
+async fn propose(
+    caller: &Caller,
+    proof: ShareProof,
+    what: workspace_command::What,
+) -> Result<RecordId, Failure> {
+    let what = command::What::Workspace(WorkspaceCommand { what: Some(what) });
+    let context = caller.context().continued();
+    let proposed = caller.service().propose(&proof, GroupId::SYSTEM, what, &context).await?;
+    Ok(record_id(&proposed.done.share))
+}
+
+fn grants_of(members: &Members) -> Vec<GrantRecord> {
+    let grant = |(role, rights): (&RecordId, &u32)| GrantRecord {
+        user: id_bytes(role.0),
+        rights: Some(*rights),
+        ..GrantRecord::default()
+    };
+    members.iter().map(grant).collect()
+}
+
+impl Service {
+    /// Replaces the cluster's sharing rules. They apply when a share is next created or changed.
+    ///
+    /// # Errors
+    /// [`ErrorCode::BadRequest`] if the rules contradict each other; [`ErrorCode::Unknown`].
+    pub async fn put_sharing_rules(
+        &self,
+        proof: Authorized<Administer, Cluster>,
+        rules: SharingRules,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let put = cluster_command::What::PutSharingRules(PutSharingRules { rules: Some(rules) });
+        let what = command::What::Cluster(ClusterCommand { what: Some(put) });
+        self.propose(&proof, GroupId::SYSTEM, what, context).await.map(|_done| ())
+    }
+}
+
+/// Draws lower-case letters and digits, each of which carries five random bits.
+fn draw_text(caller: &Caller, length: usize) -> String {
+    const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
+    let mut bytes = vec![0; length];
+    caller.service().random().fill(&mut bytes);
+    bytes.iter().map(|byte| char::from(ALPHABET[usize::from(byte % 32)])).collect()
+}
+
+pub(crate) fn no_share() -> Failure {
+    Failure::not_found("the share")
+}
+
+/// Builds the one answer for links that are unknown, closed, ended or used up.
+pub(crate) fn link_ended() -> Failure {
+    Failure::new(ErrorCode::NotFound, "This link does not exist or has ended.")
+}
+
+fn forbidden(why: impl Into<String>) -> Failure {
+    Failure::new(ErrorCode::Forbidden, why)
+}
+
+fn bad(why: impl Into<String>) -> Failure {
+    Failure::new(ErrorCode::BadRequest, why)
+}

@@ -1,0 +1,93 @@
+//! Counts the downloads of public links, in the group that stores the files.
+//!
+//! Invariant: no byte of a file goes to a visitor before that group has counted the download. The
+//! command's idempotency key names the visitor and the content, so a retry or a resumed download
+//! is counted once, on whichever node it arrives.
+
+use bytes::Bytes;
+use ring::digest::{SHA256, digest};
+use skep_metadata::wire::meta::v1::{
+    Actor, Command, DownloadsQuery, ForgetDownloads, Idempotency, Query, TakeDownload, TreeCommand,
+    WorkspaceRecord, answer, command, query, tree_command,
+};
+use skep_placement::ids::{DatasourceId, GroupId};
+
+use super::link_ended;
+use crate::auth::rights::{Action, Authorized};
+use crate::error_code::{ErrorCode, Failure};
+use crate::request_context::RequestContext;
+use crate::service::place::Place;
+use crate::service::{Service, command_of, required};
+
+impl Service {
+    /// Counts a download if the proof is a link visitor's. `content` identifies the bytes.
+    pub(crate) async fn take_download<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        content: &[u8],
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let Some(session) = proof.who().link_session() else { return Ok(()) };
+        let (place, share) = (proof.subject(), proof.subject().workspace());
+        let named = [&session.link.0[..], &session.visitor, content].concat();
+        let key = Bytes::copy_from_slice(digest(&SHA256, &named).as_ref());
+        let visitors = self.visitors();
+        if visitors.was_counted(&key) {
+            return Ok(());
+        }
+        visitors.downloads.check(context.remote)?;
+        visitors.downloads.count(context.remote);
+        let take = tree_command::What::TakeDownload(TakeDownload {
+            link: share.id.clone(),
+            max: share.link.as_ref().map_or(0, |link| link.downloads_max),
+            path: Some(place.entry()),
+        });
+        let what = command::What::Tree(TreeCommand { what: Some(take) });
+        let once = Idempotency { key: key.clone(), request: key.clone(), step: key.clone() };
+        let adjust = |command: &mut Command| command.idempotency = Some(once.clone());
+        let context = context.aside().continued();
+        match self.propose_with(proof, place.group(), what, &context, adjust).await {
+            Ok(_counted) => visitors.note_counted(key),
+            Err(failure) if failure.code == ErrorCode::LimitReached => return Err(link_ended()),
+            Err(failure) => return Err(failure),
+        }
+        Ok(())
+    }
+
+    /// Returns the number of downloads through a link.
+    pub(crate) async fn downloads_of(
+        &self,
+        link: &WorkspaceRecord,
+        context: &RequestContext,
+    ) -> Result<u64, Failure> {
+        let what = Some(query::What::Downloads(DownloadsQuery { link: link.id.clone() }));
+        let question = Query { what, ..Query::default() };
+        match self.metadata().query(group_of(link), question, context.deadline()).await?.what {
+            Some(answer::What::Downloads(count)) => Ok(count),
+            _ => required(None, "download count"),
+        }
+    }
+
+    /// Removes the count of a deleted link. The command carries the new revision of rights, so a
+    /// download that was decided before the deletion cannot start the count again.
+    pub(super) async fn forget_downloads(&self, link: &WorkspaceRecord, context: &RequestContext) {
+        let context = context.aside().once().continued();
+        let forgotten = async {
+            let forget = ForgetDownloads { link: link.id.clone() };
+            let what = Some(tree_command::What::ForgetDownloads(forget));
+            let what = command::What::Tree(TreeCommand { what });
+            let mut command = command_of(Actor::default(), 0, what, &context);
+            let view = self.metadata().system(context.deadline()).await?;
+            command.rights_revision = view.rights_revision()?;
+            self.metadata().propose(group_of(link), command, context.deadline()).await?;
+            Ok::<(), Failure>(())
+        };
+        if let Err(failure) = forgotten.await {
+            tracing::debug!(%failure, "the download count of a deleted link was left behind");
+        }
+    }
+}
+
+fn group_of(link: &WorkspaceRecord) -> GroupId {
+    link.roots.first().map_or(GroupId::SYSTEM, |root| DatasourceId(root.datasource).into())
+}

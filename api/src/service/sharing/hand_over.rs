@@ -1,0 +1,104 @@
+//! Hands over the personal files and the shares of a user who leaves, or ends the shares.
+//!
+//! The user is disabled first, so nothing new appears. Every later step finds its work in the
+//! stored state, so an interrupted hand-over is finished by sending the same request again.
+
+use bytes::Bytes;
+use skep_metadata::state::people::is_internal;
+use skep_metadata::wire::meta::v1::{
+    CreateFolder, EntryPath, HandOver, HeirHome, MoveEntry, TreeCommand, UserRecord,
+    WorkspaceCommand, WorkspaceRoot, command, tree_command, workspace_command,
+};
+use skep_placement::ids::{DatasourceId, GroupId};
+
+use super::{bad, forbidden};
+use crate::app::Caller;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::identity::{UserChange, by_login, record_id};
+use crate::service::place::home_name;
+use crate::service::{id_bytes, required};
+
+/// Disables a user and gives everything to `heir`. Without an heir, ends the user's shares.
+pub(crate) async fn run(caller: &Caller, login: &str, heir: Option<&str>) -> Result<(), Failure> {
+    let proof = caller.administer()?;
+    let user = by_login(caller.view(), login)?;
+    let heir = heir.map(|heir| by_login(caller.view(), heir)).transpose()?;
+    if record_id(&user.id) == caller.user() {
+        return Err(forbidden("you cannot give up the account you are signed in with"));
+    }
+    if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
+        return Err(bad("the heir must be another enabled user who is not external"));
+    }
+    // The steps look alike, so an idempotency key would replay the first one forever.
+    let (service, context) = (caller.service(), caller.context().aside().once());
+    let disable = UserChange { disabled: Some(true), ..UserChange::default() };
+    service.change_user(caller.administer()?, login, disable, &context).await?;
+    let mut step =
+        HandOver { user: user.id.clone(), limit: limits::PAGE_ENTRIES, ..HandOver::default() };
+    if let Some(heir) = &heir {
+        step.heir.clone_from(&heir.id);
+        for workspace in caller.view().admin_workspaces()? {
+            for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
+                step.homes.push(HeirHome {
+                    workspace: workspace.id.clone(),
+                    datasource: root.datasource,
+                    from_root: move_home(caller, root, &user, &heir.id).await?,
+                });
+            }
+        }
+    }
+    loop {
+        let what = Some(workspace_command::What::HandOver(step.clone()));
+        let what = command::What::Workspace(WorkspaceCommand { what });
+        let proposed = service.propose(&proof, GroupId::SYSTEM, what, &context.continued()).await?;
+        if proposed.done.count == 0 {
+            return Ok(());
+        }
+    }
+}
+
+/// Moves a user's own folder, if there is one, into the heir's. Returns the id of the heir's.
+async fn move_home(
+    caller: &Caller,
+    root: &WorkspaceRoot,
+    user: &UserRecord,
+    heir: &[u8],
+) -> Result<Bytes, Failure> {
+    let home_of = |user: &[u8]| {
+        Some(EntryPath { base: root.entry.clone(), names: vec![home_name(record_id(user))] })
+    };
+    let create = CreateFolder {
+        path: home_of(heir),
+        entry: id_bytes(caller.service().draw_id()),
+        existing_ok: true,
+        ..CreateFolder::default()
+    };
+    let home = change_tree(caller, root, tree_command::What::CreateFolder(create)).await?;
+    let stem = format!("Files of {:.50}", user.login);
+    for number in 1..=limits::NUMBERED_FOLDERS {
+        let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
+        let to = Some(EntryPath { base: home.clone(), names: vec![name] });
+        let moving = MoveEntry { from: home_of(&user.id), to, ..MoveEntry::default() };
+        match change_tree(caller, root, tree_command::What::MoveEntry(moving)).await {
+            Err(failure) if failure.code == ErrorCode::AlreadyExists => {}
+            Err(failure) if failure.code != ErrorCode::NotFound => return Err(failure),
+            Ok(_) | Err(_) => return Ok(home),
+        }
+    }
+    let why = format!("the heir has too many folders named {stem:?}");
+    Err(Failure::new(ErrorCode::AlreadyExists, why))
+}
+
+/// Proposes a change as an administrator, and returns the id of its entry.
+async fn change_tree(
+    caller: &Caller,
+    root: &WorkspaceRoot,
+    what: tree_command::What,
+) -> Result<Bytes, Failure> {
+    let what = command::What::Tree(TreeCommand { what: Some(what) });
+    let (proof, context) = (caller.administer()?, caller.context().aside().once().continued());
+    let group = DatasourceId(root.datasource).into();
+    let proposed = caller.service().propose(&proof, group, what, &context).await?;
+    Ok(required(proposed.done.entry, "entry")?.entry)
+}

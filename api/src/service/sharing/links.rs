@@ -1,0 +1,150 @@
+//! Creates and changes public links, within the cluster's sharing rules.
+
+use skep_metadata::wire::meta::v1::{LinkRecord, SharingRules, WorkspaceRecord, WorkspaceScope};
+use skep_placement::ids::RecordId;
+
+use super::roots::{self, Selected};
+use super::{Share, authorize, bad, draw_text, forbidden, viewer};
+use crate::app::Caller;
+use crate::auth::secret::Secret;
+use crate::error_code::Failure;
+
+/// The length of a random hash, which gives 100 bits.
+const HASH_CHARACTERS: usize = 20;
+const DAY_MICROS: u64 = 24 * 3_600 * 1_000_000;
+
+/// The wanted state of a link.
+#[derive(Debug)]
+pub(crate) struct LinkRequest {
+    /// If empty, a new link shows the present name of its target.
+    pub(crate) label: String,
+    pub(crate) description: String,
+    pub(crate) roots: Vec<Selected>,
+    pub(crate) rights: u32,
+    /// The stamp at which access starts, or 0 for immediately.
+    pub(crate) access_start: u64,
+    /// The stamp at which access ends, or 0 for never.
+    pub(crate) access_end: u64,
+    pub(crate) downloads_max: u64,
+    pub(crate) quota_bytes: Option<u64>,
+    pub(crate) template: String,
+    /// A hash that the owner has chosen.
+    pub(crate) hash: Option<Secret>,
+    pub(crate) password: LinkPassword,
+}
+
+/// The wanted password of a link.
+#[derive(Debug)]
+pub(crate) enum LinkPassword {
+    None,
+    Unchanged,
+    New(Secret),
+}
+
+/// Creates a link, or changes `was`. Returns the link's id.
+pub(crate) async fn put(
+    caller: &Caller,
+    was: Option<&Share>,
+    request: LinkRequest,
+) -> Result<RecordId, Failure> {
+    let mut share = match was {
+        Some(was) => was.clone(),
+        None => new_link(caller, &request.roots).await?,
+    };
+    let is_root = |sent: &Selected| share.record.roots.iter().any(|root| sent.is(root));
+    if !request.roots.iter().all(|sent| sent.uuid.is_empty() || is_root(sent)) {
+        return Err(bad("RootNodes: a link keeps its target; create a new link instead"));
+    }
+    if request.hash.is_some() && !share.is_managed_by(&viewer(caller)?.subjects) {
+        return Err(forbidden("only the owner and administrators can change a link's address"));
+    }
+    let mut link = share.record.link.clone().unwrap_or_default();
+    let (label, more_rights) = (request.label.trim(), request.rights & !link.rights);
+    if !label.is_empty() && label != share.record.label {
+        let seen = roots::seen_by(caller, &share).await?;
+        link.label_follows_name = seen.iter().flatten().any(|(_, entry)| entry.name == label);
+        label.clone_into(&mut share.record.label);
+    }
+    if let Some(hash) = &request.hash {
+        hash.expose().clone_into(&mut link.hash);
+    }
+    link.password_phc = password_phc(caller, request.password, link.password_phc).await?;
+    link.rights = request.rights;
+    link.downloads_max = request.downloads_max;
+    link.template = request.template;
+
+    let (rules, now) = (caller.view().sharing_rules()?, caller.facts().now_micros);
+    let record = &mut share.record;
+    record.link = Some(link);
+    record.description = request.description;
+    record.quota_bytes = request.quota_bytes.unwrap_or(record.quota_bytes);
+    record.access_start = request.access_start;
+    record.access_end = match (request.access_end, was) {
+        (0, None) => default_end(&rules, now),
+        (end, _) => end,
+    };
+    let proof = authorize(caller, share.operation_since(was))?;
+    roots::check_writable(caller, &share, more_rights)?;
+    if let Some(rule) = broken_rules(&share.record, &rules, now).into_iter().next() {
+        return Err(forbidden(rule));
+    }
+    share.store(caller, proof).await
+}
+
+async fn new_link(caller: &Caller, selection: &[Selected]) -> Result<Share, Failure> {
+    let mut share = Share::new(caller, WorkspaceScope::Link)?;
+    let [selected] = selection else {
+        return Err(bad("RootNodes: a link has exactly one file or folder"));
+    };
+    let root = roots::resolve(caller, selected).await?;
+    // Slugs appear in logs, so the slug must not be derived from the hash.
+    share.record.slug = format!("link-{}", share.id());
+    share.record.label.clone_from(&root.name);
+    share.record.roots = vec![root];
+    let hash = draw_text(caller, HASH_CHARACTERS);
+    share.record.link = Some(LinkRecord { hash, label_follows_name: true, ..Default::default() });
+    Ok(share)
+}
+
+async fn password_phc(
+    caller: &Caller,
+    wanted: LinkPassword,
+    stored: String,
+) -> Result<String, Failure> {
+    match wanted {
+        LinkPassword::None => Ok(String::new()),
+        LinkPassword::Unchanged if stored.is_empty() => {
+            Err(bad("CreatePassword: choose a password, or turn PasswordEnabled off"))
+        }
+        LinkPassword::Unchanged => Ok(stored),
+        LinkPassword::New(password) => {
+            caller.app().authenticator().passwords().hash(password, caller.app().random()).await
+        }
+    }
+}
+
+/// Returns the end of a new link that has none. It is a whole second, as clients send it back.
+fn default_end(rules: &SharingRules, now: u64) -> u64 {
+    let days = [rules.link_days_default, rules.link_days_max].into_iter().find(|days| *days != 0);
+    days.map_or(0, |days| after_days(now - now % 1_000_000, days))
+}
+
+fn after_days(now: u64, days: u32) -> u64 {
+    now.saturating_add(DAY_MICROS.saturating_mul(days.into()))
+}
+
+/// Returns a sentence for each sharing rule that a link breaks.
+pub(crate) fn broken_rules(share: &WorkspaceRecord, rules: &SharingRules, now: u64) -> Vec<String> {
+    let mut broken = Vec::new();
+    if rules.no_links {
+        broken.push("public links are turned off".to_owned());
+    }
+    if rules.force_password && share.link.iter().any(|link| link.password_phc.is_empty()) {
+        broken.push("public links need a password".to_owned());
+    }
+    let days = rules.link_days_max;
+    if days != 0 && !(1..=after_days(now, days)).contains(&share.access_end) {
+        broken.push(format!("public links must end within {days} days"));
+    }
+    broken
+}

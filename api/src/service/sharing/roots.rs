@@ -1,0 +1,196 @@
+//! Turns the entries that a user selects into the roots of a share, and finds them again.
+
+use skep_metadata::state::rights::{self, Target, bits};
+use skep_metadata::wire::meta::v1::{Entry, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+
+use super::{Share, bad, forbidden, no_share};
+use crate::app::Caller;
+use crate::auth::rights::ReadTree;
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::by_id::{place_of_text, place_of_uuid};
+use crate::service::identity::record_id;
+use crate::service::place::{Place, RECYCLE_BIN};
+use crate::service::tree::{StatRequest, entry_id, is_folder};
+use crate::service::user_path::UserPath;
+use crate::service::{Service, id_bytes};
+
+/// An entry that a client names by id, by path or by both. The id takes precedence.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Selected {
+    pub(crate) uuid: String,
+    pub(crate) path: UserPath,
+}
+
+impl Selected {
+    /// Returns true if the selection names this root by its id.
+    pub(super) fn is(&self, root: &WorkspaceRoot) -> bool {
+        self.uuid.parse().is_ok_and(|id: RecordId| id == record_id(&root.entry))
+    }
+}
+
+/// Builds a root. Its parent workspace is the one in the path, or else the one in which the caller
+/// has the most rights, or else the first by slug.
+pub(super) async fn resolve(
+    caller: &Caller,
+    selected: &Selected,
+) -> Result<WorkspaceRoot, Failure> {
+    let caller = &caller.continued();
+    let place = match selected.uuid.as_str() {
+        "" => caller.place(selected.path.clone())?,
+        uuid => place_of_text(caller, uuid).await?,
+    };
+    let (shown, datasource) = (place.path().to_string(), place.datasource());
+    let entry = stat(caller, &place).await?;
+    if place.instant() != 0 {
+        return Err(bad(format!("{shown}: a past state cannot be shared")));
+    }
+    let located = caller.service().locate(datasource, entry_id(&entry), caller.context()).await?;
+    let (names, above) = located.ok_or_else(|| Failure::not_found(&shown))?;
+    if names.iter().any(|name| name == RECYCLE_BIN) {
+        return Err(bad(format!("{shown}: restore it from the recycle bin first")));
+    }
+    let mut ways = Vec::new();
+    for proof in caller.roots::<ReadTree>()? {
+        let parent = proof.subject();
+        if parent.is_share() || parent.datasource() != datasource {
+            continue;
+        }
+        let from_root = match parent.home() {
+            Some(_) => entry_id(&stat(caller, parent).await?),
+            None => entry_of(&parent.root_record().entry),
+        };
+        // The root of a workspace is not offered, because it contains the recycle bin.
+        if !above.contains(&from_root) {
+            continue;
+        }
+        let root = WorkspaceRoot {
+            datasource: datasource.0,
+            entry: entry.entry.clone(),
+            name: names.last().cloned().unwrap_or_default(),
+            from_workspace: id_bytes(parent.id().0),
+            from_root: id_bytes(from_root.0),
+            above: above.iter().map(|folder| id_bytes(folder.0)).collect(),
+            is_file: !is_folder(&entry),
+            ..WorkspaceRoot::default()
+        };
+        let rights = rights_to_pass_on(caller, &root)?;
+        if rights & bits::READING == bits::READING {
+            let slug = parent.workspace().slug.clone();
+            ways.push(((selected.path.slug() != Some(&slug), rights.count_zeros(), slug), root));
+        }
+    }
+    ways.into_iter().min_by(|one, other| one.0.cmp(&other.0)).map(|way| way.1).ok_or_else(|| {
+        forbidden(format!(
+            "{shown}: you can share only items inside a workspace from which you may download \
+             them; the items of a cell are shared by its owner"
+        ))
+    })
+}
+
+/// Returns the rights that the caller could pass on by sharing a root.
+fn rights_to_pass_on(caller: &Caller, root: &WorkspaceRoot) -> Result<u32, Failure> {
+    let cell = trial_cell(caller.service(), caller.user(), root);
+    Ok(rights::rights_on(caller.view(), caller.identity(), caller.facts(), &cell, &target(root))?)
+}
+
+/// Builds a cell that is never stored. Its owner's rights in it are those that a share passes on.
+pub(super) fn trial_cell(
+    service: &Service,
+    owner: RecordId,
+    root: &WorkspaceRoot,
+) -> WorkspaceRecord {
+    WorkspaceRecord {
+        id: id_bytes(service.draw_id()),
+        scope: WorkspaceScope::Room.into(),
+        owner: id_bytes(owner.0),
+        roots: vec![root.clone()],
+        ..WorkspaceRecord::default()
+    }
+}
+
+/// Refuses an owner who wants to pass on a right to write and lacks it on one of the roots.
+pub(super) fn check_writable(caller: &Caller, share: &Share, wanted: u32) -> Result<(), Failure> {
+    let wanted = wanted & bits::WRITING;
+    if wanted == 0 || share.owner() != caller.user() {
+        return Ok(());
+    }
+    for root in &share.record.roots {
+        if rights_to_pass_on(caller, root)? & wanted == 0 {
+            let name = &root.name;
+            return Err(forbidden(format!(
+                "{name}: you cannot grant write access, because you lack it yourself"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns a root with the folders that were above it when it was shared.
+pub(super) fn target(root: &WorkspaceRoot) -> Target {
+    let chain = root.above.iter().chain([&root.entry]).map(|id| entry_of(id)).collect();
+    Target { datasource: DatasourceId(root.datasource), chain, names: Vec::new() }
+}
+
+/// Returns each root as the caller sees it, or `None` if the caller cannot open it. Only the owner
+/// learns where the roots of a cell are located.
+pub(crate) async fn seen_by(
+    caller: &Caller,
+    share: &Share,
+) -> Result<Vec<Option<(Place, Entry)>>, Failure> {
+    let mut seen = Vec::new();
+    for root in &share.record.roots {
+        seen.push(match open(&caller.continued(), share, root).await {
+            Ok(found) => Some(found),
+            Err(failure) if matches!(failure.code, ErrorCode::NotFound | ErrorCode::Forbidden) => {
+                None
+            }
+            Err(failure) => return Err(failure),
+        });
+    }
+    Ok(seen)
+}
+
+async fn open(
+    caller: &Caller,
+    share: &Share,
+    root: &WorkspaceRoot,
+) -> Result<(Place, Entry), Failure> {
+    let place = if share.owner() == caller.user() {
+        in_parent(caller, root).await?
+    } else if share.is_link() {
+        Some(place_of_uuid(caller, entry_of(&root.entry)).await?)
+    } else {
+        let places = Place::roots_of(caller.view(), caller.who(), share.record.clone())?;
+        places.into_iter().find(|place| place.root_record().entry == root.entry)
+    };
+    let place = place.ok_or_else(no_share)?;
+    let entry = stat(caller, &place).await?;
+    if entry.entry == root.entry { Ok((place, entry)) } else { Err(no_share()) }
+}
+
+/// Returns the present place of a root in its parent workspace.
+async fn in_parent(caller: &Caller, root: &WorkspaceRoot) -> Result<Option<Place>, Failure> {
+    let (datasource, entry) = (DatasourceId(root.datasource), entry_of(&root.entry));
+    let located = caller.service().locate(datasource, entry, caller.context()).await?;
+    let parent = caller.view().workspace(record_id(&root.from_workspace))?;
+    let Some(((names, above), parent)) = located.zip(parent) else { return Ok(None) };
+    let depth = above.iter().position(|folder| *folder == entry_of(&root.from_root));
+    let mut tops = Place::roots_of(caller.view(), caller.who(), parent)?;
+    tops.retain(|top| top.datasource() == datasource);
+    let common = tops.iter().find(|top| top.root_record().entry == root.from_root);
+    let top = common.or_else(|| tops.iter().find(|top| top.home().is_some()));
+    let Some((top, below)) = top.zip(depth.and_then(|depth| names.get(depth..))) else {
+        return Ok(None);
+    };
+    Ok(Some(top.with_path(top.path().descendant(below)?)))
+}
+
+async fn stat(caller: &Caller, place: &Place) -> Result<Entry, Failure> {
+    let proof = caller.authorize(place.clone())?;
+    caller.service().stat(proof, StatRequest::default(), caller.context()).await
+}
+
+pub(super) fn entry_of(id: &[u8]) -> EntryId {
+    EntryId::try_from(id).unwrap_or_default()
+}

@@ -1,0 +1,101 @@
+//! Tells owners when a share has stopped working: its item was deleted or moved away, or the owner
+//! has lost the right to it.
+//!
+//! Access never depends on this sweep, because each request is decided by itself. The owner is
+//! told before the share is marked, so a crash can repeat a notice.
+
+use skep_metadata::state::rights::{self, Cause, Facts, Identity, Question, Target, bits};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    Actor, MarkShare, NoticeKind, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+    command, workspace_command,
+};
+use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+
+use super::roots::{entry_of, trial_cell};
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::identity::record_id;
+use crate::service::jobs::worker::cluster_context;
+use crate::service::place::RECYCLE_BIN;
+use crate::service::{Service, command_of};
+
+/// Checks a page of shares at intervals while this node leads the system group. It runs until the
+/// future is dropped.
+pub(crate) async fn run(service: &Service) {
+    let mut after = RecordId::default();
+    loop {
+        if service.metadata().is_leader(GroupId::SYSTEM).await
+            && let Err(failure) = check_page(service, &mut after).await
+        {
+            tracing::debug!(%failure, "the remaining shares will be checked later");
+        }
+        tokio::time::sleep(limits::SHARE_SWEEP_INTERVAL).await;
+    }
+}
+
+async fn check_page(service: &Service, after: &mut RecordId) -> Result<(), Failure> {
+    let view = service.metadata().system_stale();
+    let page = view.workspaces_after(*after, limits::SHARES_SWEPT)?;
+    for share in &page {
+        *after = record_id(&share.id);
+        if share.scope() != WorkspaceScope::Admin {
+            check(service, &view, share).await?;
+        }
+    }
+    if page.len() < limits::SHARES_SWEPT {
+        *after = RecordId::default();
+    }
+    Ok(())
+}
+
+async fn check(
+    service: &Service,
+    view: &SystemView,
+    share: &WorkspaceRecord,
+) -> Result<(), Failure> {
+    let owner = view.user(record_id(&share.owner))?.filter(|owner| !owner.disabled);
+    let has_ended = (1..=service.now_micros()).contains(&share.access_end);
+    let Some(owner) = owner.filter(|_| !has_ended) else { return Ok(()) };
+    let (owner, mut is_broken) = (Identity::of_user(&owner)?, false);
+    for root in &share.roots {
+        is_broken = is_broken || !works(service, view, &owner, root).await?;
+    }
+    if is_broken == share.is_broken {
+        return Ok(());
+    }
+    if is_broken {
+        service.notify(RecordId::default(), NoticeKind::ShareEnded, share, &[owner.user]).await;
+    }
+    let mark = MarkShare { workspace: share.id.clone(), is_broken };
+    let what = WorkspaceCommand { what: Some(workspace_command::What::MarkShare(mark)) };
+    let context = cluster_context("check-shares");
+    let command = command_of(Actor::default(), 0, command::What::Workspace(what), &context);
+    service.metadata().propose(GroupId::SYSTEM, command, context.deadline()).await?;
+    Ok(())
+}
+
+/// Returns true if the owner still reaches a root. A security policy does not break a share,
+/// because its answer depends on the request.
+async fn works(
+    service: &Service,
+    view: &SystemView,
+    owner: &Identity,
+    root: &WorkspaceRoot,
+) -> Result<bool, Failure> {
+    let (datasource, entry) = (DatasourceId(root.datasource), entry_of(&root.entry));
+    let located = service.locate(datasource, entry, &cluster_context("check-shares")).await?;
+    let located = located.filter(|(names, _)| names.iter().all(|name| name != RECYCLE_BIN));
+    let Some((names, mut chain)) = located else { return Ok(false) };
+    chain.push(entry);
+    let target = Target { datasource, chain, names };
+    let question = Question { target: &target, needs: bits::READ, draft: None };
+    let cell = trial_cell(service, owner.user, root);
+    let found = rights::explain(view, owner, &Facts::default(), &cell, &question)?;
+    let is_conditional = found.findings.iter().any(|finding| match &finding.cause {
+        Cause::FileRule(_) => finding.decisive,
+        Cause::Grant { policy_group, .. } => !policy_group.is_empty(),
+        _ => false,
+    });
+    Ok(found.rights != 0 || is_conditional)
+}

@@ -1,0 +1,91 @@
+//! The bounded tables in which a node keeps track of link visitors. Losing them loses no count.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use skep_placement::ids::RecordId;
+use tokio::time::Instant;
+
+use crate::budget::network_of;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+
+/// The recent activity of visitors on this node.
+#[derive(Debug, Default)]
+pub(crate) struct Visitors {
+    /// Requests for links that do not exist or have ended.
+    pub(crate) misses: AddressLimit<{ limits::LINK_MISSES_PER_ADDRESS }>,
+    /// Downloads, each of which costs a replicated write.
+    pub(super) downloads: AddressLimit<{ limits::LINK_DOWNLOADS_PER_ADDRESS }>,
+    counted: RecentEvents<Bytes>,
+    uploads: RecentEvents<RecordId>,
+}
+
+impl Visitors {
+    /// Returns true if the group has recently confirmed this download to this node.
+    pub(super) fn was_counted(&self, key: &Bytes) -> bool {
+        self.counted.get(key) > 0
+    }
+
+    pub(super) fn note_counted(&self, key: Bytes) {
+        self.counted.add(key);
+    }
+
+    /// Notes an upload through a link. Returns true for the first one of a batch.
+    pub(crate) fn begins_batch(&self, link: RecordId) -> bool {
+        self.uploads.add(link) == 1
+    }
+}
+
+/// Allows each network `MOST` events in [`limits::ATTEMPT_WINDOW`].
+#[derive(Debug, Default)]
+pub(crate) struct AddressLimit<const MOST: u32>(RecentEvents<IpAddr>);
+
+impl<const MOST: u32> AddressLimit<MOST> {
+    pub(crate) fn check(&self, address: IpAddr) -> Result<(), Failure> {
+        if self.0.get(&network_of(address)) < MOST {
+            return Ok(());
+        }
+        let why = "too many requests for links have come from your address; try again later";
+        Err(Failure::new(ErrorCode::TooManyAttempts, why).retry_after(limits::ATTEMPT_WINDOW))
+    }
+
+    pub(crate) fn count(&self, address: IpAddr) {
+        self.0.add(network_of(address));
+    }
+}
+
+/// Counts events by key. It starts again when the window has passed or the table is full.
+#[derive(Debug)]
+struct RecentEvents<K>(Mutex<(Instant, BTreeMap<K, u32>)>);
+
+impl<K> Default for RecentEvents<K> {
+    fn default() -> Self {
+        Self(Mutex::new((Instant::now(), BTreeMap::new())))
+    }
+}
+
+impl<K: Ord> RecentEvents<K> {
+    fn get(&self, key: &K) -> u32 {
+        self.window().1.get(key).copied().unwrap_or(0)
+    }
+
+    /// Counts an event, and returns the key's new count.
+    fn add(&self, key: K) -> u32 {
+        let mut window = self.window();
+        let count = window.1.entry(key).or_default();
+        *count = count.saturating_add(1);
+        *count
+    }
+
+    fn window(&self) -> MutexGuard<'_, (Instant, BTreeMap<K, u32>)> {
+        let mut window = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (since, counts) = &*window;
+        if since.elapsed() >= limits::ATTEMPT_WINDOW || counts.len() > limits::ATTEMPTS_REMEMBERED {
+            *window = (Instant::now(), BTreeMap::new());
+        }
+        window
+    }
+}

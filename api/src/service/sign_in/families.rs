@@ -1,0 +1,99 @@
+//! Lists and ends sessions, and derives short-lived tokens from them. A session is a *family* of
+//! tokens and tickets that go back to one sign-in.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::sign_in_command::What;
+use skep_metadata::wire::meta::v1::{EndSessions, TokenKind, TokenRecord};
+use skep_placement::ids::RecordId;
+
+use super::AccountProof;
+use crate::auth::{steps, ticket};
+use crate::error_code::Failure;
+use crate::limits;
+use crate::request_context::RequestContext;
+use crate::service::sessions::NewToken;
+use crate::service::{Service, id_bytes};
+
+impl Service {
+    /// Returns the latest token of each session, newest first, with the expiry of the session.
+    pub(crate) fn sessions(
+        &self,
+        proof: AccountProof,
+        view: &SystemView,
+    ) -> Result<Vec<TokenRecord>, Failure> {
+        let revision = steps::account(view, proof.subject().0)?.revision;
+        let now = proof.who().facts().now_micros;
+        let mut tokens = view.tokens_of(proof.subject().0)?;
+        tokens.retain(|token| {
+            let gives_access = token.kind().signs_in() || token.kind() == TokenKind::Refresh;
+            let is_valid = token.user_revision == revision && now < token.expires_at;
+            gives_access && is_valid && !token.family.is_empty()
+        });
+        tokens.sort_by_key(|token| Reverse((token.created_at, token.expires_at)));
+        let mut latest = BTreeMap::new();
+        for token in tokens {
+            let expires_at = token.expires_at;
+            let session = latest.entry(token.family.clone()).or_insert(token);
+            session.expires_at = session.expires_at.max(expires_at);
+        }
+        let mut sessions: Vec<_> = latest.into_values().collect();
+        sessions.sort_by_key(|session| Reverse(session.created_at));
+        Ok(sessions)
+    }
+
+    /// Ends one session of an account or, with `None`, all except the caller's current one.
+    pub(crate) async fn end_sessions(
+        &self,
+        proof: AccountProof,
+        view: &SystemView,
+        session: Option<RecordId>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let (family, except) = match session {
+            Some(session) => (id_bytes(session.0), Bytes::new()),
+            None => (Bytes::new(), proof.who().token(view)?.unwrap_or_default().family),
+        };
+        let end = EndSessions { user: id_bytes(proof.subject().0.0), family, except };
+        self.propose_sign_in(&proof, What::EndSessions(end), context).await.map(drop)
+    }
+
+    /// Issues an access token for the browser session that authenticated the request.
+    pub(crate) async fn renew_access(
+        &self,
+        proof: AccountProof,
+        view: &SystemView,
+        context: &RequestContext,
+    ) -> Result<NewToken, Failure> {
+        // An access token must not be able to renew itself.
+        let session = proof.who().token(view)?.filter(|token| token.kind() == TokenKind::Session);
+        let session = session.ok_or_else(ticket::ended)?;
+        steps::check_renewable(view, proof.subject().0)?;
+        let access = self.draw_in(&session, TokenKind::Access, limits::ACCESS_LIFETIME, context);
+        self.store_token(&proof, access, context).await
+    }
+
+    /// Issues a sliding token with one scope, for an editor. It ends with the caller's session.
+    pub(crate) async fn create_document_token(
+        &self,
+        proof: AccountProof,
+        view: &SystemView,
+        scope: String,
+        context: &RequestContext,
+    ) -> Result<NewToken, Failure> {
+        let user = steps::account(view, proof.subject().0)?;
+        let parent = TokenRecord {
+            user: user.id,
+            user_revision: user.revision,
+            label: scope.clone(),
+            scopes: vec![scope],
+            auto_refresh_seconds: limits::DOCUMENT_LIFETIME.as_secs(),
+            ..proof.who().token(view)?.unwrap_or_default()
+        };
+        let token = self.draw_in(&parent, TokenKind::Document, limits::DOCUMENT_LIFETIME, context);
+        self.store_token(&proof, token, context).await
+    }
+}

@@ -1,0 +1,113 @@
+//! ID tokens: the claims of Cells in a JWT that is signed with ES256. The server never accepts one
+//! as a credential.
+//!
+//! Source: OpenID Connect Core 1.0, section 2; RFC 7515; RFC 7518, sections 3.4 and 6.2.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::digest::{SHA256, digest};
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair};
+use serde_json::{Value, json};
+use skep_metadata::state::people::{profile_name, profile_of, role_text};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::OidcKeyRecord;
+use skep_metadata::wire::meta::v1::sign_in_command::What;
+
+use super::AccountProof;
+use crate::auth::steps;
+use crate::auth::ticket::Ticket;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request_context::RequestContext;
+use crate::service::identity::record_id;
+use crate::service::{Service, required};
+
+const PURPOSE: &str = "signing key";
+
+/// The cluster's key for ID tokens.
+pub(crate) struct SigningKey(EcdsaKeyPair);
+
+impl SigningKey {
+    /// Returns the public key as a JSON Web Key.
+    pub(crate) fn public(&self) -> Value {
+        // An uncompressed point is one marker byte and two coordinates.
+        let (x, y) = self.0.public_key().as_ref()[1..].split_at(32);
+        json!({
+            "kty": "EC", "crv": "P-256", "use": "sig", "alg": "ES256", "kid": self.id(),
+            "x": URL_SAFE_NO_PAD.encode(x), "y": URL_SAFE_NO_PAD.encode(y),
+        })
+    }
+
+    pub(super) fn sign(&self, claims: &Value) -> Result<String, Failure> {
+        let header = json!({"alg": "ES256", "typ": "JWT", "kid": self.id()});
+        let text = [&header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        let signature = self.0.sign(&SystemRandom::new(), text.as_bytes()).map_err(unusable)?;
+        Ok(format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature)))
+    }
+
+    fn id(&self) -> String {
+        URL_SAFE_NO_PAD.encode(digest(&SHA256, self.0.public_key().as_ref()))
+    }
+}
+
+impl Service {
+    /// Returns the signing key, and creates it on first use.
+    pub(crate) async fn signing_key(
+        &self,
+        context: &RequestContext,
+    ) -> Result<SigningKey, Failure> {
+        let random = SystemRandom::new();
+        let mut stored = self.metadata().system(context.deadline()).await?.oidc_key()?;
+        if stored.is_none() {
+            let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ES256, &random).map_err(unusable)?;
+            let key = OidcKeyRecord { pkcs8_sealed: self.seal(PURPOSE, pkcs8.as_ref()) };
+            self.propose_for_cluster(What::PutOidcKey(key), context).await?;
+            stored = self.metadata().system(context.deadline()).await?.oidc_key()?;
+        }
+        let pkcs8 = self.unseal_stored(PURPOSE, &required(stored, PURPOSE)?.pkcs8_sealed)?;
+        EcdsaKeyPair::from_pkcs8(&ES256, &pkcs8, &random).map(SigningKey).map_err(unusable)
+    }
+}
+
+/// Returns the claims that describe a user.
+pub(crate) fn user_claims(proof: &AccountProof, view: &SystemView) -> Result<Value, Failure> {
+    let user = steps::account(view, proof.subject().0)?;
+    let roles: Vec<_> = view.roles_of(&user)?.into_iter().map(role_text).collect();
+    Ok(json!({
+        "sub": proof.subject().0.to_string(),
+        "name": user.login,
+        "displayName": user.display_name,
+        "email": user.email,
+        "email_verified": false,
+        "profile": profile_name(profile_of(&user)),
+        "roles": roles.join(","),
+        "groupPath": view.group_path(record_id(&user.group))?,
+        "authSource": "pydio",
+    }))
+}
+
+/// Returns the claims of the ID token for which a ticket is exchanged.
+pub(super) fn claims(
+    proof: &AccountProof,
+    view: &SystemView,
+    ticket: &Ticket,
+    issuer: &str,
+) -> Result<Value, Failure> {
+    let now = proof.who().facts().now_micros / 1_000_000;
+    let mut claims = user_claims(proof, view)?;
+    claims["iss"] = json!(issuer);
+    claims["aud"] = json!([ticket.record.client]);
+    claims["iat"] = json!(now);
+    claims["exp"] = json!(now + limits::ACCESS_LIFETIME.as_secs());
+    claims["auth_time"] = json!(ticket.record.signed_in_at / 1_000_000);
+    let nonce = ticket.details().nonce;
+    if !nonce.is_empty() {
+        claims["nonce"] = json!(nonce);
+    }
+    Ok(claims)
+}
+
+fn unusable(error: impl std::fmt::Display) -> Failure {
+    Failure::new(ErrorCode::Internal, format!("the key for ID tokens cannot be used: {error}"))
+}

@@ -1,0 +1,89 @@
+//! Exchanges authorization codes and refresh tokens, and revokes them.
+//!
+//! Source: RFC 6749, sections 4.1.3 and 6; RFC 7009; RFC 9700, section 4.14.
+
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::sign_in_command::What;
+use skep_metadata::wire::meta::v1::{Actor, EndSessions, TicketDetails, TokenKind};
+use skep_placement::ids::GroupId;
+
+use super::issue::sign_in_command;
+use super::{AccountProof, id_token};
+use crate::auth::secret::Secret;
+use crate::auth::ticket::{self, Lineage, Ticket};
+use crate::auth::{steps, token};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request_context::RequestContext;
+use crate::service::identity::record_id;
+use crate::service::{Service, command_of};
+
+/// The tokens that an OAuth client gets.
+pub(crate) struct ClientTokens {
+    pub(crate) access: Secret,
+    /// The refresh token, if the client asked for offline access.
+    pub(crate) refresh: Option<Secret>,
+    pub(crate) id_token: String,
+}
+
+impl Service {
+    /// Spends a code or a refresh token.
+    pub(crate) async fn exchange(
+        &self,
+        proof: AccountProof,
+        view: &SystemView,
+        ticket: &Ticket,
+        issuer: &str,
+        context: &RequestContext,
+    ) -> Result<ClientTokens, Failure> {
+        steps::check_renewable(view, proof.subject().0)?;
+        // Signing comes first, so that a failure leaves the ticket unspent.
+        let claims = id_token::claims(&proof, view, ticket, issuer)?;
+        let id_token = self.signing_key(context).await?.sign(&claims)?;
+        let (parent, oauth_scope) = (&ticket.record, ticket.details().oauth_scope);
+        let lineage = Lineage::of(&ticket.secret).ok_or_else(ticket::ended)?;
+        let access = self.draw_in(parent, TokenKind::Access, limits::ACCESS_LIFETIME, context);
+        let refresh = oauth_scope.contains("offline").then(|| {
+            let mut refresh =
+                self.draw_in(parent, TokenKind::Refresh, limits::REFRESH_LIFETIME, context);
+            refresh.secret = lineage.descendant(self.random());
+            refresh.record.ticket = Some(TicketDetails { oauth_scope, ..TicketDetails::default() });
+            refresh
+        });
+        let successors: Vec<_> = refresh.iter().chain([&access]).collect();
+        self.spend(&proof, ticket, &successors, String::new(), context).await?;
+        let refresh = refresh.map(|drawn| drawn.secret);
+        Ok(ClientTokens { access: access.secret, refresh, id_token })
+    }
+
+    /// Ends the session of a token, or of a code or refresh token of any age. Does nothing if there
+    /// is no such session.
+    ///
+    /// Public: the secret is the proof, and it can only take rights away.
+    pub(crate) async fn revoke_session(
+        &self,
+        secret: &Secret,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let view = self.metadata().system(context.deadline()).await?;
+        let member = match (view.token_by_hash(&token::hash(secret))?, Lineage::of(secret)) {
+            (Some(token), _) => token.scopes.is_empty().then_some(token),
+            (None, Some(lineage)) => {
+                let family = lineage.family();
+                view.tokens_of(lineage.user())?.into_iter().find(|token| token.family == family)
+            }
+            (None, None) => None,
+        };
+        let Some(member) = member.filter(|token| !token.family.is_empty()) else { return Ok(()) };
+        let user = steps::account(&view, record_id(&member.user))?;
+        let end = EndSessions { user: member.user, family: member.family, ..Default::default() };
+        let actor = Actor { user: user.id, login: user.login };
+        let command =
+            command_of(actor, 0, sign_in_command(What::EndSessions(end)), &context.once());
+        let ended = self.metadata().propose(GroupId::SYSTEM, command, context.deadline()).await;
+        match ended.map_err(Failure::from) {
+            Err(failure) if failure.code != ErrorCode::NotFound => Err(failure),
+            _ => Ok(()),
+        }
+    }
+}

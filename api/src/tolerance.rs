@@ -1,0 +1,73 @@
+//! Estimates from the cluster status how many more failures the cluster survives.
+//!
+//! The estimate assumes the worst placement: some chunk has a shard on every unreachable device. It
+//! does not read the repair queue, whose chunks it takes to lack one shard each.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use skep_placement::profile::Profile;
+use utoipa::ToSchema;
+
+use crate::ports::{ClusterStatus, DeviceStatus, GroupStatus, PoolStatus};
+
+/// The further failures that the cluster survives.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct Tolerance {
+    /// The tolerance of each pool that has a datasource.
+    pub pools: Vec<PoolTolerance>,
+    /// The number of nodes that can fail before a Raft group loses its quorum, or `None` if one
+    /// has lost it already.
+    pub voters: Option<usize>,
+}
+
+/// The number of failure domains that a pool can lose without losing data.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct PoolTolerance {
+    /// The pool's id.
+    pub pool: u64,
+    /// The failure domain: `device`, `node` or `zone`.
+    pub domain: String,
+    /// The current number, or `None` if some chunks may be unreadable already.
+    pub now: Option<usize>,
+    /// The number once all devices respond and the repair queue is empty.
+    pub healthy: usize,
+}
+
+impl Tolerance {
+    /// Estimates the tolerance of a cluster.
+    #[must_use]
+    pub fn of(status: &ClusterStatus) -> Self {
+        let is_used = |pool: &&PoolStatus| status.datasources.iter().any(|it| it.pool == pool.id);
+        let pools = status.pools.iter().filter(is_used).filter_map(|pool| of_pool(status, pool));
+        let voters = status.groups.iter().map(|group| spare_voters(status, group)).min().flatten();
+        Self { pools: pools.collect(), voters }
+    }
+}
+
+fn of_pool(status: &ClusterStatus, pool: &PoolStatus) -> Option<PoolTolerance> {
+    let parity = usize::from(pool.code.parse::<Profile>().ok()?.code.parity());
+    let domain_of = |device: &DeviceStatus| match pool.domain.as_str() {
+        "device" => device.id.to_string(),
+        "zone" => {
+            let node = status.nodes.iter().find(|node| node.id == device.node);
+            node.map(|node| node.zone.clone()).unwrap_or_default()
+        }
+        _ => device.node.to_string(),
+    };
+    let is_unreachable = |device: &&DeviceStatus| matches!(&*device.state, "silent" | "failed");
+    let domains: BTreeSet<_> = status.devices.iter().map(domain_of).collect();
+    let affected: BTreeSet<_> =
+        status.devices.iter().filter(is_unreachable).map(domain_of).collect();
+    let healthy = parity.min(domains.len().saturating_sub(1));
+    let now = match affected.len() {
+        0 => Some(healthy.saturating_sub(usize::from(status.repair_queue > 0))),
+        missing => healthy.checked_sub(missing),
+    };
+    Some(PoolTolerance { pool: pool.id, domain: pool.domain.clone(), now, healthy })
+}
+
+fn spare_voters(status: &ClusterStatus, group: &GroupStatus) -> Option<usize> {
+    let alive = status.nodes.iter().filter(|node| node.alive && group.voters.contains(&node.id));
+    alive.count().checked_sub(group.voters.len() / 2 + 1)
+}

@@ -1,0 +1,139 @@
+//! Tests that rights on folders, cells and links hold through every protocol.
+
+use axum::body::Body;
+use http::Request;
+use serde_json::{Value, json};
+use skep_api::service::instant;
+
+use crate::harness::{Node, TestResponse, now_micros};
+use crate::people_fixtures::{Person, column, text_of};
+
+mod acl;
+mod canary;
+mod deleted;
+mod explanations;
+mod moves;
+mod revocation;
+mod roots;
+mod routes;
+mod through_shares;
+
+/// The id of the workspace `common-files`.
+const COMMON: &str = "04040404-0404-0404-0404-040404040404";
+
+/// A node with an administrator and two standard users.
+struct Office {
+    node: Node,
+    admin: Person,
+    ana: Person,
+    bob: Person,
+}
+
+impl Office {
+    /// Starts a node on which Ana has created `paths`. Those with a dot are files.
+    async fn with(paths: &[&str]) -> Self {
+        let node = Node::start().await;
+        let (admin, ana, bob) =
+            (node.admin().await, node.person("ana").await, node.person("bob").await);
+        let office = Self { node, admin, ana, bob };
+        office.create(paths).await;
+        office
+    }
+
+    async fn create(&self, paths: &[&str]) {
+        for path in paths {
+            let kind = if path.contains('.') { "LEAF" } else { "COLLECTION" };
+            let node = json!({"Path": path, "Type": kind, "MetaStore": {"Contents": "first"}});
+            let body = json!({"Nodes": [node], "Recursive": true});
+            self.node.call_as(&self.ana, "POST", "/a/tree/create", body).await;
+        }
+    }
+
+    /// Sends a WebDAV request. `extra` is the target of a COPY or MOVE, or else the body.
+    async fn dav(&self, who: &Person, method: &str, path: &str, extra: &str) -> TestResponse {
+        self.node.send(request(&who.token, method, &format!("/dav/{path}"), extra)).await
+    }
+
+    /// Checks the statuses of WebDAV requests, each `METHOD path [extra] status`.
+    async fn expect(&self, who: &Person, script: &str) {
+        for line in script.lines().map(str::trim) {
+            let words: Vec<&str> = line.split(' ').collect();
+            let [method, path, extra @ .., status] = words.as_slice() else { panic!("{line:?}") };
+            let answer = self.dav(who, method, path, &extra.join(" ")).await;
+            assert_eq!(answer.status.as_str(), *status, "{}: {line}: {}", who.login, answer.text());
+        }
+    }
+
+    async fn stat(&self, who: &Person, path: &str) -> Value {
+        self.node.call_as(who, "GET", &format!("/a/tree/stat/{path}"), Value::Null).await["Node"]
+            .take()
+    }
+
+    /// Returns the id of an entry that Ana can see.
+    async fn id(&self, path: &str) -> String {
+        text_of(&self.stat(&self.ana, path).await["Uuid"])
+    }
+
+    /// Lists a folder, and checks that its total counts exactly the listed names.
+    async fn names(&self, who: &Person, folder: &str) -> Vec<String> {
+        let body = json!({"NodePaths": [format!("{folder}/*")]});
+        let listed = self.node.call_as(who, "POST", "/a/tree/stats", body).await;
+        let paths = column(&listed["Nodes"], "/Path");
+        assert_eq!(listed["Pagination"]["Total"], paths.len(), "{listed}");
+        paths.iter().filter_map(|path| path.rsplit('/').next()).map(str::to_owned).collect()
+    }
+
+    /// Adds a row for a path in `common-files`.
+    async fn set(&self, role: &str, action: &str, path: &str) -> Value {
+        let row = acl_row(role, action, COMMON, &self.id(path).await);
+        self.node.call_as(&self.admin, "PUT", "/a/acl", row).await
+    }
+
+    /// Shares Ana's paths with Bob, and returns the slug of the cell.
+    async fn share(&self, paths: &[&str], rights: &str) -> String {
+        self.node.create_cell(&self.ana.token, "Work", paths, &[(&self.bob.id, rights)]).await.slug
+    }
+
+    /// Returns a user with a new token, and the id of that token.
+    async fn with_token(&self, who: &Person, mut fields: Value) -> (Person, String) {
+        fields["Label"] = json!("test");
+        fields["UserLogin"] = json!(who.login);
+        let made = self.node.call_as(&self.admin, "POST", "/a/auth/token/personal", fields).await;
+        (
+            Person { token: text_of(&made["AccessToken"]), ..who.clone() },
+            text_of(&made["TokenUuid"]),
+        )
+    }
+}
+
+fn acl_row(role: &str, action: &str, workspace: &str, node: &str) -> Value {
+    let action = json!({"Name": action, "Value": "1"});
+    json!({"RoleID": role, "Action": action, "WorkspaceID": workspace, "NodeID": node})
+}
+
+/// Builds a request. `extra` is the target of a COPY or MOVE, or else the body.
+fn request(token: &str, method: &str, uri: &str, extra: &str) -> Request<Body> {
+    const LOCK: &str = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope>\
+                        <locktype><write/></locktype></lockinfo>";
+    const PATCH: &str = "<propertyupdate xmlns='DAV:'><set><prop><x xmlns='urn:x'>1</x></prop>\
+                         </set></propertyupdate>";
+    const NO_LOCK: &str = "<opaquelocktoken:07070707-0707-0707-0707-070707070707>";
+    let mut request = Request::builder().method(method).uri(uri).header("host", "here");
+    if !token.is_empty() {
+        request = request.header("authorization", format!("Bearer {token}"));
+    }
+    let (request, body) = match method {
+        "COPY" | "MOVE" => (request.header("destination", format!("/dav/{extra}")), ""),
+        "PROPFIND" => (request.header("depth", "1"), extra),
+        "UNLOCK" => (request.header("lock-token", NO_LOCK), ""),
+        "LOCK" => (request, LOCK),
+        "PROPPATCH" => (request, PATCH),
+        _ => (request.header("content-length", extra.len()), extra),
+    };
+    request.body(Body::from(body.to_owned())).expect("a request")
+}
+
+/// Returns the present instant as clients write it.
+fn now() -> String {
+    instant::show(now_micros())
+}

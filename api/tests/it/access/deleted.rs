@@ -1,0 +1,123 @@
+//! Tests that deleting or moving an entry does not take its protection away.
+
+use serde_json::json;
+
+use super::{Office, now};
+use crate::jobs::run;
+
+impl Office {
+    /// Restores a path in Bob's name, and checks that he still cannot read `secret`.
+    async fn restores_without(&self, path: &str, at: &str, secret: &str) {
+        let wanted = json!({"node": path, "at": at});
+        let task = run(&self.node, &self.bob.token, "restore-instant", &wanted).await;
+        assert_eq!(task["Status"], "Finished", "{task}");
+        self.expect(&self.bob, &format!("GET {path}/{secret} 404")).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_renamed_bin_does_not_give_back_denied_files() {
+    let office = Office::with(&["common-files/hr/pay.txt"]).await;
+    let _jobs = office.node.start_worker();
+    let Office { ana, bob, .. } = &office;
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    office.expect(ana, "DELETE common-files/hr/pay.txt 204").await;
+    let then = now();
+    office.expect(ana, "DELETE common-files/recycle_bin/pay.txt 204").await;
+    office.expect(bob, "MOVE common-files/recycle_bin common-files/x 403").await;
+    office.expect(ana, "MOVE common-files/recycle_bin common-files/x 201").await;
+    office.restores_without("common-files/recycle_bin", &then, "pay.txt").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn denied_files_that_moved_to_another_datasource_cannot_be_restored() {
+    let office = Office::with(&["common-files/a/b/hr/pay.txt"]).await;
+    let _jobs = office.node.start_worker();
+    office.set(&office.bob.id, "deny", "common-files/a/b/hr").await;
+    let then = now();
+    office.expect(&office.ana, "MOVE common-files/a/b personal-files/b 201").await;
+    office.restores_without("common-files/a", &then, "b/hr/pay.txt").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn emptying_the_bin_of_a_cell_keeps_denied_files_hidden() {
+    let office = Office::with(&["common-files/a/hr/pay.txt"]).await;
+    let Office { ana, bob, .. } = &office;
+    office.set(&bob.id, "deny", "common-files/a/hr").await;
+    let cell = office.share(&["common-files/a"], "r").await;
+    for (deleted, recycled) in [
+        ("recycle_bin/pay.txt", "pay.txt"),
+        ("recycle_bin", "recycle_bin/pay.txt"),
+        ("recycle_bin", "recycle_bin%20(2)/pay.txt"),
+    ] {
+        let script = format!(
+            "DELETE {cell}/hr/pay.txt 204
+             DELETE common-files/a/{deleted} 204
+             GET common-files/recycle_bin/{recycled} 200
+             PUT {cell}/hr/pay.txt x 201"
+        );
+        office.expect(ana, &script).await;
+        office.expect(bob, &format!("GET common-files/recycle_bin/{recycled} 404")).await;
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_recycled_before_sharing_stays_hidden_when_it_is_purged() {
+    let office = Office::with(&["personal-files/a/old.txt"]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let earlier = node.create_cell(&ana.token, "Earlier", &["personal-files/a"], &[]).await.slug;
+    office.expect(ana, &format!("DELETE {earlier}/old.txt 204")).await;
+    let cell = office.share(&["personal-files/a"], "r").await;
+    let then = now();
+    let nodes = json!([{"Path": "personal-files/a/recycle_bin/old.txt"}]);
+    let purge = json!({"Nodes": nodes, "RemovePermanently": true});
+    node.call_as(ana, "POST", "/a/tree/delete", purge).await;
+    office.expect(bob, &format!("GET {cell}@{then}/recycle_bin/old.txt 404")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_that_may_not_be_downloaded_cannot_be_dropped_into_a_cell() {
+    let office = Office::with(&["common-files/hr/pay.txt", "common-files/drop"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let folder = format!("acl:{}", office.id("common-files/hr").await);
+    let group = json!({"Uuid": "test", "ResourceGroup": "acl", "Policies": [{
+        "id": "rule", "effect": "deny", "subjects": ["*"], "resources": [folder],
+        "actions": ["download"],
+    }]});
+    node.call_as(admin, "PUT", "/a/policy", group).await;
+    let cell = office.share(&["common-files/drop"], "w").await;
+    let script = format!(
+        "PUT {cell}/own.txt x 201
+         MOVE common-files/hr/pay.txt {cell}/pay.txt 403"
+    );
+    office.expect(bob, &script).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denial_survives_a_restore_and_moves_between_datasources() {
+    let office = Office::with(&["common-files/a/hr/pay.txt", "common-files/a/own.txt"]).await;
+    let _jobs = office.node.start_worker();
+    let Office { node, ana, bob, .. } = &office;
+    let is_still_denied = async || {
+        for file in ["hr/pay.txt", "own.txt"] {
+            office.expect(ana, &format!("GET common-files/a/{file} 200")).await;
+            office.expect(bob, &format!("GET common-files/a/{file} 404")).await;
+        }
+    };
+    office.set(&bob.id, "deny", "common-files/a/hr").await;
+    office.set(&bob.id, "deny", "common-files/a/own.txt").await;
+    let wanted = json!({"node": "common-files/a", "at": now()});
+    office.expect(ana, "DELETE common-files/a 204").await;
+    let task = run(node, &ana.token, "restore-instant", &wanted).await;
+    assert_eq!(task["Status"], "Finished", "{task}");
+    is_still_denied().await;
+    office.expect(ana, "MOVE common-files/a personal-files/a 201").await;
+    office.expect(ana, "MOVE personal-files/a common-files/a 201").await;
+    is_still_denied().await;
+    office.node.stop().await;
+}

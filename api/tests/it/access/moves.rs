@@ -1,0 +1,49 @@
+//! Tests that a move to another datasource does not lose what is hidden from its user.
+
+use super::Office;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_is_moved_only_if_its_copy_is_complete() {
+    let office = Office::with(&["common-files/hr/pay.txt", "common-files/old/a.txt"]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let worker = node.start_worker();
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    office.expect(ana, "DELETE common-files/hr/pay.txt 204").await;
+    office.expect(ana, "MOVE common-files/recycle_bin common-files/old/recycle_bin 201").await;
+    let refused = office.dav(bob, "MOVE", "common-files/old", "personal-files/old").await;
+    assert!(refused.status.is_client_error(), "{}", refused.text());
+    office.expect(bob, "GET personal-files/old/a.txt 404").await;
+    office.expect(ana, "GET common-files/old/recycle_bin/pay.txt 200").await;
+
+    office.expect(ana, "MOVE common-files/old/recycle_bin common-files/recycle_bin 201").await;
+    office.expect(bob, "MOVE common-files/old personal-files/old 201").await;
+    worker.stop().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restricted_move_catches_up_only_with_changes_that_it_can_see() {
+    let office = Office::with(&["common-files/hr"]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let worker = node.start_worker();
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    for (change, status) in [
+        ("MOVE common-files/old/a.txt common-files/hr/a.txt 201", 409),
+        ("PUT common-files/old/a.txt later 204", 201),
+    ] {
+        office.create(&["common-files/old/a.txt"]).await;
+        let held = &node.chunks.held;
+        held.send_replace(true);
+        let meanwhile = async {
+            node.eventually("a read", async || held.receiver_count() > 0).await;
+            office.expect(ana, change).await;
+            held.send_replace(false);
+        };
+        let moving = office.dav(bob, "MOVE", "common-files/old", "personal-files/old");
+        let (moved, ()) = tokio::join!(moving, meanwhile);
+        assert_eq!(moved.status, status, "{change}: {}", moved.text());
+    }
+    assert_eq!(office.dav(bob, "GET", "personal-files/old/a.txt", "").await.text(), "later");
+    worker.stop().await;
+    office.node.stop().await;
+}

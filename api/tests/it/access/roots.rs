@@ -1,0 +1,138 @@
+//! Tests of workspaces with several roots, and of files as roots.
+
+use serde_json::{Value, json};
+
+use super::{Office, acl_row};
+use crate::people_fixtures::{column, text_of};
+use crate::socket::{Server, first_event, send};
+
+/// Creates or changes the workspace `both`.
+async fn put_workspace(office: &Office, roots: Value, rights: &str) -> Value {
+    let attributes = json!({"DEFAULT_RIGHTS": rights}).to_string();
+    let body = json!({"RootNodes": roots, "Attributes": attributes, "AllowOverlap": true});
+    office.node.call_as(&office.admin, "PUT", "/a/workspace/both", body).await
+}
+
+fn two_roots() -> Value {
+    json!({"1": {"Path": "pydiods1/one"}, "2": {"Path": "personal/two"}})
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn roots_in_two_datasources_form_one_workspace() {
+    let office = Office::with(&[]).await;
+    let Office { node, bob, .. } = &office;
+    let _jobs = office.node.start_worker();
+    put_workspace(&office, two_roots(), "rw").await;
+    assert_eq!(office.names(bob, "both").await, ["one", "two"]);
+    let before = office.stat(bob, "both").await;
+    let script = "PUT both/one/a.txt x 201
+                  MOVE both/one/a.txt both/two/a.txt 201
+                  GET both/two/a.txt 200
+                  PROPFIND both 207
+                  DELETE both/one 403
+                  MOVE both/one both/two/one 403
+                  MKCOL both/three 404
+                  DELETE both/two/a.txt 204";
+    office.expect(bob, script).await;
+    assert_ne!(office.stat(bob, "both").await["Etag"], before["Etag"]);
+    node.call_as(
+        bob,
+        "POST",
+        "/a/tree/restore",
+        json!({"Nodes": [{"Path": "both/two/recycle_bin/a.txt"}]}),
+    )
+    .await;
+    office.expect(bob, "LOCK both/two/a.txt 200").await;
+    let locks = node.call_as(bob, "GET", "/a/skep/locks/both/two/a.txt", Value::Null).await;
+    assert_eq!(column(&locks["Locks"], "/Path"), ["both/two/a.txt"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_root_changes_the_paths_and_the_answer_says_so() {
+    let office = Office::with(&[]).await;
+    let Office { node, bob, .. } = &office;
+    put_workspace(&office, json!({"1": {"Path": "pydiods1/one"}}), "rw").await;
+    let script = "PUT both/a.txt x 201
+                  DELETE both/a.txt 204";
+    office.expect(bob, script).await;
+    assert!(put_workspace(&office, two_roots(), "rw").await["Notice"].is_string());
+    node.call_as(
+        bob,
+        "POST",
+        "/a/tree/restore",
+        json!({"Nodes": [{"Path": "both/one/recycle_bin/a.txt"}]}),
+    )
+    .await;
+    let script = "GET both/one/a.txt 200
+                  GET both/a.txt 404";
+    office.expect(bob, script).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_right_at_one_root_does_not_open_the_other() {
+    let office = Office::with(&[]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let roots = json!({"1": {"Path": "pydiods1/one"}, "2": {"Path": "pydiods1/two"}});
+    let made = put_workspace(&office, roots, "").await;
+    let (workspace, one) = (text_of(&made["UUID"]), text_of(&made["RootUUIDs"][0]));
+    for action in ["read", "write"] {
+        node.call_as(admin, "PUT", "/a/acl", acl_row(&bob.id, action, &workspace, &one)).await;
+    }
+    assert_eq!(office.names(bob, "both").await, ["one"]);
+    let steps =
+        ["both/one/a", "both/two/a"].map(|path| json!({"Type": "CREATE_FOLDER", "Path": path}));
+    assert_ne!(
+        node.status_as(bob, "POST", "/a/tree/batch", json!({"Operations": steps})).await,
+        200
+    );
+    let script = "MKCOL both/one/a 201
+                  PROPFIND both/two 404";
+    office.expect(bob, script).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_shared_file_can_be_edited_and_followed_but_not_removed() {
+    let office = Office::with(&["personal-files/plan.txt", "personal-files/other.txt"]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let cell = office.share(&["personal-files/plan.txt"], "rw").await;
+    assert_eq!(office.names(bob, &cell).await, ["plan.txt"]);
+    let feed = format!("/a/changes?workspace={cell}/plan.txt");
+    let position = text_of(&node.call_as(bob, "GET", &feed, Value::Null).await["Position"]);
+    let script = format!(
+        "PUT {cell}/plan.txt second 204
+         GET {cell}/plan.txt 200
+         GET {cell}/other.txt 404
+         DELETE {cell}/plan.txt 403
+         COPY {cell}/plan.txt personal-files/mine.txt 201
+         MOVE {cell}/plan.txt personal-files/taken.txt 403"
+    );
+    office.expect(bob, &script).await;
+    let changes =
+        node.call_as(bob, "GET", &format!("{feed}&position={position}"), Value::Null).await;
+    assert_eq!(column(&changes["Changes"], "/Target/Path"), [format!("{cell}/plan.txt")]);
+    assert_eq!(office.dav(ana, "GET", "personal-files/plan.txt", "").await.text(), "second");
+    let script = format!(
+        "PROPFIND {cell}/plan.txt 207
+         LOCK {cell}/plan.txt 200"
+    );
+    office.expect(bob, &script).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_event_socket_follows_every_root() {
+    let office = Office::with(&[]).await;
+    put_workspace(&office, two_roots(), "rw").await;
+    let server = Server::start(&office.node).await;
+    for root in ["both/one", "both/two"] {
+        let mut socket = server.connect("/ws/event").await;
+        send(&mut socket, &json!({"@type": "subscribe", "jwt": office.bob.token})).await;
+        let event = first_event(&office.node, &mut socket, root).await;
+        assert!(event.to_string().contains("first-"), "{event}");
+    }
+    server.stop().await;
+    office.node.stop().await;
+}

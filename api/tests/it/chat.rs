@@ -1,0 +1,212 @@
+//! Tests the chat of cells and the comments on files.
+
+use serde_json::{Value, json};
+use skep_metadata::wire::meta::v1::{PeopleQuery, Query, RoomId, answer, people_query, query};
+use tokio::net::TcpStream;
+use tokio::time::{Duration, Instant};
+use tokio_tungstenite::WebSocketStream;
+
+use crate::harness::Node;
+use crate::people_fixtures::{Person, column, new_uuid, text_of};
+use crate::shortcuts::COMMON;
+use crate::socket::{Server, receive, send};
+
+/// A client in one room.
+struct Chatter {
+    socket: WebSocketStream<TcpStream>,
+    room: Value,
+    /// The reply to JOIN.
+    joined: Value,
+}
+
+impl Chatter {
+    async fn say(&mut self, text: &str) {
+        let room = &self.room["RoomTypeObject"];
+        let message = json!({"RoomUuid": room, "Message": text, "Info": {"ClientId": text}});
+        send(&mut self.socket, &json!({"@type": "POST", "Message": message})).await;
+    }
+
+    async fn next(&mut self) -> Value {
+        receive(&mut self.socket).await.expect("the socket stays open")
+    }
+
+    /// Posts a message and waits for it to come back.
+    async fn post(&mut self, text: &str) -> Value {
+        self.say(text).await;
+        let echo = self.next().await;
+        assert_eq!(echo["Message"], text, "{echo}");
+        echo
+    }
+
+    async fn delete(&mut self, message: &Value) -> Value {
+        send(&mut self.socket, &json!({"@type": "DELETE_MSG", "Message": message})).await;
+        self.next().await
+    }
+
+    async fn history(&mut self) -> Vec<String> {
+        send(&mut self.socket, &json!({"@type": "HISTORY", "Room": self.room})).await;
+        let mut texts = Vec::new();
+        loop {
+            let message = self.next().await;
+            if message["@type"] == "HISTORY" {
+                return texts;
+            }
+            texts.push(text_of(&message["Message"]));
+        }
+    }
+}
+
+/// A node with a cell that Ana shares with an external guest, who may only read.
+struct ChatScene {
+    node: Node,
+    server: Server,
+    ana: Person,
+    guest: Person,
+    cell: String,
+}
+
+impl ChatScene {
+    async fn start() -> Self {
+        let node = Node::start().await;
+        let (server, ana) = (Server::start(&node).await, node.person("ana").await);
+        let guest = node.external(&ana, "guest").await;
+        let roots = ["common-files/plans", "common-files/photos"];
+        for root in roots {
+            node.mkdir(root).await;
+        }
+        let cell = node.create_cell(&ana.token, "Plans", &roots, &[(&guest.id, "r")]).await.uuid;
+        Self { node, server, ana, guest, cell }
+    }
+
+    async fn enter(&self, who: &Person, kind: &str, uuid: &str, position: &Value) -> Chatter {
+        let mut socket = self.server.connect("/ws/chat").await;
+        let room = json!({"Type": kind, "RoomTypeObject": uuid});
+        send(&mut socket, &json!({"@type": "subscribe", "jwt": who.token})).await;
+        send(&mut socket, &json!({"@type": "JOIN", "Room": room, "Position": position})).await;
+        let joined = receive(&mut socket).await.expect("a reply");
+        Chatter { socket, room, joined }
+    }
+
+    async fn join(&self, who: &Person) -> Chatter {
+        self.enter(who, "WORKSPACE", &self.cell, &Value::Null).await
+    }
+
+    async fn stop(self) {
+        self.server.stop().await;
+        self.node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broken_connection_neither_loses_nor_repeats_a_message() {
+    let scene = ChatScene::start().await;
+    let (mut ana, mut guest) = (scene.join(&scene.ana).await, scene.join(&scene.guest).await);
+    assert_eq!(guest.joined["Room"]["Users"], json!(["ana", "guest"]), "{}", guest.joined);
+    let first = guest.post("first").await;
+    assert_eq!((&ana.next().await, &first["Author"]), (&first, &json!("guest")));
+    drop(guest);
+    let missed = ana.post("missed").await;
+    let mut guest = scene.enter(&scene.guest, "WORKSPACE", &scene.cell, &first["Position"]).await;
+    assert_eq!(guest.next().await, missed);
+    guest.say("first").await;
+    send(&mut guest.socket, &json!({"@type": "subscribe", "jwt": scene.guest.token})).await;
+    assert_eq!(guest.post("last").await, ana.next().await);
+    assert_eq!(ana.history().await, ["last", "missed", "first"]);
+    let audit = format!("{:?}", scene.node.audit(COMMON).await);
+    assert!(audit.matches("post-message").count() == 3 && !audit.contains("missed"), "{audit}");
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn authors_delete_their_messages_and_the_owner_any() {
+    let scene = ChatScene::start().await;
+    let of_ana = scene.join(&scene.ana).await.post("welcome").await;
+    let mut guest = scene.join(&scene.guest).await;
+    let (typo, rude) = (guest.post("typo").await, guest.post("rude").await);
+    assert_eq!(guest.delete(&of_ana).await["code"], "forbidden");
+    assert_eq!(guest.delete(&typo).await["Message"]["Uuid"], typo["Uuid"]);
+    let deletion = scene.join(&scene.ana).await.delete(&rude).await;
+    assert_eq!((&guest.next().await, &deletion["@type"]), (&deletion, &json!("DELETE_MSG")));
+    guest.say("rude").await;
+    assert_eq!(guest.history().await, ["welcome"], "a retry does not revive a message");
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_present_members_hear_the_chat() {
+    let scene = ChatScene::start().await;
+    let admin = scene.node.admin().await;
+    let missing = scene.enter(&admin, "WORKSPACE", &new_uuid(), &Value::Null).await.joined;
+    assert_eq!(missing["code"], "not-found");
+    assert_eq!(scene.join(&admin).await.joined["error"], missing["error"]);
+    let (mut listening, mut talking) =
+        (scene.join(&scene.guest).await, scene.join(&scene.guest).await);
+    let members = format!("/a/skep/share/cell/{}/members", scene.cell);
+    scene.node.call_as(&scene.ana, "PATCH", &members, json!({"Remove": [scene.guest.id]})).await;
+    talking.say("still here").await;
+    assert_eq!(talking.next().await["error"], missing["error"]);
+    let mut ana = scene.join(&scene.ana).await;
+    ana.post("secret").await;
+    assert_eq!(listening.next().await["error"], missing["error"]);
+    assert_eq!(ana.history().await, ["secret"]);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn comments_from_before_a_file_was_shared_stay_hidden() {
+    let scene = ChatScene::start().await;
+    let (node, path) = (&scene.node, "common-files/offer.txt");
+    node.write(path, "text").await;
+    let file = text_of(&node.stat(&scene.ana.token, path).await["Uuid"]);
+    let mut ana = scene.enter(&scene.ana, "NODE", &file, &Value::Null).await;
+    ana.post("do not tell @guest").await;
+    let refused = scene.enter(&scene.guest, "NODE", &file, &Value::Null).await;
+    assert_eq!(refused.joined["code"], "not-found");
+    node.create_cell(&scene.ana.token, "Offer", &[path], &[(&scene.guest.id, "r")]).await;
+    let greeting = ana.post("hello @guest!").await;
+    let mut guest = scene.enter(&scene.guest, "NODE", &file, &json!("0")).await;
+    assert_eq!(guest.next().await, greeting);
+    assert_eq!(guest.history().await, ["hello @guest!"]);
+    assert_eq!(ana.history().await.len(), 2);
+    let inbox = node.call_as(&scene.guest, "POST", "/a/activity/stream", json!({})).await;
+    assert_eq!(column(&inbox["items"], "/type"), ["Mention", "Share", "Share"]);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_scoped_token_cannot_chat() {
+    let scene = ChatScene::start().await;
+    let scopes = json!({"Scopes": [format!("node:{}:rw", scene.cell)]});
+    let made = scene.node.call_as(&scene.ana, "POST", "/a/auth/token/personal", scopes).await;
+    let mut socket = scene.server.connect("/ws/chat").await;
+    send(&mut socket, &json!({"@type": "subscribe", "jwt": made["AccessToken"]})).await;
+    assert_eq!(receive(&mut socket).await.expect("a reply")["@type"], "error");
+    assert_eq!(receive(&mut socket).await, Err(1008));
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_chat_of_a_deleted_cell_is_removed() {
+    let scene = ChatScene::start().await;
+    let node = &scene.node;
+    let other = node.create_cell(&scene.ana.token, "Other", &["common-files/plans"], &[]).await;
+    let mut kept = scene.enter(&scene.ana, "WORKSPACE", &other.uuid, &Value::Null).await;
+    kept.post("kept").await;
+    scene.join(&scene.ana).await.post("gone").await;
+    let rooms = async || {
+        let what = Some(people_query::What::RoomsAfter(RoomId::default()));
+        let asked = Query { what: Some(query::What::People(PeopleQuery { what })), reach: None };
+        let deadline = Instant::now() + Duration::from_secs(30);
+        match node.metadata.query(COMMON, asked, deadline).await.expect("an answer").what {
+            Some(answer::What::People(answer)) => answer.rooms.len(),
+            other => panic!("{other:?}"),
+        }
+    };
+    node.call_as(&scene.ana, "DELETE", &format!("/a/share/cell/{}", scene.cell), Value::Null).await;
+    assert_eq!(rooms().await, 2);
+    let worker = node.start_worker();
+    node.eventually("the sweep", async || rooms().await == 1).await;
+    worker.stop().await;
+    assert_eq!(kept.history().await, ["kept"]);
+    scene.stop().await;
+}

@@ -1,0 +1,72 @@
+//! The cluster overview and its estimate of the failures that the cluster survives.
+
+use serde_json::{Value, json};
+use skep_api::ports::{
+    ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, NodeStatus, PoolStatus,
+};
+use skep_api::tolerance::Tolerance;
+
+use crate::harness::Node;
+
+/// Returns six nodes in three zones, with two devices each. Nodes 0 and 3 share a zone.
+fn cluster(domain: &str, offline: &[u64]) -> ClusterStatus {
+    let node = |id| NodeStatus {
+        id,
+        zone: format!("z{}", id % 3),
+        alive: !offline.contains(&id),
+        ..NodeStatus::default()
+    };
+    let device = |id: u64| DeviceStatus {
+        id,
+        node: id / 2,
+        state: if offline.contains(&(id / 2)) { "silent" } else { "active" }.to_owned(),
+        ..DeviceStatus::default()
+    };
+    let pool = PoolStatus { code: "1+2".into(), domain: domain.into(), ..PoolStatus::default() };
+    ClusterStatus {
+        nodes: (0..6).map(node).collect(),
+        devices: (0..12).map(device).collect(),
+        groups: vec![GroupStatus { voters: vec![0, 1, 2], ..GroupStatus::default() }],
+        pools: vec![pool],
+        datasources: vec![DatasourceStatus::default()],
+        ..ClusterStatus::default()
+    }
+}
+
+#[test]
+fn each_affected_failure_domain_counts_once() {
+    let now = |domain, offline: &[u64]| Tolerance::of(&cluster(domain, offline)).pools[0].now;
+    assert_eq!(now("node", &[]), Some(2));
+    assert_eq!(now("zone", &[0, 3]), Some(1));
+    assert_eq!(now("node", &[0, 3]), Some(0));
+    assert_eq!(now("device", &[0, 3]), None);
+}
+
+#[test]
+fn pending_repairs_lower_the_tolerance() {
+    let tolerance = Tolerance::of(&ClusterStatus { repair_queue: 5, ..cluster("node", &[]) });
+    assert_eq!((tolerance.pools[0].now, tolerance.pools[0].healthy), (Some(1), 2));
+}
+
+#[test]
+fn only_voters_count_towards_the_quorum() {
+    let voters = |offline: &[u64]| Tolerance::of(&cluster("node", offline)).voters;
+    assert_eq!([voters(&[4, 5]), voters(&[0]), voters(&[0, 1])], [Some(1), Some(0), None]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_administrators_see_and_change_the_cluster() {
+    let node = Node::start().await;
+    let (admin, bob) = (node.token().await, node.session_of("bob").await);
+    let overview = node.rest(&admin, "GET", "/a/skep/cluster", &Value::Null).await.json();
+    assert_eq!(overview["status"]["nodes"][0]["name"], "n1");
+    assert_eq!(node.rest(&bob, "GET", "/a/skep/cluster", &Value::Null).await.status, 403);
+
+    let actions = "/a/skep/cluster/actions";
+    let join = json!({"action": "create_join_token"});
+    assert_eq!(node.rest(&bob, "POST", actions, &join).await.status, 403);
+    for bad in [json!({"action": "drain"}), json!({"action": "create_datasource", "nam": "x"})] {
+        assert_eq!(node.rest(&admin, "POST", actions, &bad).await.status, 400, "{bad}");
+    }
+    node.stop().await;
+}

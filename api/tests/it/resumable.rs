@@ -1,0 +1,154 @@
+//! Tests resumable uploads.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
+
+use crate::harness::{Node, PASSWORD, TestResponse};
+
+const PART: usize = 64 << 10;
+
+struct TestUpload<'a> {
+    node: &'a Node,
+    url: String,
+    bytes: Vec<u8>,
+}
+
+async fn try_open(node: &Node, size: usize, part_bytes: usize) -> TestResponse {
+    let body = json!({"Path": "common-files/new/file", "Size": size, "PartBytes": part_bytes});
+    node.dav("POST", "/a/skep/uploads", &[], body.to_string()).await
+}
+
+impl<'a> TestUpload<'a> {
+    async fn open(node: &'a Node, size: usize) -> Self {
+        let opened = try_open(node, size, PART).await.json();
+        let id = opened["Id"].as_str().unwrap_or_else(|| panic!("{opened}"));
+        let url = format!("/a/skep/uploads/{id}/common-files/new/file");
+        Self { node, url, bytes: (0..251).cycle().take(size).collect() }
+    }
+
+    async fn send_body(&self, part: usize, body: &[u8]) -> TestResponse {
+        let chained =
+            self.bytes.chunks(PART).take(part + 1).fold(vec![0; 32], |mut before, part| {
+                before.extend(digest(&SHA256, part).as_ref());
+                digest(&SHA256, &before).as_ref().to_vec()
+            });
+        let (part, chained) = (part.to_string(), STANDARD.encode(chained));
+        let headers = [("x-skep-part", part.as_str()), ("x-skep-digest", chained.as_str())];
+        self.node.dav("PUT", &self.url, &headers, body.to_vec()).await
+    }
+
+    async fn send(&self, part: usize) -> TestResponse {
+        self.send_body(part, self.bytes.chunks(PART).nth(part).unwrap_or_default()).await
+    }
+
+    async fn call(&self, method: &str) -> TestResponse {
+        self.node.dav(method, &self.url, &[], "").await
+    }
+
+    async fn assert_stored(&self, name: &str) {
+        let read = self.node.dav("GET", &format!("/dav/common-files/new/{name}"), &[], "").await;
+        assert!(read.body == self.bytes, "{} with {} bytes", read.status, read.body.len());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parts_give_the_bytes_and_the_hash_of_the_whole_file() {
+    let node = Node::start().await;
+    for size in [1, PART, PART + 1, 2 * PART, 3 * PART - 1, 4 * PART, 7 * PART + 9, 9 * PART] {
+        let upload = TestUpload::open(&node, size).await;
+        for part in 0..size.div_ceil(PART) {
+            assert_eq!(upload.send(part).await.json()["Parts"], part + 1);
+        }
+        assert_eq!(upload.call("POST").await.status, 204);
+        upload.assert_stored("file").await;
+        let hash = skep_placement::chunk::hash(&upload.bytes).map(|byte| format!("{byte:02x}"));
+        let stat = node.dav("GET", "/a/tree/stat/common-files/new/file", &[], "").await.text();
+        assert!(stat.contains(&hash.concat()), "{size} bytes: {stat}");
+    }
+    assert_eq!(node.totals().await.uploads_open, 0);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn repeated_and_racing_requests_take_effect_once() {
+    let node = Node::start().await;
+    let upload = TestUpload::open(&node, 2 * PART).await;
+    let (first, second) = tokio::join!(upload.send(0), upload.send(0));
+    assert_eq!(first.status.min(second.status), 200);
+    assert_eq!(upload.send(0).await.json()["Parts"], 1);
+    assert_eq!(upload.send(1).await.status, 200);
+    let (first, second) = tokio::join!(upload.call("POST"), upload.call("POST"));
+    assert_eq!([first.status, second.status, upload.call("POST").await.status], [204; 3]);
+    assert_eq!(upload.call("DELETE").await.status, 404);
+    let totals = node.totals().await;
+    assert_eq!((totals.versions, totals.chunks), (1, 2));
+    upload.assert_stored("file").await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn wrong_parts_change_nothing() {
+    let node = Node::start().await;
+    let mut upload = TestUpload::open(&node, 2 * PART).await;
+    assert_eq!(upload.send(1).await.status, 409);
+    assert_eq!(upload.send(0).await.status, 200);
+    assert_eq!(upload.call("POST").await.status, 409);
+    for length in [0, PART - 1, PART, 3 * PART] {
+        assert_eq!(upload.send_body(1, &vec![7; length]).await.status, 400, "{length} bytes");
+    }
+    upload.bytes[0] ^= 1;
+    assert_eq!(upload.send(1).await.status, 400, "the file begins differently");
+    upload.bytes[0] ^= 1;
+    assert_eq!(upload.send(1).await.status, 200);
+    assert_eq!(upload.send(2).await.status, 409);
+    assert_eq!(upload.call("POST").await.status, 204);
+    upload.assert_stored("file").await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refused_commit_keeps_the_parts() {
+    let node = Node::start().await;
+    let mut upload = TestUpload::open(&node, PART).await;
+    upload.send(0).await;
+    assert_eq!(node.dav("PUT", "/a/skep/files/common-files/new/file", &[], "x").await.status, 204);
+    assert_eq!(node.dav("POST", &upload.url, &[("if-none-match", "*")], "").await.status, 412);
+    upload.url += "2";
+    assert_eq!(upload.call("POST").await.status, 204);
+    upload.assert_stored("file2").await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_owner_finds_an_upload() {
+    let node = Node::start().await;
+    let upload = TestUpload::open(&node, PART).await;
+    upload.send(0).await;
+    let user = json!({"Password": PASSWORD, "Attributes": {"profile": "admin"}});
+    node.dav("PUT", "/a/user/bob", &[], user.to_string()).await;
+    let info = json!({"AuthInfo": {"type": "credentials", "login": "bob", "password": PASSWORD}});
+    let session = node.rest("none", "POST", "/a/frontend/session", &info).await.json();
+    for method in ["GET", "POST", "DELETE"] {
+        let bob = session["JWT"].as_str().expect("a token");
+        let refused = node.rest(bob, method, &upload.url, &Value::Null).await.text();
+        assert!(refused.contains("this upload does not exist"), "{method}: {refused}");
+    }
+    assert_eq!(node.totals().await.chunks, 1);
+    assert_eq!(upload.call("DELETE").await.status, 204);
+    assert_eq!(node.totals().await.chunks, 0);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sizes_and_the_number_of_open_uploads_are_limited() {
+    let node = Node::start().await;
+    for (size, part) in [(0, PART), (1 << 60, PART), (9, 0), (9, PART + 1), (9, 1 << 30)] {
+        assert_eq!(try_open(&node, size, part).await.status, 400, "{size} in parts of {part}");
+    }
+    for opened in 0..17 {
+        assert_eq!(try_open(&node, 9, PART).await.status.is_success(), opened < 16);
+    }
+    node.stop().await;
+}

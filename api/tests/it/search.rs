@@ -1,0 +1,109 @@
+//! Tests that search follows changes, respects rights and survives the loss of its index.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio_util::sync::CancellationToken;
+
+use crate::harness::Node;
+
+/// Runs `test` while the node keeps its index in `folder`.
+pub(crate) async fn while_indexing(node: &Node, folder: &Path, test: impl Future<Output = ()>) {
+    let (search, stop) = (node.app.search().clone(), CancellationToken::new());
+    let task = tokio::spawn(search.run(node.app.service().clone(), folder.into(), stop.clone()));
+    test.await;
+    stop.cancel();
+    task.await.expect("indexing does not panic");
+}
+
+/// Returns the paths that a search finds once the index has caught up.
+pub(crate) async fn find(node: &Node, token: &str, query: Value) -> Vec<String> {
+    for _ in 0..30 {
+        let answer = node.rest(token, "POST", "/a/search/nodes", &json!({"Query": query})).await;
+        assert_eq!(answer.status, 200, "{}", answer.text());
+        let answer = answer.json();
+        if answer["Incomplete"] == false {
+            let nodes = answer["Results"].as_array().expect("results are a list");
+            assert_eq!(answer["Total"], nodes.len(), "only visible results are counted");
+            return nodes.iter().map(|node| node["Path"].as_str().unwrap_or("").into()).collect();
+        }
+    }
+    panic!("the index did not catch up");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn search_follows_names_tags_texts_and_moves() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let admin = node.token().await;
+    let words = async |words: &str| find(&node, &admin, json!({"FreeString": words})).await;
+    node.mkdir("common-files/a").await;
+    node.mkdir("common-files/b").await;
+    node.write("common-files/a/notes.txt", "the resume of a beekeeper").await;
+    while_indexing(&node, &folder.path().join("index"), async {
+        assert_eq!(words("BEEKEEPER not").await, ["common-files/a/notes.txt"]);
+        let mut sheet = rust_xlsxwriter::Workbook::new();
+        sheet.add_worksheet().write(0, 0, "honey").unwrap().write(0, 1, "wax").unwrap();
+        let bytes = sheet.save_to_buffer().unwrap();
+        node.dav("PUT", "/dav/common-files/R%C3%A9sum%C3%A9.xlsx", &[], bytes).await;
+        assert_eq!(words("wax").await, ["common-files/Résumé.xlsx"]);
+        assert_eq!(words("resume").await, ["common-files/Résumé.xlsx", "common-files/a/notes.txt"]);
+
+        let tag = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": "\"urgent\""}]});
+        assert_eq!(node.rest(&admin, "POST", "/a/meta/set/common-files/b", &tag).await.status, 200);
+        assert_eq!(words("urg").await, ["common-files/b"]);
+
+        let in_b = json!({"Content": "beekeeper", "PathPrefix": ["common-files/b"]});
+        assert!(find(&node, &admin, in_b.clone()).await.is_empty());
+        let to = [("destination", "/dav/common-files/b/a")];
+        assert_eq!(node.dav("MOVE", "/dav/common-files/a", &to, "").await.status, 201);
+        assert_eq!(find(&node, &admin, in_b).await, ["common-files/b/a/notes.txt"]);
+
+        node.write("common-files/b/a/notes.txt", "other words").await;
+        assert!(words("beekeeper").await.is_empty());
+        node.dav("DELETE", "/dav/common-files/b", &[], "").await;
+        assert!(words("notes").await.is_empty(), "recycle bins are not searched");
+    })
+    .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn search_hides_what_the_caller_may_not_read() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let (admin, alice) = (node.token().await, node.session_of("alice").await);
+    node.mkdir("common-files/hr").await;
+    for path in ["personal-files/pay.txt", "common-files/hr/pay.txt", "common-files/pay.txt"] {
+        node.write(path, "figures").await;
+    }
+    let denial = json!({
+        "Action": {"Name": "deny", "Value": "1"},
+        "NodeID": node.stat(&admin, "common-files/hr").await["Uuid"],
+        "RoleID": node.rest(&admin, "GET", "/a/user/alice", &Value::Null).await.json()["Uuid"],
+    });
+    assert_eq!(node.rest(&admin, "PUT", "/a/acl", &denial).await.status, 200);
+    while_indexing(&node, folder.path(), async {
+        let pay = json!({"FileName": "pay"});
+        assert_eq!(find(&node, &admin, pay.clone()).await.len(), 3);
+        assert_eq!(find(&node, &alice, pay).await, ["common-files/pay.txt"]);
+    })
+    .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_index_resumes_after_a_restart_and_is_rebuilt_after_damage() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let admin = node.token().await;
+    for files in 1..=3 {
+        node.write(&format!("common-files/{files}.txt"), "nectar").await;
+        if files == 3 {
+            std::fs::write(folder.path().join("meta.json"), "damaged").unwrap();
+        }
+        while_indexing(&node, folder.path(), async {
+            assert_eq!(find(&node, &admin, json!({"Content": "nectar"})).await.len(), files);
+        })
+        .await;
+    }
+    node.stop().await;
+}

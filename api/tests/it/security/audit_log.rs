@@ -1,0 +1,194 @@
+//! Tests what the audit log records, and how it is searched, followed, counted and exported.
+
+use std::io::{Cursor, read_to_string};
+
+use serde_json::{Value, json};
+
+use super::{OFFICE, Office};
+use crate::people_fixtures::column;
+
+/// Lets Bob write one file for each number, in two datasources by turns.
+async fn write_files(office: &Office, numbers: std::ops::Range<usize>) -> Vec<String> {
+    let mut paths = Vec::new();
+    for number in numbers {
+        let path = format!("/dav/{}-files/{number}", ["common", "personal"][number % 2]);
+        office.expect(&office.bob, &[(&format!("PUT {path}"), 201)]).await;
+        paths.push(path);
+    }
+    paths
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lines_carry_the_facts_of_their_request() {
+    let office = Office::start().await;
+    office.expect(&office.bob, &[("PUT ~/a", 201), ("GET ~/a", 200)]).await;
+    for (id, method) in [("22", "PUT"), ("21", "GET")] {
+        let line = office.logs(&format!("+MsgId:{id}")).await[0].take();
+        let expected = json!({
+            "UserName": "bob", "UserUuid": office.bob.id, "Profile": "standard", "Node": 1,
+            "RemoteAddress": OFFICE, "UserAgent": "=tester", "RequestMethod": method,
+            "NodePath": "common-files/a", "NodeUuid": office.uuid("a").await, "TransferSize": "4",
+            "WsUuid": "04040404-0404-0404-0404-040404040404", "Level": "info",
+        });
+        for (field, value) in expected.as_object().unwrap() {
+            assert_eq!(&line[field], value, "{field} of {line}");
+        }
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_of_rights_are_recorded_with_both_values() {
+    let office = Office::start().await;
+    office.call("PUT /a/user/bob", &json!({"Attributes": {"profile": "admin"}})).await;
+    let details = column(&office.logs("+MsgId:43").await, "/Detail");
+    assert_eq!(details, ["before: bob is standard; after: bob is admin"]);
+    office.expect(&office.admin, &[("MKCOL ~/d", 201)]).await;
+    let (owner, members) = (&office.admin.token, [(office.bob.id.as_str(), "r")]);
+    let cell = office.node.create_cell(owner, "Plans", &["common-files/d"], &members).await;
+    let details =
+        column(&office.logs(&format!("+MsgId:71 +WsUuid:{}", cell.uuid)).await, "/Detail");
+    assert!(details[0].starts_with("before: nothing; after: bob may read+download"), "{details:?}");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reads_get_one_line_for_each_version_as_the_settings_say() {
+    let office = Office::start().await;
+    let settings = office.call("GET /a/skep/audit/settings", &Value::Null).await;
+    assert_eq!(settings, json!({"Days": 90, "Reads": "downloads"}));
+    office.expect(&office.bob, &[("PUT ~/a", 201), ("HEAD ~/a", 200)]).await;
+    for (reads, actions) in
+        [("none", ""), ("downloads", "download"), ("all", "read list download download")]
+    {
+        office.call("PUT /a/skep/audit/settings", &json!({"Days": 30, "Reads": reads})).await;
+        let steps = [("PUT ~/a", 204), ("GET ~/a", 200), ("GET ~/a", 200), ("PROPFIND ~", 207)];
+        office.expect(&office.bob, &steps).await;
+        office.expect(&office.bob, &[("GET /a/tree/stat/common-files/a", 200)]).await;
+        let lines = office.logs("MsgId:12 MsgId:13 MsgId:21").await;
+        assert_eq!(column(&lines, "/Action").join(" "), actions);
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn filters_select_exactly_their_lines() {
+    let office = Office::start().await;
+    let steps = [("MKCOL ~/My%20Plans", 201), ("PUT ~/a", 201), ("POST /a/log/audit", 403)];
+    office.expect(&office.bob, &steps).await;
+    for (query, actions) in [
+        ("", "request write-file create-folder"),
+        ("-Outcome:done", "request"),
+        ("+Level:info -MsgId:22", "create-folder"),
+        ("Action:request Action:write-file", "request write-file"),
+        ("\"my plans\"", "create-folder"),
+        ("+NodePath:common*/*s +RemoteAddress:10.*", "create-folder"),
+        ("+NodePath:common", ""),
+        ("+Ts:>1000 +Ts:<=2000", ""),
+        ("+Ts:<0", ""),
+    ] {
+        let lines = office.logs(&format!("+UserName:\"bob\" {query}")).await;
+        assert_eq!(column(&lines, "/Action").join(" "), actions, "{query}");
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn bad_requests_are_refused_with_the_name_of_the_field() {
+    let office = Office::start().await;
+    for (line, body, word) in [
+        ("POST /a/log/audit", json!({"Query": "+Colour:red"}), "Colour"),
+        ("POST /a/log/audit", json!({"Query": "+Ts:yesterday"}), "Ts"),
+        ("POST /a/log/audit", json!({"Query": "+MsgId:>20"}), "MsgId"),
+        ("POST /a/log/audit", json!({"Query": "\"open"}), "quote"),
+        ("POST /a/log/audit", json!({"Size": 1_001}), "Size"),
+        ("POST /a/log/audit", json!({"Cursor": "x"}), "position"),
+        ("POST /a/log/audit/export", json!({"Format": "CSV"}), "period"),
+        ("POST /a/log/audit/export", json!({"Query": "+Ts:>1"}), "Format"),
+        ("POST /a/log/audit/chartdata", json!({"TimeRangeType": "Y", "RefTime": 1}), "RefTime"),
+        ("POST /a/skep/audit/count", json!({"Filter": ""}), "Filter"),
+        ("POST /a/skep/policy/try", json!({"PolicyGroup": {}, "Since": -1}), "Since"),
+        ("PUT /a/skep/audit/settings", json!({"Days": 29, "Reads": "all"}), "days"),
+    ] {
+        let answer = office.attempt(line, &body).await;
+        assert!(answer.status == 400 && answer.text().contains(word), "{body}: {}", answer.text());
+        office.expect(&office.bob, &[(line, 403)]).await;
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pages_and_the_live_view_neither_miss_nor_repeat_a_line() {
+    let office = Office::start().await;
+    let search = async |field: &str, value: &Value| {
+        office
+            .call("POST /a/log/audit", &json!({"Query": "+MsgId:22", "Size": 2, field: value}))
+            .await
+    };
+    let older = write_files(&office, 0..5).await;
+    let mut page = search("Page", &json!(0)).await;
+    let mut live = page["Live"].take();
+    assert_eq!(column(&search("Page", &json!(2)).await["Logs"], "/RequestURI"), older[..1]);
+    let newer = write_files(&office, 5..8).await;
+    let mut seen = column(&page["Logs"], "/RequestURI");
+    while !page["Cursor"].is_null() {
+        page = search("Cursor", &page["Cursor"]).await;
+        seen.extend(column(&page["Logs"], "/RequestURI"));
+    }
+    seen.reverse();
+    for _poll in 0..4 {
+        let mut page = search("After", &live).await;
+        seen.extend(column(&page["Logs"], "/RequestURI").into_iter().rev());
+        live = page["Live"].take();
+    }
+    assert_eq!(seen, [older, newer].concat());
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn charts_count_by_the_calendar() {
+    let office = Office::start().await;
+    write_files(&office, 0..3).await;
+    for (unit, leap_day) in [
+        ("H", "2024-02-29 12:00"),
+        ("D", "2024-02-29"),
+        ("W", "2024-02-26"),
+        ("M", "2024-02-01"),
+        ("Y", "2024-01-01"),
+    ] {
+        let mut asked = json!({"MsgId": "22", "TimeRangeType": unit});
+        let chart = office.call("POST /a/log/audit/chartdata", &asked).await;
+        let latest = chart["Results"].as_array().unwrap().iter().rev().take(2);
+        assert_eq!(latest.map(|bucket| bucket["Count"].as_u64().unwrap()).sum::<u64>(), 3);
+        asked["RefTime"] = json!(1_709_208_060);
+        let chart = office.call("POST /a/log/audit/chartdata", &asked).await;
+        assert_eq!(column(&chart["Results"], "/Name").last().unwrap(), leap_day);
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn exports_are_complete_harmless_and_audited() {
+    let office = Office::start().await;
+    let folder =
+        |number| json!({"Path": format!("common-files/{number},\"x"), "Type": "COLLECTION"});
+    let folders: Vec<Value> = (0..300).map(folder).collect();
+    office.call("POST /a/tree/create", &json!({"Nodes": folders})).await;
+    let mut asked = json!({"Query": "+Ts:>1 +MsgId:11", "Format": "CSV"});
+    let counted = office.call("POST /a/skep/audit/count", &asked).await;
+    assert_eq!(counted, json!({"Count": 300, "Complete": true}));
+    let file = office.attempt("POST /a/log/audit/export", &asked).await.body;
+    let rows: Vec<_> = csv::Reader::from_reader(&file[..]).records().map(Result::unwrap).collect();
+    assert_eq!(rows.len(), 300);
+    assert_eq!((&rows[299][4], &rows[299][11]), ("common-files/299,\"x", "'=tester"));
+
+    asked["Format"] = json!("XLSX");
+    let file = office.attempt("POST /a/log/audit/export", &asked).await.body;
+    let mut parts = zip::ZipArchive::new(Cursor::new(file)).unwrap();
+    let sheet = read_to_string(parts.by_name("xl/worksheets/sheet1.xml").unwrap()).unwrap();
+    assert_eq!(sheet.matches("<row ").count(), 301);
+    assert!(sheet.contains("common-files/299,") && !sheet.contains("<f>"));
+    let exports = column(&office.logs("+Action:export-audit").await, "/NodePath");
+    assert_eq!(exports, ["+Ts:>1 +MsgId:11"; 2]);
+    office.node.stop().await;
+}

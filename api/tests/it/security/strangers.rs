@@ -1,0 +1,122 @@
+//! Tests that strangers can neither get around a check nor use up a node's resources.
+
+use std::io::{Cursor, Write};
+use std::net::SocketAddr;
+
+use axum::body::Body;
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use http::Request;
+use serde_json::{Value, json};
+use skep_api::app::AppOptions;
+use skep_api::limits;
+use zip::write::SimpleFileOptions;
+
+use super::{Office, always, deny, when};
+use crate::harness::Node;
+use crate::search::{find, while_indexing};
+use crate::shares::{TestShare, link_request};
+
+async fn link(node: &Node, quota_bytes: &str) -> TestShare {
+    node.mkdir("common-files/box").await;
+    let mut request = link_request("common-files/box", &["Download", "Upload"]);
+    request["ShareLink"]["QuotaBytes"] = quota_bytes.into();
+    TestShare::of(&node.rest(&node.token().await, "PUT", "/a/share/link", &request).await)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_accounts_password_does_not_open_a_new_one_with_its_login() {
+    let Office { node, bob, .. } = Office::start().await;
+    node.call_as(&bob, "PUT", "/a/user/eve", json!({"Password": "chosen by bob"})).await;
+    let info = json!({"type": "credentials", "login": "eve", "password": "chosen by bob"});
+    let body = json!({"AuthInfo": info}).to_string();
+    assert_eq!(node.visit("POST", "/a/frontend/session", &[], &body).await.status, 200);
+    node.call_as(&bob, "DELETE", "/a/user/eve", Value::Null).await;
+    node.person_with("eve", json!({"Password": "known only to eve"})).await;
+    assert_eq!(node.visit("POST", "/a/frontend/session", &[], &body).await.status, 401);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn invalid_forwarded_bytes_do_not_give_a_client_the_proxys_address() {
+    let trusted_proxies = vec!["10.0.0.0/8".parse().unwrap()];
+    let node = Node::start_with(AppOptions { trusted_proxies, ..AppOptions::default() }).await;
+    let outside = when("RemoteAddress", "CIDR", json!({"cidr": "192.0.2.0/24"}));
+    let rule = deny("*", "web:<.*>", "GET", outside);
+    node.call_as(&node.admin().await, "PUT", "/a/policy", rule).await;
+    let request = Request::get("/login")
+        .header("x-forwarded-for", b"\xff, 192.0.2.7".as_slice())
+        .extension(SocketAddr::from(([10, 0, 0, 1], 1)));
+    assert_eq!(node.send(request.body(Body::empty()).unwrap()).await.status, 403);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_that_closes_links_also_closes_their_sessions() {
+    let office = Office::start().await;
+    let link = link(&office.node, "0").await;
+    office.store(&deny("profile:anon", "public:<.*>", "GET", always())).await;
+    let site = [("x-pydio-minisite", link.card["LinkHash"].as_str().unwrap())];
+    assert_eq!(office.node.visit("POST", "/a/frontend/session", &site, "{}").await.status, 403);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upload_without_a_length_is_cut_off_at_the_quota() {
+    let node = Node::start().await;
+    let path = format!("{}/dav/endless", link(&node, "100").await.url);
+    let pieces = stream::iter([Ok(Bytes::from(vec![0; 17 << 20])), Err("it was read too far")]);
+    let answer = node.send(Request::put(path).body(Body::from_stream(pieces)).unwrap()).await;
+    assert_eq!(answer.status, 507, "{}", answer.text());
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn archives_that_nobody_reads_hold_little_memory() {
+    let node = Node::start().await;
+    let path = format!("{}/download", link(&node, "0").await.url);
+    node.write("common-files/box/large", &"x".repeat(1 << 20)).await;
+    let start = async || node.open(Request::get(&path).body(Body::empty()).unwrap()).await;
+    let pieces = start().await.into_body().into_data_stream();
+    let sizes: Vec<usize> = pieces.map(|piece| piece.unwrap().len()).collect().await;
+    assert!(sizes.iter().all(|size| *size <= 128 << 10) && sizes.iter().sum::<usize>() > 1 << 20);
+    let mut unread = Vec::new();
+    for _ in 0..limits::COLLECTED_BYTES_PER_NODE / limits::COLLECTED_BYTES_FREE {
+        unread.push(start().await);
+    }
+    assert!(unread.into_iter().any(|answer| answer.headers().contains_key("retry-after")));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_document_whose_members_overlap_is_not_unpacked() {
+    let (node, folder) = (Node::start().await, tempfile::TempDir::new().unwrap());
+    for copies in [0, 20] {
+        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        let stored =
+            SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
+        zip.start_file("content.xml", stored).unwrap();
+        zip.write_all(&b"<p>honey".repeat(1_000)).unwrap();
+        for number in 0..copies {
+            zip.shallow_copy_file("content.xml", &format!("content.xml{number}")).unwrap();
+        }
+        let bytes = zip.finish().unwrap().into_inner();
+        node.dav("PUT", &format!("/dav/common-files/{copies}.odt"), &[], bytes).await;
+    }
+    while_indexing(&node, &folder.path().join("index"), async {
+        let found = find(&node, &node.token().await, json!({"FreeString": "honey"})).await;
+        assert_eq!(found, ["common-files/0.odt"]);
+    })
+    .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lossless_webp_image_is_not_decoded() {
+    let (node, mut webp) = (Node::start().await, Cursor::new(Vec::new()));
+    image::RgbImage::new(1, 1).write_to(&mut webp, image::ImageFormat::WebP).unwrap();
+    node.dav("PUT", "/dav/common-files/a.webp", &[], webp.into_inner()).await;
+    let answer = node.dav("GET", "/a/skep/thumbnail/common-files/a.webp", &[], "").await;
+    assert_eq!(answer.status, 400);
+    node.stop().await;
+}

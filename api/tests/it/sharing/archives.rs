@@ -1,0 +1,85 @@
+//! Zip archives, for users and for visitors.
+
+use std::io::{Cursor, read_to_string};
+
+use axum::body::{Body, to_bytes};
+use http::Request;
+use serde_json::json;
+use zip::ZipArchive;
+
+use super::{Office, PLAN, PLANS};
+use crate::harness::TestResponse;
+
+/// Asserts that an archive has exactly these entries. Reading them verifies their checksums.
+fn assert_entries(answer: &TestResponse, expected: &[(&str, &str)]) {
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    let mut archive = ZipArchive::new(Cursor::new(&answer.body)).expect("a zip archive");
+    assert_eq!(archive.len(), expected.len(), "{}", answer.text());
+    for (name, text) in expected {
+        let found = read_to_string(archive.by_name(name).expect(name)).expect("an intact entry");
+        assert!(found == *text, "{name} differs");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_archive_has_the_selection_under_safe_names() {
+    let office = Office::open().await;
+    let large = "0123456789x".repeat(20_000);
+    office.write("personal-files/plans/Brücke/large", &large).await;
+    office.write("personal-files/plans/..\\up", "").await;
+    office.write("common-files/note", "note").await;
+    let path = format!("/a/skep/archive?path={PLANS}&path=common-files/note");
+    let expected = [
+        ("plans/", ""),
+        ("plans/Brücke/", ""),
+        ("plans/Brücke/large", &large),
+        ("plans/..\u{ff3c}up", ""),
+        ("plans/plan.txt", "the plan"),
+        ("note", "note"),
+    ];
+    assert_entries(&office.send(&office.ana, "GET", &path).await, &expected);
+    assert_eq!(office.send(&office.bob, "GET", &path).await.status, 404);
+    assert_eq!(office.send(&office.ana, "GET", "/a/skep/archive").await.status, 400);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_top_level_of_a_cell_stands_for_all_its_items() {
+    let office = Office::open().await;
+    office.write("common-files/docs/a", "a").await;
+    let (paths, members) = ([PLAN, "common-files/docs"], [(office.bob.id.as_str(), "r")]);
+    let cell = office.node.create_cell(&office.ana.token, "Both", &paths, &members).await;
+    let answer =
+        office.send(&office.bob, "GET", &format!("/a/skep/archive?path={}", cell.slug)).await;
+    assert_entries(&answer, &[("plan.txt", "the plan"), ("docs/", ""), ("docs/a", "a")]);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn visitors_get_neither_denied_folders_nor_the_recycle_bin() {
+    let office = Office::open().await;
+    office.write("personal-files/plans/salaries/list", &"x".repeat(5_000)).await;
+    office.write("personal-files/plans/draft", "draft").await;
+    let (cell, link) = (office.cell(&[]).await, office.link(PLANS, json!({})).await);
+    let draft = format!("/dav/{}/draft", cell.slug);
+    assert_eq!(office.send(&office.ana, "DELETE", &draft).await.status, 204);
+    office.deny(&office.ana, "personal-files/plans/salaries").await;
+    let archive = office.stranger("GET", &link, "/download").await;
+    assert_entries(&archive, &[("plans/", ""), ("plans/plan.txt", "the plan")]);
+    let page = office.stranger("GET", &link, "").await.text();
+    assert!(["salaries", "recycle", " KB"].iter().all(|hidden| !page.contains(hidden)), "{page}");
+    assert_eq!(office.stranger("GET", &link, "/download/recycle_bin/draft").await.status, 404);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_archive_that_cannot_be_finished_is_aborted() {
+    let office = Office::open().await;
+    let link = office.link(PLANS, json!({})).await;
+    let request = Request::get(format!("{}/download", link.url)).body(Body::empty()).unwrap();
+    let started = office.node.open(request).await;
+    assert_eq!(started.status(), 200);
+    office.send(&office.ana, "DELETE", &format!("/dav/{PLAN}")).await;
+    assert!(to_bytes(started.into_body(), 1 << 20).await.is_err());
+    office.close().await;
+}

@@ -1,0 +1,74 @@
+//! The shares of an owner who is disabled or deleted.
+
+use serde_json::{Value, json};
+
+use super::{Office, PLAN, card_path};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_heir_gets_the_files_and_the_shares_keep_working() {
+    let office = Office::open().await;
+    let (admin, eva) = (office.node.admin().await, office.node.person("eva").await);
+    let team = office.node.team(&office.ana, "Site", &[&eva]).await;
+    let cell = office.cell(&[(&team, "r"), (&office.bob.id, "r")]).await;
+    let link = office.link(PLAN, json!({})).await;
+    let refused = office.send(&admin, "DELETE", "/a/user/ana").await;
+    assert!(refused.status == 409 && refused.text().contains("2 shares"), "{}", refused.text());
+    office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": "bob"})).await;
+    assert_eq!(office.on_plan(&office.ana, "GET", &cell).await, 401);
+    office.administer("DELETE", "/a/user/ana?heir=bob", Value::Null).await;
+    assert_eq!(office.send(&admin, "GET", "/a/user/ana").await.status, 404);
+    assert_eq!(office.on_plan(&eva, "GET", &cell).await, 200);
+    assert_eq!(office.stranger("GET", &link, "/download").await.text(), "the plan");
+    let card = office.send(&office.bob, "GET", &card_path(&cell)).await.json();
+    assert_eq!(card["RootNodes"][0]["Path"], "personal-files/Files of ana/plans");
+    assert_eq!(office.send(&office.bob, "DELETE", &format!("/a/role/{team}")).await.status, 200);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_shares_can_end_with_their_owner() {
+    let office = Office::open().await;
+    let cell = office.cell(&[(&office.bob.id, "r")]).await;
+    office.link(PLAN, json!({})).await;
+    office.administer("DELETE", "/a/user/ana?shares=end", Value::Null).await;
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
+    let all = office.administer("POST", "/a/share/resources", json!({"Subject": "*"})).await;
+    assert_eq!(all["Total"], 0);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_bad_hand_over_changes_nothing() {
+    let office = Office::open().await;
+    let (admin, cell) = (office.node.admin().await, office.cell(&[]).await);
+    office.node.external(&office.ana, "guest").await;
+    for (who, request, status) in [
+        (&office.bob, json!({"Heir": "bob"}), 403),
+        (&admin, json!({}), 400),
+        (&admin, json!({"Heir": "ana"}), 400),
+        (&admin, json!({"Heir": "guest"}), 400),
+        (&admin, json!({"Heir": "nobody"}), 404),
+    ] {
+        let path = "/a/skep/user/ana/hand-over";
+        assert_eq!(office.node.status_as(who, "POST", path, request).await, status);
+    }
+    assert_eq!(office.on_plan(&office.ana, "GET", &cell).await, 200);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_disabled_owner_closes_links_but_not_cells() {
+    let office = Office::open().await;
+    let (cell, link) =
+        (office.cell(&[(&office.bob.id, "r")]).await, office.link(PLAN, json!({})).await);
+    office
+        .administer("PUT", "/a/user/ana", json!({"Attributes": {"locks": r#"["logout"]"#}}))
+        .await;
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);
+    assert_eq!(office.stranger("GET", &link, "").await.status, 404);
+    let members = format!("/a/skep/share/cell/{}/members", cell.uuid);
+    let add = json!({"Add": [crate::shares::member(&office.bob.id, "rw")]});
+    office.administer("PATCH", &members, add).await;
+    assert_eq!(office.on_plan(&office.bob, "PUT", &cell).await, 204);
+    office.close().await;
+}

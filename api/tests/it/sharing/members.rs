@@ -1,0 +1,126 @@
+//! The members of a cell, and the visibility of its card.
+
+use serde_json::{Value, json};
+
+use super::{Office, PLANS, card_path, changed};
+use crate::people_fixtures::new_uuid;
+use crate::shares::{TestShare, cell_request, member};
+
+fn members_path(cell: &TestShare) -> String {
+    format!("/a/skep/share/cell/{}/members", cell.uuid)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_person_stays_out_although_the_team_stays_and_an_old_client_saves() {
+    let office = Office::open().await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob]).await;
+    let cell = office.cell(&[(&team, "rw")]).await;
+    assert_eq!(office.on_plan(&office.bob, "PUT", &cell).await, 204);
+    for _twice in 0..2 {
+        let card =
+            office.call("PATCH", &members_path(&cell), json!({"remove": [office.bob.id]})).await;
+        assert_eq!(card["Excluded"][0]["Left"], false);
+    }
+    office.call("PUT", "/a/share/cell", json!({"Room": cell.card})).await;
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
+    assert_eq!(office.send(&office.bob, "GET", &card_path(&cell)).await.status, 404);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_who_left_is_out_until_named_again() {
+    let office = Office::open().await;
+    let cell = office.cell(&[("ROOT_GROUP", "r")]).await;
+    let leave = format!("/a/skep/share/cell/{}/leave", cell.uuid);
+    assert_eq!(office.send(&office.ana, "POST", &leave).await.status, 403);
+    assert_eq!(office.send(&office.bob, "POST", &leave).await.status, 200);
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
+    let card = office.call("GET", &card_path(&cell), Value::Null).await;
+    assert_eq!(card["Excluded"][0]["Left"], true);
+    office.call("PATCH", &members_path(&cell), json!({"Add": [member(&office.bob.id, "r")]})).await;
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_outdated_member_list_is_refused() {
+    let office = Office::open().await;
+    let cell = office.cell(&[(&office.bob.id, "r")]).await;
+    let read = office.send(&office.ana, "GET", &card_path(&cell)).await;
+    office.call("PATCH", &members_path(&cell), json!({"Remove": [office.bob.id]})).await;
+    let old = json!({"Room": read.json()}).to_string();
+    let saved =
+        office.send_with("PUT", "/a/share/cell", ("if-match", read.header("etag")), &old).await;
+    assert_eq!(saved.status, 412);
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn editing_a_card_gives_neither_files_nor_members() {
+    let office = Office::open().await;
+    let (cell, bob) = (office.cell(&[]).await, &office.bob);
+    office.show(&cell, bob, &["READ", "WRITE"]).await;
+    let card = office.send(bob, "GET", &card_path(&cell)).await.json();
+    for (fields, status) in [
+        (json!({"Description": "by Bob"}), 200),
+        (json!({"ACLs": {&bob.id: member(&bob.id, "r")}}), 403),
+        (json!({"AccessEnd": 1_000}), 403),
+    ] {
+        let request = json!({"Room": changed(&card, &fields)});
+        assert_eq!(office.node.status_as(bob, "PUT", "/a/share/cell", request).await, status);
+    }
+    let add = json!({"Add": [member(&bob.id, "r")]});
+    assert_eq!(office.node.status_as(bob, "PATCH", &members_path(&cell), add).await, 403);
+    let rules = json!({"Uuid": cell.uuid, "Policies": []});
+    assert_eq!(office.node.status_as(bob, "PUT", "/a/share/policies", rules).await, 403);
+    assert_eq!(office.on_plan(bob, "GET", &cell).await, 404);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn foreign_teams_denied_people_and_hidden_people_cannot_be_added() {
+    let office = Office::open().await;
+    let team = office.node.team(&office.bob, "Bob's", &[&office.ana]).await;
+    let hidden = office.node.external(&office.bob, "guest").await;
+    office.deny(&office.bob, PLANS).await;
+    let mut texts = Vec::new();
+    for (role, status) in
+        [(&team, 403), (&office.bob.id, 403), (&hidden.id, 404), (&new_uuid(), 404)]
+    {
+        let request = cell_request("Plans", &[PLANS], &[(role, "r")]);
+        let answer = office.node.rest(&office.ana.token, "PUT", "/a/share/cell", &request).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+        texts.push(answer.text());
+        let preview = office.call("POST", "/a/skep/share/try", request).await;
+        assert_eq!(preview["Refused"][0]["RoleId"], *role);
+    }
+    assert_eq!(texts[2], texts[3], "a hidden person differs from a missing one");
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_preview_counts_each_person_once_and_changes_nothing() {
+    let office = Office::open().await;
+    office.node.person("eva").await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob]).await;
+    let mut request = cell_request("Plans", &[PLANS], &[(&team, "r"), (&office.bob.id, "rw")]);
+    request["Room"]["Policies"] =
+        json!([{"Subject": "user:eva", "Action": "READ", "Effect": "allow"}]);
+    let preview = office.call("POST", "/a/skep/share/try", request).await;
+    assert_eq!(preview, json!({"Access": 2, "SeeCard": 3, "Items": 1, "Refused": []}));
+    assert_eq!(office.call("POST", "/a/share/resources", json!({})).await["Total"], 0);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_administrator_manages_a_cell_but_reads_it_only_as_a_member() {
+    let office = Office::open().await;
+    let (cell, admin) = (office.cell(&[]).await, office.node.admin().await);
+    assert_eq!(office.on_plan(&admin, "GET", &cell).await, 404);
+    office
+        .administer("PATCH", &members_path(&cell), json!({"Add": [member(&admin.id, "rw")]}))
+        .await;
+    assert_eq!(office.on_plan(&admin, "GET", &cell).await, 200);
+    office.close().await;
+}

@@ -1,0 +1,193 @@
+//! Tests password resets, invitations and the mail queue against a real SMTP server.
+
+use serde_json::{Value, json};
+use skep_placement::ids::GroupId;
+use tokio::net::TcpListener;
+
+use super::factors::enrol;
+use super::smtp::SmtpServer;
+use super::{basic_works, between, is_accepted, submit, visit};
+use crate::harness::{Node, PASSWORD, TestResponse};
+use crate::people_fixtures::{Person, column, text_of};
+
+const NEW: (&str, &str) = ("password", "chosen by mail");
+
+async fn with_mailbox(node: &Node, login: &str) -> Person {
+    let email = format!("{login}@example.org");
+    node.person_with(login, json!({"Password": PASSWORD, "Attributes": {"email": email}})).await
+}
+
+async fn forgot(node: &Node, login: &str) -> TestResponse {
+    submit(node, "/login/forgot", &[("login", login)]).await
+}
+
+fn link_in(mail: &Value) -> String {
+    between(&text_of(&mail["text"]), "https://files.example.org", '\n').trim().to_owned()
+}
+
+fn queued(node: &Node) -> u64 {
+    node.metadata.system_stale().mails_queued().expect("the state is readable")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reset_link_works_once_ends_all_tokens_and_keeps_the_second_factor() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let ana = with_mailbox(&node, "ana").await;
+    enrol(&node, &ana).await;
+    forgot(&node, "ana").await;
+    let stored = format!("{:?}", node.metadata.system_stale().next_mail().unwrap().unwrap());
+    assert!(!stored.contains("reset-password"), "the queue is sealed");
+    let link = link_in(&smtp.receive(&node).await[0]);
+    let ticket = link.rsplit('/').next().unwrap();
+    assert!(!is_accepted(&node, ticket).await);
+    assert_eq!(submit(&node, "/login/step", &[("ticket", ticket)]).await.status, 401);
+    assert_eq!(visit(&node, &link).await.status, 200);
+    assert_eq!(submit(&node, &link, &[("password", "short")]).await.status, 400);
+    assert_eq!(submit(&node, &link, &[NEW]).await.status, 200);
+    assert_eq!(submit(&node, &link, &[NEW]).await.status, 401);
+    assert!(!is_accepted(&node, &ana.token).await);
+    let page = submit(&node, "/login", &[("login", "ana"), NEW]).await.text();
+    assert!(page.contains("Enter your code"), "{page}");
+    assert!(!format!("{:?}", node.audit(GroupId::SYSTEM).await).contains(ticket));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn resets_reveal_no_login_flood_no_mailbox_and_expire() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    with_mailbox(&node, "ana").await;
+    for _ in 0..5 {
+        let (known, unknown) = (forgot(&node, "ana").await, forgot(&node, "eve").await);
+        assert_eq!((known.status, known.text()), (unknown.status, unknown.text()));
+    }
+    assert_eq!(forgot(&node, "bob").await.status, 429);
+    let mails = smtp.receive(&node).await;
+    assert_eq!(column(&json!(mails), "/to"), ["ana@example.org"; 3]);
+    node.skip_seconds(1_201).await;
+    assert_eq!(submit(&node, &link_in(&mails[0]), &[NEW]).await.status, 401);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_password_is_reset_with_the_calls_of_cells() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    with_mailbox(&node, "ana").await;
+    node.rest("none", "PUT", "/a/auth/reset-password-token/ana", &json!({})).await;
+    let link = link_in(&smtp.receive(&node).await[0]);
+    let ticket = link.rsplit('/').next();
+    for (login, status) in [("admin", 401), ("ana", 200)] {
+        let reset = json!({"ResetPasswordToken": ticket, "UserLogin": login, "NewPassword": NEW.1});
+        let answer = node.rest("none", "POST", "/a/auth/reset-password", &reset).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+    }
+    assert!(basic_works(&node, &format!("ana:{}", NEW.1)).await);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_invitation_is_for_the_current_address_and_only_until_it_is_accepted() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    let invite = "/a/skep/user/guest/invite";
+    for email in ["typo@example.org", "guest@example.org"] {
+        node.call_as(&ana, "PUT", "/a/user/guest", json!({"Attributes": {"email": email}})).await;
+        node.call_as(&ana, "POST", invite, json!({})).await;
+    }
+    assert_eq!(node.status_as(&bob, "POST", invite, json!({})).await, 404);
+    assert_eq!(node.status_as(&bob, "POST", "/a/skep/user/ana/invite", json!({})).await, 403);
+    let mails = smtp.receive(&node).await;
+    assert_eq!(submit(&node, &link_in(&mails[0]), &[NEW]).await.status, 401);
+    assert_eq!(submit(&node, &link_in(&mails[1]), &[NEW]).await.status, 200);
+    assert_eq!(node.status_as(&ana, "POST", invite, json!({})).await, 409);
+    assert_eq!(submit(&node, "/login", &[("login", "guest"), NEW]).await.status, 303);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deferred_mail_is_sent_again_unchanged_and_refused_mail_is_dropped() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    for login in ["busy", "nobody"] {
+        with_mailbox(&node, login).await;
+        forgot(&node, login).await;
+    }
+    let first = smtp.receive(&node).await;
+    assert_eq!((first.len(), queued(&node)), (2, 1));
+    assert!(first[0]["Message-ID"].is_string(), "{first:?}");
+    node.skip_seconds(61).await;
+    assert_eq!(smtp.receive(&node).await, first[..1]);
+    assert_eq!(queued(&node), 0);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mail_outlives_a_sender_that_dies_while_sending() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let (admin, silent) = (node.admin().await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let mut settings = smtp.settings.clone();
+    settings["Port"] = json!(silent.local_addr().unwrap().port());
+    node.call_as(&admin, "PUT", "/a/skep/mail", settings).await;
+    with_mailbox(&node, "ana").await;
+    forgot(&node, "ana").await;
+    tokio::select! {
+        sent = node.app.service().deliver_next_mail() => panic!("nobody has answered: {sent:?}"),
+        _connected = silent.accept() => {}
+    }
+    assert_eq!(node.app.service().deliver_next_mail().await, Ok(false), "it is still claimed");
+    node.call_as(&admin, "PUT", "/a/skep/mail", smtp.settings.clone()).await;
+    assert_eq!(smtp.receive(&node).await.len(), 1);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_smtp_password_is_never_shown_or_sent_elsewhere() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let admin = node.admin().await;
+    let shown = node.call_as(&admin, "GET", "/a/skep/mail", Value::Null).await;
+    assert!(!shown.to_string().contains("secret"), "{shown}");
+    for (field, value, stored, sent) in [
+        ("From", "other@example.org", 200, 200),
+        ("Host", "localhost", 400, 200),
+        ("SiteUrl", "files", 400, 200),
+        ("Security", "starttls", 200, 400),
+        ("Password", "wrong", 200, 400),
+    ] {
+        let (mut settings, to) = (shown.clone(), json!({"To": "admin@example.org"}));
+        settings[field] = json!(value);
+        assert_eq!(
+            node.status_as(&admin, "PUT", "/a/skep/mail", settings).await,
+            stored,
+            "{field}"
+        );
+        assert_eq!(node.status_as(&admin, "POST", "/a/skep/mail/test", to).await, sent, "{field}");
+    }
+    assert_eq!(smtp.receive(&node).await.len(), 3);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn owners_can_mail_their_links_but_cannot_use_the_server_as_a_relay() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    node.dav("PUT", "/dav/common-files/plan", &[], "x").await;
+    let link = json!({"RootNodes": [{"Path": "common-files/plan"}], "Permissions": ["Download"]});
+    let link = node.call_as(&ana, "PUT", "/a/share/link", json!({"ShareLink": link})).await;
+    let send = async |who: &Person, address: &str, count: usize| {
+        let mail = json!({
+            "TemplateId": "PublicFile", "To": vec![json!({"Address": address}); count],
+            "TemplateData": {"ShareUuid": link["Uuid"], "Message": "Grüße"}, "Subject": "Pills",
+        });
+        node.status_as(who, "POST", "/a/mailer/send", mail).await
+    };
+    assert_eq!(send(&bob, "x@example.org", 1).await, 404);
+    assert_eq!(send(&ana, "x@example.org", 21).await, 400);
+    assert_eq!(send(&ana, "x@example.org\r\nBcc: y@example.org", 1).await, 400);
+    assert_eq!(send(&ana, "x@example.org", 1).await, 200);
+    let mails = smtp.receive(&node).await;
+    assert_eq!(column(&json!(mails), "/Subject"), ["ana shared \"plan\" with you"]);
+    assert_eq!(link_in(&mails[0]), text_of(&link["LinkUrl"]));
+    assert!(text_of(&mails[0]["text"]).contains("> Grüße"), "{mails:?}");
+    for status in [200, 200, 200, 200, 422] {
+        assert_eq!(send(&ana, "x@example.org", 20).await, status);
+    }
+    node.stop().await;
+}

@@ -1,0 +1,71 @@
+//! Runs a real SMTP server, from the Debian package `python3-aiosmtpd`.
+
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, Command, Stdio};
+
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use crate::harness::Node;
+
+/// Debian installs modules for this interpreter, which need not be the first on the path.
+const PYTHON: &str = "/usr/bin/python3";
+
+pub(super) struct SmtpServer {
+    process: Child,
+    log: NamedTempFile,
+    pub(super) settings: Value,
+}
+
+impl SmtpServer {
+    /// Starts a server and a node that uses it. If the package is missing, reports the test as
+    /// skipped and returns `None`.
+    pub(super) async fn with_node() -> Option<(Self, Node)> {
+        let probe = Command::new(PYTHON).args(["-c", "import aiosmtpd"]).output();
+        if !probe.is_ok_and(|output| output.status.success()) {
+            report_skipped();
+            return None;
+        }
+        let log = NamedTempFile::new().expect("a file");
+        let mut process = Command::new(PYTHON)
+            .args(["-Wignore", "-c", include_str!("smtp.py")])
+            .arg(log.path())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("Python starts");
+        let mut port = String::new();
+        let mut output = BufReader::new(process.stdout.take().expect("a pipe"));
+        output.read_line(&mut port).expect("the server prints its port");
+        let settings = json!({
+            "Host": "127.0.0.1", "Port": port.trim().parse::<u16>().expect("a port"),
+            "Security": "none", "User": "skep", "Password": "smtp secret",
+            "From": "Skep <files@example.org>", "SiteUrl": "https://files.example.org/",
+        });
+        let node = Node::start().await;
+        node.call_as(&node.admin().await, "PUT", "/a/skep/mail", settings.clone()).await;
+        Some((Self { process, log, settings }, node))
+    }
+
+    /// Lets the node send all mail that is due, and returns what has arrived since the last call.
+    pub(super) async fn receive(&self, node: &Node) -> Vec<Value> {
+        while node.app.service().deliver_next_mail().await.expect("the queue advances") {}
+        let lines = std::fs::read_to_string(self.log.path()).expect("the log exists");
+        self.log.as_file().set_len(0).expect("the log is writable");
+        lines.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+    }
+}
+
+impl Drop for SmtpServer {
+    fn drop(&mut self) {
+        // Waiting closes the server's input first, which ends it.
+        let _ended = self.process.wait();
+    }
+}
+
+fn report_skipped() {
+    let log = std::env::var_os("SKEP_SKIPPED_LOG").unwrap_or_else(|| "/dev/stderr".into());
+    let line = b"SKIPPED: sign_in::mail: python3-aiosmtpd is not installed\n";
+    let file = std::fs::OpenOptions::new().append(true).create(true).open(log);
+    file.and_then(|mut file| file.write_all(line)).expect("the skipped test is reported");
+}

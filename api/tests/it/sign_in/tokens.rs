@@ -1,0 +1,76 @@
+//! Tests tokens that open only one folder or one file.
+
+use serde_json::{Value, json};
+
+use crate::harness::Node;
+use crate::people_fixtures::text_of;
+
+/// Creates `in/a`, `in/b` and `out` in the administrator's personal files, and returns a scope for
+/// reading `in`.
+async fn create_files(node: &Node) -> String {
+    for (method, name) in [("MKCOL", "in"), ("PUT", "in/a"), ("PUT", "in/b"), ("PUT", "out")] {
+        let made = node.dav(method, &format!("/dav/personal-files/{name}"), &[], "").await;
+        assert_eq!(made.status, 201, "{}", made.text());
+    }
+    let path = "/a/tree/stat/personal-files/in";
+    let folder = node.call_as(&node.admin().await, "GET", path, Value::Null).await;
+    format!("node:{}:r", text_of(&folder["Node"]["Uuid"]))
+}
+
+async fn expect(node: &Node, token: &Value, calls: &[(&str, &str, u16)]) {
+    for (method, path, status) in calls {
+        let path = path.replace('~', "/dav/personal-files");
+        let body = json!({"Path": "personal-files/in/a"});
+        let answer = node.rest(&text_of(&token["AccessToken"]), method, &path, &body).await;
+        assert_eq!(answer.status, *status, "{method} {path}: {}", answer.text());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_token_for_a_folder_opens_nothing_else() {
+    let node = Node::start().await;
+    let wanted = json!({"Scopes": [create_files(&node).await]});
+    let (admin, path) = (node.admin().await, "/a/auth/token/personal");
+    let token = node.call_as(&admin, "POST", path, wanted.clone()).await;
+    let calls = [
+        ("GET", "~/in/a", 200),
+        ("PUT", "~/in/a", 403),
+        ("GET", "~/out", 404),
+        ("POST", path, 403),
+        ("POST", "/a/auth/token/document", 403),
+        ("DELETE", "/a/skep/sessions", 403),
+        ("GET", "/a/skep/mail", 403),
+    ];
+    expect(&node, &token, &calls).await;
+    assert_eq!(node.status_as(&node.person("bob").await, "POST", path, wanted).await, 400);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_document_token_opens_one_file_while_it_is_used_and_its_session_lasts() {
+    let node = Node::start().await;
+    create_files(&node).await;
+    let (admin, wanted) = (node.admin().await, json!({"Path": "personal-files/in/a"}));
+    let used = node.call_as(&admin, "POST", "/a/auth/token/document", wanted.clone()).await;
+    let idle = node.call_as(&admin, "POST", "/a/auth/token/document", wanted).await;
+    expect(&node, &used, &[("PUT", "~/in/a", 204), ("GET", "~/in/b", 404)]).await;
+    for _ in 0..2 {
+        node.skip_seconds(1_000).await;
+        expect(&node, &used, &[("GET", "~/in/a", 200)]).await;
+    }
+    expect(&node, &idle, &[("GET", "~/in/a", 401)]).await;
+    node.call_as(&admin, "POST", "/a/frontend/session", json!({"Logout": true})).await;
+    expect(&node, &used, &[("GET", "~/in/a", 401)]).await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn users_revoke_only_their_own_tokens() {
+    let node = Node::start().await;
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    for (who, status) in [(&bob, 404), (&ana, 200), (&ana, 401)] {
+        let token = json!({"TokenId": ana.token});
+        assert_eq!(node.status_as(who, "POST", "/a/auth/token/revoke", token).await, status);
+    }
+    node.stop().await;
+}

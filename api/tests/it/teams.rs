@@ -1,0 +1,141 @@
+//! Tests roles, teams and the list of contacts.
+
+use serde_json::{Value, json};
+
+use crate::harness::Node;
+use crate::people::{found, rule};
+use crate::people_fixtures::{Person, column, new_uuid, text_of};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn users_create_only_plain_teams_with_new_ids() {
+    let node = Node::start().await;
+    let (eve, bob) = (node.person("eve").await, node.person("bob").await);
+    let (guest, role) =
+        (node.external(&eve, "guest").await, node.role(json!({"Label": "R"})).await);
+    let put = async |who: &Person, id: &str, body: Value| {
+        node.status_as(who, "PUT", &format!("/a/role/{id}"), body).await
+    };
+    let team = json!({"Label": "T", "IsTeam": true});
+    for taken in [bob.id.as_str(), &role, "ROOT_GROUP"] {
+        assert_eq!(put(&eve, taken, team.clone()).await, 409, "{taken}");
+    }
+    assert_eq!(put(&guest, &new_uuid(), team.clone()).await, 403);
+    for (field, value) in [
+        ("IsTeam", json!(false)),
+        ("ForceOverride", json!(true)),
+        ("AutoApplies", json!(["admin"])),
+    ] {
+        let mut body = team.clone();
+        body[field] = value;
+        assert_eq!(put(&eve, &new_uuid(), body).await, 403, "{field}");
+    }
+    assert_eq!(node.call_as(&eve, "POST", "/a/role", json!({})).await["Total"], 0);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_see_a_team_writers_change_it_and_the_owner_deletes_it() {
+    let node = Node::start().await;
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    let team = node.team(&ana, "Design", &[&bob]).await;
+    let (path, members) = (format!("/a/role/{team}"), format!("/a/skep/team/{team}/members"));
+    assert_eq!(node.call_as(&bob, "GET", &path, Value::Null).await["Label"], "Design");
+    for (action, writes, edits_rules) in
+        [("READ", 403, 403), ("WRITE", 200, 403), ("ANY", 200, 200)]
+    {
+        let mut rules = vec![rule("user:bob", "READ", "allow"), rule("user:bob", action, "allow")];
+        let shown = node.call_as(&ana, "PUT", &path, json!({"Policies": rules})).await;
+        assert_eq!(node.status_as(&bob, "PUT", &path, json!({"Label": action})).await, writes);
+        assert_eq!(node.status_as(&bob, "PATCH", &members, json!({"add": ["ana"]})).await, writes);
+        for (granted, status) in [("EDIT_RULES", 403), ("READ", edits_rules)] {
+            rules.clone_from(shown["Policies"].as_array().expect("rows"));
+            rules.push(rule("profile:standard", granted, "allow"));
+            assert_eq!(
+                node.status_as(&bob, "PUT", &path, json!({"Policies": rules})).await,
+                status
+            );
+        }
+        assert_eq!(node.status_as(&bob, "DELETE", &path, Value::Null).await, 403);
+    }
+    assert_eq!(found(&node, &bob, json!({"HasRole": team})).await, ["ana", "bob"]);
+    node.call_as(&ana, "DELETE", &path, Value::Null).await;
+    assert_eq!(node.status_as(&bob, "GET", &path, Value::Null).await, 404);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_role_list_from_a_standard_user_changes_only_their_own_teams() {
+    let node = Node::start().await;
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    let kept = node.role(json!({"Label": "kept"})).await;
+    let wanted = node.role(json!({"Label": "wanted"})).await;
+    node.set_roles(&bob, &[&kept]).await;
+    node.team(&bob, "own", &[&bob, &ana]).await;
+    node.team(&ana, "left", &[&bob]).await;
+    let joined = node.team(&ana, "joined", &[]).await;
+    let list = json!({"Roles": [{"Uuid": joined}, {"Uuid": wanted}]});
+    let shown = node.call_as(&ana, "PUT", "/a/user/roles/bob", list).await;
+    assert_eq!(column(&shown["Roles"], "/Label"), ["joined"]);
+    let all = node.call_as(&node.admin().await, "GET", "/a/user/bob", Value::Null).await;
+    assert_eq!(column(&all["Roles"], "/Label"), ["Everybody", "kept", "own", "joined", "bob"]);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn contacts_show_the_cells_and_teams_in_common() {
+    let node = Node::start().await;
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    let guest = node.external(&ana, "guest").await;
+    let team = node.team(&ana, "Design", &[&bob, &guest]).await;
+    node.mkdir("common-files/plans").await;
+    node.create_cell(&ana.token, "Plans", &["common-files/plans"], &[(&team, "r")]).await;
+    node.create_cell(&bob.token, "Private", &["common-files/plans"], &[]).await;
+    let relation = node.call_as(&ana, "GET", "/a/graph/relation/bob", Value::Null).await;
+    assert_eq!(column(&relation["SharedCells"], "/Label"), ["Plans"]);
+    assert_eq!(column(&relation["BelongsToTeams"], "/Label"), ["Design"]);
+    let page = node.call_as(&ana, "GET", "/a/skep/contacts?kind=external", Value::Null).await;
+    assert_eq!(column(&page["Contacts"], "/Cells/0/Label"), ["Plans"]);
+    assert_eq!(page["Externals"], json!({"Used": 1, "Max": 20}));
+    for (who, visible) in [(&ana, 2), (&bob, 1)] {
+        let page = node.call_as(who, "GET", "/a/skep/contacts?search=SIGN", Value::Null).await;
+        assert_eq!(page["Contacts"][0]["Members"], visible, "{page}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn contacts_come_in_pages() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    for number in 0..100 {
+        node.call_as(&admin, "PUT", &format!("/a/user/user{number:02}"), json!({})).await;
+    }
+    let first = node.call_as(&admin, "GET", "/a/skep/contacts", Value::Null).await;
+    assert_eq!(first["Contacts"][99]["Login"], "user98");
+    let next = format!("/a/skep/contacts?after={}", text_of(&first["Next"]).replace(' ', "+"));
+    let second = node.call_as(&admin, "GET", &next, Value::Null).await;
+    assert!(column(&second["Contacts"], "/Login") == ["user99"] && second.get("Next").is_none());
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rules_of_a_namespace_follow_ids_and_roles() {
+    let node = Node::start().await;
+    let (admin, bob) = (node.admin().await, node.person("bob").await);
+    let role = node.role(json!({"Label": "Legal"})).await;
+    let rules = [rule("user:bob", "READ", "allow"), rule(&format!("role:{role}"), "READ", "allow")];
+    let (name, definition) = ("usermeta-case", r#"{"type":"string"}"#);
+    let namespace = json!({"Namespace": name, "JsonDefinition": definition, "Policies": rules});
+    node.call_as(&admin, "PUT", "/a/user-meta/namespace", json!({"Namespaces": [namespace]})).await;
+    let sees = async |who: &Person| {
+        let listed = node.call_as(who, "GET", "/a/user-meta/namespace", Value::Null).await;
+        listed.to_string().contains(name)
+    };
+    assert!(sees(&bob).await);
+    node.call_as(&admin, "DELETE", "/a/user/bob", Value::Null).await;
+    let successor = node.person("bob").await;
+    assert!(!sees(&successor).await);
+    node.set_roles(&successor, &[&role]).await;
+    assert!(sees(&successor).await);
+    node.stop().await;
+}

@@ -1,0 +1,44 @@
+//! The clock of a test node. It runs like the real one, and tests can set it forward.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use skep_api::ports::Clock;
+use skep_metadata::wire::meta::v1::{
+    Command, ExpireTokens, IdentityCommand, command, identity_command,
+};
+use skep_placement::ids::GroupId;
+
+use crate::harness::{Node, now_micros};
+
+#[derive(Clone, Default)]
+pub(crate) struct TestClock {
+    ahead_seconds: Arc<AtomicU64>,
+}
+
+impl TestClock {
+    pub(crate) fn micros(&self) -> u64 {
+        now_micros() + self.ahead_seconds.load(Ordering::Relaxed) * 1_000_000
+    }
+
+    pub(crate) fn port(&self) -> Arc<dyn Clock> {
+        let clock = self.clone();
+        Arc::new(move || clock.micros())
+    }
+}
+
+impl Node {
+    /// Sets the clock forward, and waits until stamps follow. The cluster ignores a jump at first.
+    pub(crate) async fn skip_seconds(&self, seconds: u64) {
+        self.clock.ahead_seconds.fetch_add(seconds, Ordering::Relaxed);
+        let wanted = self.clock.micros();
+        let what = Some(identity_command::What::ExpireTokens(ExpireTokens { limit: 100 }));
+        let what = Some(command::What::Identity(IdentityCommand { what }));
+        let sweep = Command { what, ..Command::default() };
+        self.eventually("the cluster's time", async || {
+            self.propose(GroupId::SYSTEM, sweep.clone()).await;
+            self.metadata.system_stale().stamp().expect("the state is readable") >= wanted
+        })
+        .await;
+    }
+}

@@ -1,0 +1,142 @@
+//! Manages people, shares and policies from the command line, and checks the effects over HTTP.
+
+use bytes::Bytes;
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
+use skep_chaos_tests::client::Client;
+use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn people_and_shares_are_managed_from_the_command_line() {
+    let operator = Operator(Cluster::start(ClusterOptions::nodes(1)).await);
+    let (ana, bob) = (operator.create_user("ana"), operator.create_user("bob"));
+    ana.make_folder("/personal-files/plans").await;
+    ana.put("/personal-files/plans/a.txt", Bytes::from("the plan")).await;
+    groups_roles_and_teams(&operator);
+    cells(&operator, &bob).await;
+    links(&operator, &bob).await;
+    sessions(&operator, &bob).await;
+    a_lock_out_is_undone(&operator).await;
+    the_audit_names_the_operator(&operator, &bob).await;
+}
+
+struct Operator(Cluster);
+
+impl Operator {
+    fn try_run(&self, line: &str) -> Result<String, String> {
+        self.0.skep(0, &line.split(' ').collect::<Vec<_>>()).into_stdout()
+    }
+
+    fn run(&self, line: &str) -> String {
+        self.try_run(line).unwrap_or_else(|error| panic!("skep {line}: {error}"))
+    }
+
+    fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.run(&format!("{line} --json"))).expect("the output is JSON")
+    }
+
+    /// Asserts that one row of a command's table contains all the words.
+    fn shows(&self, line: &str, words: &[&str]) {
+        let table = self.run(line);
+        let is_shown = table.lines().any(|row| words.iter().all(|word| row.contains(word)));
+        assert!(is_shown, "skep {line} does not show {words:?}:\n{table}");
+    }
+
+    fn create_user(&self, login: &str) -> Client {
+        let made = self.json(&format!("user create {login}"));
+        self.0.client(0).signed_in_as(login, text(&made["Password"]))
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().expect("the field is a string")
+}
+
+fn groups_roles_and_teams(operator: &Operator) {
+    for line in [
+        "group create /staff",
+        "group create /staff/sales",
+        "user move bob /staff/sales",
+        "team create Design --owner ana",
+        "team add Design bob",
+        "role create Auditors",
+        "role add Auditors bob",
+    ] {
+        operator.run(line);
+    }
+    operator.shows("group list", &["/staff/sales"]);
+    operator.shows("group members /staff", &["bob", "standard"]);
+    operator.shows("user show bob", &["/staff/sales", "Auditors", "Design"]);
+    for line in ["group delete /staff/sales", "user move nobody /staff", "role add Design bob"] {
+        assert!(operator.try_run(line).is_err(), "skep {line} must fail");
+    }
+    assert_eq!(operator.json("user list").as_array().map(Vec::len), Some(3), "nobody was created");
+    operator.run("role remove Auditors bob");
+    assert_eq!(operator.json("role members Auditors"), json!([]), "bob lost the role");
+    operator.shows("team members Design", &["bob"]);
+    for line in ["role delete Auditors", "user move bob /", "group delete /staff/sales"] {
+        operator.run(line);
+    }
+    assert_eq!(operator.json("role list"), json!([]), "teams are not roles");
+}
+
+async fn cells(operator: &Operator, bob: &Client) {
+    let create = "cell create Plans --path personal-files/plans --owner";
+    assert!(operator.try_run(&format!("{create} bob")).is_err(), "bob has no such folder");
+    let cell = operator.json(&format!("{create} ana --reader team:Design"));
+    let (id, file) = (text(&cell["Uuid"]), format!("/{}/a.txt", text(&cell["Slug"])));
+    assert_eq!(bob.get(&file).await, Ok(Some("the plan".into())), "the team reads");
+    operator.shows("cell list", &["Plans", "ana", id]);
+    operator.run(&format!("cell remove {id} team:Design"));
+    assert_eq!(bob.get(&file).await, Ok(None), "the team was removed");
+    operator.run(&format!("cell add {id} bob --write"));
+    operator.shows(&format!("cell members {id}"), &["bob", "read, write"]);
+    operator.run(&format!("cell delete {id}"));
+    assert_eq!(bob.get(&file).await, Ok(None), "the cell was deleted");
+}
+
+async fn links(operator: &Operator, visitor: &Client) {
+    let create = "link create personal-files/plans/a.txt --owner ana --days 2";
+    let link = operator.json(create);
+    let download = format!("{}/download", text(&link["LinkUrl"]));
+    let got = visitor.open(&download).await;
+    assert_eq!(got, Ok((StatusCode::OK, "the plan".to_owned())), "a stranger downloads");
+    operator.shows("link list", &["a.txt", "ana", "Download"]);
+    operator.run(&format!("link delete {}", text(&link["Uuid"])));
+    let status = visitor.open(&download).await.map(|answer| answer.0);
+    assert_eq!(status, Ok(StatusCode::NOT_FOUND), "the link was deleted");
+    operator.run(create);
+    operator.run("user hand-over ana --heir bob");
+    operator.shows("link list", &["a.txt", "bob"]);
+}
+
+async fn sessions(operator: &Operator, bob: &Client) {
+    bob.token().await.expect("bob signs in");
+    operator.shows("user sessions bob", &["127.0.0.1"]);
+    operator.run("user sign-out bob");
+    assert_eq!(operator.json("user sessions bob"), json!([]), "the session has ended");
+}
+
+async fn a_lock_out_is_undone(operator: &Operator) {
+    let mut group = operator.json("policy show oidc-actions-policies");
+    group["Policies"][0]["effect"] = json!("deny");
+    let file = operator.0.folder().join("rules.json");
+    std::fs::write(&file, group.to_string()).expect("the folder is writable");
+    operator.run(&format!("policy put {}", file.display()));
+    assert!(operator.0.client(0).token().await.is_err(), "the administrator is locked out");
+    operator.shows("policy show oidc-actions-policies", &["deny", "login"]);
+    operator.run("policy reset oidc-actions-policies");
+    operator.0.client(0).token().await.expect("the administrator signs in again");
+}
+
+async fn the_audit_names_the_operator(operator: &Operator, bob: &Client) {
+    operator.shows("audit search +Action:create-cell", &["operator", "create-cell", "done"]);
+    let label = Some(json!({"Label": "clear\u{1b}[2J"}));
+    let token = bob.token().await.expect("bob signs in");
+    bob.rest(&token, Method::POST, "/a/auth/token/personal", label).await.expect("it answers");
+    operator.shows("audit search +UserName:bob", &["clear?[2J"]);
+    let file = operator.0.folder().join("audit.csv");
+    operator.run(&format!("audit export {} +Action:create-link", file.display()));
+    let exported = std::fs::read_to_string(file).expect("the export was written");
+    assert_eq!(exported.lines().count(), 3, "a heading and two links:\n{exported}");
+}

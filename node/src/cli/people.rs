@@ -1,0 +1,25 @@
+//! The commands for people, shares, security policies and the audit log. They make the same REST
+//! calls as the web page, but over the RPC port and as the operator.
+
+pub(super) mod account;
+pub(super) mod audit;
+pub(super) mod cell;
+pub(super) mod group;
+pub(super) mod link;
+pub(super) mod policy;
+pub(super) mod rest;
+pub(super) mod role;
+mod table;
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+const DAY_SECONDS: u64 = 24 * 3_600;
+
+fn now_seconds() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
+}
+
+/// Returns the `AccessEnd` of a share that lasts this many days. It is 0 for one without an end.
+fn access_end(days: Option<u32>) -> String {
+    days.map_or(0, |days| now_seconds() + u64::from(days) * DAY_SECONDS).to_string()
+}

@@ -1,0 +1,120 @@
+//! The subcommands of `skep user` for groups, profiles, sessions, second factors and shares.
+
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use super::rest::{RestTarget, encoded, items};
+use super::table::{self, Column, each, moment, text};
+use crate::cli::errors::CliError;
+
+pub(super) const USER_COLUMNS: [Column; 5] = [
+    ("login", "/Login", text),
+    ("name", "/Attributes/displayName", text),
+    ("profile", "/Attributes/profile", text),
+    ("group", "/GroupPath", text),
+    ("email", "/Attributes/email", text),
+];
+const SESSION_COLUMNS: [Column; 5] = [
+    ("client", "/Client", text),
+    ("address", "/Address", text),
+    ("signed in", "/SignedInAt", moment),
+    ("last seen", "/LastSeenAt", moment),
+    ("id", "/Uuid", text),
+];
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct NamedUser {
+    #[command(flatten)]
+    target: RestTarget,
+    /// The user's login.
+    login: String,
+}
+
+#[derive(Debug, Subcommand)]
+pub(in crate::cli) enum AccountCommand {
+    /// Shows a user's profile, group, roles and teams.
+    Show(NamedUser),
+    /// Moves a user into a user group.
+    Move {
+        #[command(flatten)]
+        user: NamedUser,
+        /// The group's path, such as /staff/sales.
+        group: String,
+    },
+    /// Sets a user's profile.
+    Profile {
+        #[command(flatten)]
+        user: NamedUser,
+        /// The new profile; `shared` is that of external users.
+        #[arg(value_parser = ["admin", "standard", "shared"])]
+        profile: String,
+    },
+    /// Mails a link for choosing a password to a user who has never signed in.
+    Invite(NamedUser),
+    /// Lists a user's open sessions.
+    Sessions(NamedUser),
+    /// Ends all sessions of a user; personal tokens stay.
+    SignOut(NamedUser),
+    /// Removes the second factors of a user who has lost them.
+    RemoveFactors(NamedUser),
+    /// Disables a user, and hands their cells and links to someone else or ends them.
+    HandOver {
+        #[command(flatten)]
+        user: NamedUser,
+        /// The new owner of the user's shares and personal files.
+        #[arg(long, value_name = "LOGIN", required_unless_present = "end")]
+        heir: Option<String>,
+        /// Ends the shares instead.
+        #[arg(long, conflicts_with = "heir")]
+        end: bool,
+    },
+}
+
+pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
+    use AccountCommand::{HandOver, Invite, Move, Profile, RemoveFactors, Sessions, Show, SignOut};
+    let (Show(user)
+    | Move { user, .. }
+    | Profile { user, .. }
+    | Invite(user)
+    | Sessions(user)
+    | SignOut(user)
+    | RemoveFactors(user)
+    | HandOver { user, .. }) = command;
+    let (target, name) = (&user.target, encoded(&user.login));
+    // This also keeps a PUT from creating a user whose login was mistyped.
+    let record = target.get(&format!("/a/user/{name}"))?;
+    let put = format!("PUT /a/user/{name}");
+    let (call, body, done) = match command {
+        Show(_) if target.json => {
+            target.report(&record, "");
+            return Ok(());
+        }
+        Show(_) => {
+            let roles: Column = ("roles and teams", "/Roles", |roles| each(roles, "Label"));
+            table::print(&[record], &[&USER_COLUMNS[..], &[roles]].concat(), "");
+            return Ok(());
+        }
+        Sessions(_) => {
+            let answer = target.get(&format!("/a/skep/sessions?user={name}"))?;
+            target.list(items(&answer["Sessions"]), &SESSION_COLUMNS, "no session");
+            return Ok(());
+        }
+        Move { group, .. } => (put, json!({"GroupPath": group}), "moved"),
+        Profile { profile, .. } => (put, json!({"Attributes": {"profile": profile}}), "updated"),
+        Invite(_) => (format!("POST /a/skep/user/{name}/invite"), json!({}), "invited"),
+        SignOut(_) => (format!("DELETE /a/skep/sessions?user={name}"), json!({}), "signed out"),
+        RemoveFactors(_) => {
+            let call = format!("POST /a/skep/factors/remove?user={name}");
+            (call, json!({}), "removed the second factors of")
+        }
+        HandOver { heir, end, .. } => {
+            let call = format!("POST /a/skep/user/{name}/hand-over");
+            if *end {
+                (call, json!({"End": true}), "ended the shares of, and disabled,")
+            } else {
+                (call, json!({"Heir": heir}), "handed over the shares of, and disabled,")
+            }
+        }
+    };
+    target.change(&call, &body, &format!("{done} user {}", user.login))
+}

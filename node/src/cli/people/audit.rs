@@ -1,0 +1,105 @@
+//! `skep audit`: searches and exports the audit log.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::rest::{RestTarget, items};
+use super::table::{Column, moment, text};
+use super::{DAY_SECONDS, now_seconds};
+use crate::cli::errors::CliError;
+
+const AFTER_HELP: &str = "\
+Examples:
+  skep audit search '+UserName:bob -Outcome:done' --config /etc/skep/skep.toml
+  skep audit export downloads.xlsx +Action:download --days 30 --config /etc/skep/skep.toml";
+
+/// The number of lines that one call asks for.
+const PAGE: usize = 1_000;
+const COLUMNS: [Column; 6] = [
+    ("time", "/Ts", moment),
+    ("user", "/UserName", text),
+    ("address", "/RemoteAddress", text),
+    ("action", "/Action", text),
+    ("outcome", "/Outcome", text),
+    ("subject", "/NodePath", text),
+];
+
+/// Searches or exports the audit log.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(in crate::cli) struct AuditArguments {
+    #[command(subcommand)]
+    command: AuditCommand,
+}
+
+#[derive(Debug, Args)]
+struct AuditSelection {
+    #[command(flatten)]
+    target: RestTarget,
+    /// Conditions such as +UserName:bob or -Outcome:done, and words to look for.
+    #[arg(default_value = "", allow_hyphen_values = true)]
+    query: String,
+    /// The number of days to look back.
+    #[arg(long, default_value_t = 7)]
+    days: u32,
+}
+
+#[derive(Debug, Subcommand)]
+enum AuditCommand {
+    /// Prints matching lines, newest first.
+    Search {
+        #[command(flatten)]
+        selection: AuditSelection,
+        /// The maximum number of lines.
+        #[arg(long, default_value_t = 100, value_name = "COUNT")]
+        limit: usize,
+    },
+    /// Writes matching lines to a file, up to 60 MiB.
+    Export {
+        /// The file to write. It is a workbook if its name ends in .xlsx, and otherwise CSV.
+        file: PathBuf,
+        #[command(flatten)]
+        selection: AuditSelection,
+    },
+}
+
+pub(in crate::cli) fn run(arguments: &AuditArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        AuditCommand::Search { selection, limit } => {
+            selection.target.list(&selection.lines(*limit)?, &COLUMNS, "no matching line");
+        }
+        AuditCommand::Export { file, selection } => {
+            let is_workbook = file.extension().is_some_and(|extension| extension == "xlsx");
+            let mut request = selection.request();
+            request["Format"] = json!(if is_workbook { "XLSX" } else { "CSV" });
+            let bytes = selection.target.fetch("POST /a/log/audit/export", &request)?;
+            let name = file.display().to_string();
+            std::fs::write(file, &bytes)
+                .map_err(|error| CliError::failed(format!("cannot write {name}: {error}")))?;
+            let written = json!({"File": name, "Size": bytes.len()});
+            selection.target.report(&written, &format!("wrote {name}"));
+        }
+    }
+    Ok(())
+}
+
+impl AuditSelection {
+    fn request(&self) -> Value {
+        let since = now_seconds().saturating_sub(u64::from(self.days) * DAY_SECONDS);
+        json!({"Query": format!("+Ts:>{since} {}", self.query)})
+    }
+
+    fn lines(&self, limit: usize) -> Result<Vec<Value>, CliError> {
+        let (mut request, mut lines) = (self.request(), Vec::new());
+        while lines.len() < limit {
+            request["Size"] = json!(PAGE.min(limit - lines.len()));
+            let page = self.target.call("POST /a/log/audit", &request)?;
+            lines.extend_from_slice(items(&page["Logs"]));
+            let Some(cursor) = page["Cursor"].as_str() else { break };
+            request["Cursor"] = json!(cursor);
+        }
+        Ok(lines)
+    }
+}

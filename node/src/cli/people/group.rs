@@ -1,0 +1,89 @@
+//! `skep group`: manages user groups.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::account::USER_COLUMNS;
+use super::rest::{RestTarget, encoded};
+use super::table::{Column, text};
+use crate::cli::errors::CliError;
+
+const AFTER_HELP: &str = "\
+Examples:
+  skep group create /staff --config /etc/skep/skep.toml
+  skep user move alice /staff --config /etc/skep/skep.toml
+  skep group members /staff --json --config /etc/skep/skep.toml";
+
+const COLUMNS: [Column; 3] =
+    [("path", "/FullPath", text), ("name", "/Attributes/displayName", text), ("id", "/Uuid", text)];
+
+/// Lists, creates or deletes user groups.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(in crate::cli) struct GroupArguments {
+    #[command(subcommand)]
+    command: GroupCommand,
+}
+
+#[derive(Debug, Args)]
+struct NamedGroup {
+    #[command(flatten)]
+    target: RestTarget,
+    /// The group's path, such as /staff/sales.
+    #[arg(value_parser = normalized)]
+    path: String,
+}
+
+#[derive(Debug, Subcommand)]
+enum GroupCommand {
+    /// Lists all user groups.
+    List(RestTarget),
+    /// Creates a user group in an existing one.
+    Create(NamedGroup),
+    /// Lists the users of a group and of the groups below it.
+    Members(NamedGroup),
+    /// Deletes an empty user group.
+    Delete(NamedGroup),
+}
+
+pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        GroupCommand::List(target) => target.list(&all(target)?, &COLUMNS, "no user group"),
+        GroupCommand::Create(NamedGroup { target, path }) => {
+            let (parent, name) = path.rsplit_once('/').unwrap_or_default();
+            let group = json!({"IsGroup": true, "GroupPath": parent, "GroupLabel": name});
+            let call = format!("PUT /a/user/{}", encoded(name));
+            target.change(&call, &group, &format!("created group {path}"))?;
+        }
+        GroupCommand::Members(NamedGroup { target, path }) => {
+            id_of(target, path)?;
+            let query = json!({"GroupPath": path, "Recursive": true, "NodeType": "USER"});
+            let users = target.search("/a/user", json!({"Queries": [query]}), "Users")?;
+            target.list(&users, &USER_COLUMNS, "no member");
+        }
+        GroupCommand::Delete(NamedGroup { target, path }) => {
+            let names: Vec<_> = path.split('/').map(encoded).collect();
+            let call = format!("DELETE /a/user{}/", names.join("/"));
+            target.change(&call, &json!({}), &format!("deleted group {path}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the id of the user group at a path.
+pub(super) fn id_of(target: &RestTarget, path: &str) -> Result<String, CliError> {
+    let found = all(target)?.into_iter().find(|group| group["FullPath"] == path);
+    let id = found.map(|group| text(&group["Uuid"]));
+    id.ok_or_else(|| CliError::not_found(format!("there is no group {path}")))
+}
+
+fn all(target: &RestTarget) -> Result<Vec<Value>, CliError> {
+    target.search("/a/user", json!({"Queries": [{"NodeType": "GROUP"}]}), "Groups")
+}
+
+fn normalized(path: &str) -> Result<String, &'static str> {
+    match path.trim_matches('/') {
+        "" => Err("name a group below the root, such as /staff"),
+        names => Ok(format!("/{names}")),
+    }
+}

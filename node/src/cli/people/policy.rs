@@ -1,0 +1,105 @@
+//! `skep policy`: manages security policies. No policy applies to these commands, so they are the
+//! way back in after a lock-out.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::rest::{RestTarget, encoded, items};
+use super::table::{self, Column, count, text};
+use crate::cli::errors::CliError;
+
+const AFTER_HELP: &str = "\
+No security policy applies to these commands, and they do not check whether a rule locks the
+administrators out.
+
+Examples:
+  skep policy show oidc-actions-policies --json --config skep.toml > rules.json
+  skep policy put rules.json --config skep.toml
+  skep policy reset oidc-actions-policies --config skep.toml";
+
+const COLUMNS: [Column; 5] = [
+    ("id", "/Uuid", text),
+    ("kind", "/ResourceGroup", text),
+    ("rules", "/Policies", count),
+    ("built in", "/IsDefault", text),
+    ("name", "/Name", text),
+];
+const RULE_COLUMNS: [Column; 6] = [
+    ("id", "/id", text),
+    ("effect", "/effect", text),
+    ("subjects", "/subjects", text),
+    ("actions", "/actions", text),
+    ("conditions", "/conditions", count),
+    ("resources", "/resources", text),
+];
+
+/// Lists, stores or resets groups of security policies.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(in crate::cli) struct PolicyArguments {
+    #[command(subcommand)]
+    command: PolicyCommand,
+}
+
+#[derive(Debug, Args)]
+struct NamedPolicyGroup {
+    #[command(flatten)]
+    target: RestTarget,
+    /// The id of the policy group.
+    group: String,
+}
+
+#[derive(Debug, Subcommand)]
+enum PolicyCommand {
+    /// Lists all policy groups.
+    List(RestTarget),
+    /// Shows the rules of a group.
+    Show(NamedPolicyGroup),
+    /// Creates or replaces a group.
+    Put {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The group, in the form that `skep policy show --json` prints.
+        file: PathBuf,
+    },
+    /// Restores the default rules of a built-in group, or deletes any other group.
+    #[command(visible_alias = "delete")]
+    Reset(NamedPolicyGroup),
+}
+
+pub(in crate::cli) fn run(arguments: &PolicyArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        PolicyCommand::List(target) => target.list(&all(target)?, &COLUMNS, "no policy group"),
+        PolicyCommand::Show(NamedPolicyGroup { target, group }) => {
+            let found = all(target)?.into_iter().find(|found| found["Uuid"] == *group);
+            let found = found
+                .ok_or_else(|| CliError::not_found(format!("there is no policy group {group}")))?;
+            if target.json {
+                target.report(&found, "");
+            } else {
+                table::print(items(&found["Policies"]), &RULE_COLUMNS, "no rule");
+            }
+        }
+        PolicyCommand::Put { target, file } => {
+            let group = read(file)
+                .map_err(|error| CliError::usage(format!("{}: {error}", file.display())))?;
+            let stored = target.call("PUT /a/policy", &group)?;
+            target.report(&stored, &format!("stored policy group {}", text(&stored["Uuid"])));
+        }
+        PolicyCommand::Reset(NamedPolicyGroup { target, group }) => {
+            let call = format!("DELETE /a/policy/{}", encoded(group));
+            target.change(&call, &json!({}), &format!("removed the custom rules of {group}"))?;
+        }
+    }
+    Ok(())
+}
+
+fn all(target: &RestTarget) -> Result<Vec<Value>, CliError> {
+    Ok(items(&target.call("POST /a/policy", &json!({}))?["PolicyGroups"]).to_vec())
+}
+
+fn read(file: &Path) -> std::io::Result<Value> {
+    Ok(serde_json::from_slice(&std::fs::read(file)?)?)
+}

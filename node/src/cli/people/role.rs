@@ -1,0 +1,210 @@
+//! `skep role` and `skep team`. A team is a role that a user owns, so they share most commands.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::account::USER_COLUMNS;
+use super::rest::{RestTarget, encoded, items};
+use super::table::{Column, text};
+use crate::cli::errors::CliError;
+use crate::clock::System;
+
+const ROLE_HELP: &str = "\
+Examples:
+  skep role create Auditors --config /etc/skep/skep.toml
+  skep role add Auditors alice --config /etc/skep/skep.toml";
+const TEAM_HELP: &str = "\
+Examples:
+  skep team create Design --owner alice --config /etc/skep/skep.toml
+  skep team add Design bob --config /etc/skep/skep.toml";
+
+const COLUMNS: [Column; 4] = [
+    ("name", "/Label", text),
+    ("id", "/Uuid", text),
+    ("applies to", "/AutoApplies", text),
+    ("overrides", "/ForceOverride", text),
+];
+
+/// Manages roles, which administrators give to users.
+#[derive(Debug, Args)]
+#[command(after_help = ROLE_HELP)]
+pub(in crate::cli) struct RoleArguments {
+    #[command(subcommand)]
+    command: RoleCommand,
+}
+
+/// Manages teams, which users own and add to their cells.
+#[derive(Debug, Args)]
+#[command(after_help = TEAM_HELP)]
+pub(in crate::cli) struct TeamArguments {
+    #[command(subcommand)]
+    command: TeamCommand,
+}
+
+#[derive(Debug, Args)]
+struct NamedRole {
+    #[command(flatten)]
+    target: RestTarget,
+    /// The name. An existing role or team can also be named by its id.
+    name: String,
+}
+
+#[derive(Debug, Args)]
+struct RoleMember {
+    #[command(flatten)]
+    role: NamedRole,
+    /// The user's login.
+    login: String,
+}
+
+#[derive(Debug, Subcommand)]
+enum RoleCommand {
+    /// Creates a role.
+    Create {
+        #[command(flatten)]
+        role: NamedRole,
+        /// Gives the role to every user with this profile; can be repeated.
+        #[arg(long, value_name = "PROFILE", value_parser = ["admin", "standard", "shared"])]
+        applies_to: Vec<String>,
+        /// Lets the role's grants override those of the user.
+        #[arg(long)]
+        force_override: bool,
+    },
+    #[command(flatten)]
+    Existing(MembersCommand),
+}
+
+#[derive(Debug, Subcommand)]
+enum TeamCommand {
+    /// Creates a team.
+    Create {
+        #[command(flatten)]
+        team: NamedRole,
+        /// The user who owns the team.
+        #[arg(long, value_name = "LOGIN")]
+        owner: String,
+    },
+    #[command(flatten)]
+    Existing(MembersCommand),
+}
+
+#[derive(Debug, Subcommand)]
+enum MembersCommand {
+    /// Lists all of them.
+    List(RestTarget),
+    /// Lists the members.
+    Members(NamedRole),
+    /// Adds a member.
+    Add(RoleMember),
+    /// Removes a member.
+    Remove(RoleMember),
+    /// Deletes one, with its grants.
+    Delete(NamedRole),
+}
+
+/// The two kinds of stored roles.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RoleKind {
+    Role,
+    Team,
+}
+
+pub(in crate::cli) fn run_role(arguments: &RoleArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        RoleCommand::Create { role, applies_to, force_override } => {
+            let fields = json!({"AutoApplies": applies_to, "ForceOverride": force_override});
+            RoleKind::Role.create(&role.target, &role.name, fields)
+        }
+        RoleCommand::Existing(command) => RoleKind::Role.run(command),
+    }
+}
+
+pub(in crate::cli) fn run_team(arguments: &TeamArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        TeamCommand::Create { team, owner } => {
+            let target = team.target.acting_for(owner);
+            RoleKind::Team.create(&target, &team.name, json!({"IsTeam": true}))
+        }
+        TeamCommand::Existing(command) => RoleKind::Team.run(command),
+    }
+}
+
+impl RoleKind {
+    /// Returns the id of the only role or team that has this name or id.
+    pub(super) fn id_of(self, target: &RestTarget, name: &str) -> Result<String, CliError> {
+        let mut found = self.all(target)?;
+        // Users choose the names of teams, so a name must never hide an id.
+        let field = if uuid::Uuid::try_parse(name).is_ok() { "Uuid" } else { "Label" };
+        found.retain(|role| role[field] == name);
+        let noun = self.noun();
+        match found.as_slice() {
+            [role] => Ok(text(&role["Uuid"])),
+            [] => Err(CliError::not_found(format!("there is no {noun} {name}"))),
+            _ => Err(CliError::failed(format!("several {noun}s are named {name}; use the id"))),
+        }
+    }
+
+    fn noun(self) -> &'static str {
+        if self == Self::Team { "team" } else { "role" }
+    }
+
+    fn all(self, target: &RestTarget) -> Result<Vec<Value>, CliError> {
+        let mut roles = target.search("/a/role", json!({}), "Roles")?;
+        roles.retain(|role| role["IsTeam"].as_bool().unwrap_or(false) == (self == Self::Team));
+        Ok(roles)
+    }
+
+    fn create(self, target: &RestTarget, name: &str, mut fields: Value) -> Result<(), CliError> {
+        let id = uuid::Uuid::from_bytes(System.new_id());
+        fields["Label"] = json!(name);
+        let done = format!("created {} {name} with the id {id}", self.noun());
+        target.change(&format!("PUT /a/role/{id}"), &fields, &done)
+    }
+
+    fn run(self, command: &MembersCommand) -> Result<(), CliError> {
+        let noun = self.noun();
+        match command {
+            MembersCommand::List(target) => {
+                let columns = if self == Self::Team { &COLUMNS[..2] } else { &COLUMNS };
+                target.list(&self.all(target)?, columns, &format!("no {noun}"));
+            }
+            MembersCommand::Members(NamedRole { target, name }) => {
+                let query = json!({"HasRole": self.id_of(target, name)?, "NodeType": "USER"});
+                let users = target.search("/a/user", json!({"Queries": [query]}), "Users")?;
+                target.list(&users, &USER_COLUMNS, "no member");
+            }
+            MembersCommand::Add(member) => self.change_member(member, MemberChange::Add)?,
+            MembersCommand::Remove(member) => self.change_member(member, MemberChange::Remove)?,
+            MembersCommand::Delete(NamedRole { target, name }) => {
+                let call = format!("DELETE /a/role/{}", self.id_of(target, name)?);
+                target.change(&call, &json!({}), &format!("deleted {noun} {name}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn change_member(self, member: &RoleMember, change: MemberChange) -> Result<(), CliError> {
+        let RoleMember { role: NamedRole { target, name }, login } = member;
+        let id = self.id_of(target, name)?;
+        let (body, done) = match change {
+            MemberChange::Add => (json!({"Add": [login]}), format!("added {login} to {name}")),
+            MemberChange::Remove => {
+                (json!({"Remove": [login]}), format!("removed {login} from {name}"))
+            }
+        };
+        if self == Self::Team {
+            return target.change(&format!("PATCH /a/skep/team/{id}/members"), &body, &done);
+        }
+        let login = encoded(login);
+        let mut roles = items(&target.get(&format!("/a/user/{login}"))?["Roles"]).to_vec();
+        roles.retain(|role| role["Uuid"] != id);
+        roles.extend(matches!(change, MemberChange::Add).then(|| json!({"Uuid": id})));
+        target.change(&format!("PUT /a/user/roles/{login}"), &json!({"Roles": roles}), &done)
+    }
+}
+
+#[derive(Clone, Copy)]
+enum MemberChange {
+    Add,
+    Remove,
+}

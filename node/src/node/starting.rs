@@ -1,0 +1,275 @@
+//! The second half of a node's start-up, from running metadata groups to a served client port.
+
+use std::sync::Arc;
+
+use skep_api::app::{App, AppOptions, AppParts};
+use skep_api::server::ServerOptions;
+use skep_api::service::jobs::worker::Worker;
+use skep_placement::ids::BootNumber;
+use skep_raft::handle::Metadata;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::certificate::CertificateRenewal;
+use super::port::{Port, ReadinessTracker};
+use super::shards::DeferredShardHandler;
+use super::upkeep::Registration;
+use super::{
+    Addresses, DRAIN_NOTICE, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT,
+    devices, upkeep,
+};
+use crate::admin_rpc::wire::admin_server::AdminServer;
+use crate::admin_rpc::{AdminParts, AdminService};
+use crate::clock::System;
+use crate::cluster_actions::ClusterActions;
+use crate::join::service::JoinService;
+use crate::rpc_server::{RpcRouter, RpcServer};
+use crate::status::StatusSource;
+use crate::storage::{Storage, StorageOptions};
+use crate::tasks::Tasks;
+
+/// A partly started node: its metadata groups are running and served on the RPC port.
+pub(super) struct StartingNode {
+    metadata: Metadata,
+    tasks: Arc<Tasks>,
+    readiness: ReadinessTracker,
+    rpc: RpcTask,
+    shards: Arc<DeferredShardHandler>,
+    admin: AdminService,
+    /// The boot number, once the cluster has given it to this process.
+    registered: watch::Sender<Option<BootNumber>>,
+    superseded: CancellationToken,
+}
+
+/// The components that need open devices.
+pub(super) struct NodeServices {
+    storage: Storage,
+    app: App,
+}
+
+impl StartingNode {
+    pub(super) fn begin(
+        base: &NodeBase,
+        metadata: &Metadata,
+        addresses: Addresses,
+        listener: TcpListener,
+    ) -> Self {
+        let tasks = Arc::new(Tasks::new());
+        let readiness = ReadinessTracker::default();
+        let shards = Arc::new(DeferredShardHandler::default());
+        let admin = AdminService::new(metadata.clone());
+        let router = RpcRouter::new()
+            .with(metadata.raft_service())
+            .with(metadata.metadata_service())
+            .with(AdminServer::new(admin.clone()))
+            .with_open_to_joiners(
+                JoinService::new(metadata.clone(), base.master.clone()).into_server(),
+            );
+        let server = RpcServer {
+            tls: base.tls.clone(),
+            router,
+            shards: shards.clone(),
+            admission: upkeep::admission(metadata),
+        };
+        let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
+        let serving = server.serve(listener, stop.clone(), cut.clone());
+        let task = tokio::spawn(async move {
+            if let Err(error) = serving.await {
+                tracing::error!(%error, "the RPC server failed");
+            }
+        });
+        let starting = Self {
+            metadata: metadata.clone(),
+            tasks,
+            readiness,
+            rpc: RpcTask { task, stop, cut },
+            shards,
+            admin,
+            registered: watch::Sender::new(None),
+            superseded: CancellationToken::new(),
+        };
+        starting.spawn_upkeep(base, addresses);
+        starting
+    }
+
+    fn spawn_upkeep(&self, base: &NodeBase, addresses: Addresses) {
+        let (tasks, metadata) = (&self.tasks, &self.metadata);
+        let stop = tasks.stopping();
+        tasks.spawn(
+            "addresses",
+            upkeep::follow_addresses(metadata.clone(), base.book.clone(), stop.clone()),
+        );
+        let registration = Registration {
+            metadata: metadata.clone(),
+            readiness: self.readiness.clone(),
+            folder: Arc::clone(&base.folder),
+            registered: self.registered.clone(),
+            superseded: self.superseded.clone(),
+        };
+        let boot = upkeep::boot_registration(&base.config, base.identity, addresses);
+        tasks.spawn("boot registration", registration.run(boot, stop.clone()));
+        tasks.spawn(
+            "freshness",
+            upkeep::watch_freshness(metadata.clone(), self.readiness.clone(), stop.clone()),
+        );
+
+        let renewal = CertificateRenewal::new(
+            metadata.clone(),
+            base.master.clone(),
+            base.credentials.clone(),
+            base.tls.clone(),
+            base.folder.path().to_owned(),
+        );
+        tasks.spawn("certificate renewal", renewal.run(stop.clone()));
+        tasks
+            .spawn("metrics upkeep", upkeep::measure(base.metrics.clone(), base.tls.clone(), stop));
+    }
+
+    /// Opens the devices and starts the components that depend on them.
+    pub(super) async fn finish(&self, base: &NodeBase) -> Result<NodeServices, NodeStartError> {
+        let opened = devices::open(base, &self.metadata).await?;
+        let folders = opened.folders.clone();
+        let storage = self.start_storage(base, opened).await?;
+        self.shards.provide(storage.local.clone());
+        let port = Arc::new(self.start_port(base, &storage));
+        let parts = AppParts {
+            metadata: self.metadata.clone(),
+            chunks: Arc::new(storage.chunks.clone()),
+            node: port.clone(),
+            clock: Arc::new(System),
+            random: Arc::new(System),
+        };
+        let api = &base.config.api;
+        let options = AppOptions {
+            public_url: api.public_url.clone(),
+            metrics_public: api.metrics_public,
+            bodies_bytes: base.config.memory.requests_bytes(),
+            trusted_proxies: api.trusted_proxies.clone(),
+            ..AppOptions::default()
+        };
+        let app = App::new(parts, options);
+        self.tasks.spawn("mail", app.service().clone().deliver_mail(self.tasks.stopping()));
+        self.tasks.spawn(
+            "jobs",
+            Worker::new(app.service().clone(), base.identity.node).run(self.tasks.stopping()),
+        );
+        let (search, folder) = (app.search().clone(), base.config.node.data_dir.join("search"));
+        self.tasks
+            .spawn("search", search.run(app.service().clone(), folder, self.tasks.stopping()));
+        self.admin.provide(AdminParts {
+            node: base.identity.node,
+            metadata: self.metadata.clone(),
+            app: app.clone(),
+            actions: port.actions.clone(),
+            port,
+            maps: storage.maps.clone(),
+            transport: storage.transport.clone(),
+            devices: folders,
+            log_folder: super::metadata::log_folder(&base.config),
+        });
+        Ok(NodeServices { storage, app })
+    }
+
+    fn start_port(&self, base: &NodeBase, storage: &Storage) -> Port {
+        let status = StatusSource {
+            node: base.identity.node,
+            boot: base.identity.boot,
+            cluster: base.identity.cluster,
+            metadata: self.metadata.clone(),
+            maps: storage.maps.clone(),
+            health: storage.health.clone(),
+            peers: base.peers.clone(),
+        };
+        self.tasks
+            .spawn("replica comparison", status.clone().compare_replicas(self.tasks.stopping()));
+        let actions = ClusterActions {
+            node: base.identity.node,
+            cluster: base.identity.cluster,
+            maps: storage.maps.clone(),
+            transport: storage.transport.clone(),
+        };
+        Port::new(
+            self.readiness.clone(),
+            base.metrics.clone(),
+            status,
+            actions,
+            &self.tasks,
+            base.master.clone(),
+        )
+    }
+
+    async fn start_storage(
+        &self,
+        base: &NodeBase,
+        opened: devices::OpenedDevices,
+    ) -> Result<Storage, NodeStartError> {
+        let options = StorageOptions {
+            node: base.identity.node,
+            boot: base.identity.boot,
+            registered: self.registered.subscribe(),
+            stores: opened.stores,
+            failed: opened.failed,
+            events: opened.events,
+            dialer: Arc::new(base.peers.clone()),
+            budget_bytes: base.config.memory.files_bytes(),
+            collection: base.config.collection,
+        };
+        let storage = Storage::start(options, &self.metadata, &self.tasks).await;
+        storage.map_err(|error| {
+            NodeStartError::Refused(format!("the cluster map cannot be used: {error}"))
+        })
+    }
+
+    /// Starts serving the client port, which completes start-up.
+    pub(super) fn serve(
+        self,
+        base: NodeBase,
+        services: NodeServices,
+        addresses: Addresses,
+        listener: TcpListener,
+        tls: Option<Arc<rustls::ServerConfig>>,
+    ) -> Node {
+        let api_stop = CancellationToken::new();
+        let options = ServerOptions {
+            connections: base.config.limits.connections_max,
+            drain_notice: DRAIN_NOTICE,
+            drain_wait: base.config.limits.drain,
+            ..ServerOptions::default()
+        };
+        let api = tokio::spawn(skep_api::server::serve(
+            options,
+            listener,
+            tls,
+            services.app,
+            api_stop.clone(),
+        ));
+        self.readiness.opened();
+        tracing::info!(
+            identity = %base.identity,
+            api = %addresses.api,
+            rpc = %addresses.rpc,
+            "the node is serving"
+        );
+        Node {
+            config: base.config,
+            identity: base.identity,
+            metadata: self.metadata,
+            storage: services.storage,
+            readiness: self.readiness,
+            addresses,
+            serving: Servers { api, api_stop, rpc: self.rpc },
+            tasks: self.tasks,
+            superseded: self.superseded,
+            folder: base.folder,
+        }
+    }
+
+    /// Stops everything that has been started so far.
+    pub(super) async fn abort(self) {
+        self.tasks.join(TASKS_STOP_TIMEOUT).await;
+        self.metadata.end_lines();
+        self.rpc.end().await;
+        self.metadata.close().await;
+    }
+}

@@ -1,0 +1,187 @@
+//! Watches and inboxes.
+//!
+//! Invariant: the position in the feed advances in the same write as the notices that it yields.
+//! So each change notifies each watcher exactly once, whichever node proposes and however often.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_placement::ids::{EntryId, RecordId};
+
+use super::chat::{delete_page, first_keys, progress};
+use super::owned::check_count;
+use crate::keys::{
+    ActivityPositionKey, Descending, InboxKey, ParticipantKey, Room, RoomKey, SignalKey,
+    WatchByUserKey, WatchKey,
+};
+use crate::state::path::{self, Located};
+use crate::state::rejection::{Stop, id, invalid, refuse, required};
+use crate::state::transaction::Transaction;
+use crate::state::{limits, notice, read};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{
+    Done, FeedPosition, NoticeRecord, PutNotices, PutWatch, RejectionCode,
+};
+
+/// Starts or ends a watch of the actor.
+pub(super) fn put_watch(
+    transaction: &mut Transaction<'_>,
+    command: &PutWatch,
+) -> Result<Done, Stop> {
+    let watch = WatchKey { entry: id(&command.entry, "entry id")?, user: actor(transaction)? };
+    match (transaction.get(&watch)?, command.watched) {
+        (None, true) => start_watch(transaction, &watch)?,
+        (Some(_), false) => end_watch(transaction, &watch)?,
+        (None, false) | (Some(_), true) => {}
+    }
+    Ok(Done::default())
+}
+
+fn start_watch(transaction: &mut Transaction<'_>, watch: &WatchKey) -> Result<(), Stop> {
+    let WatchKey { entry, user } = *watch;
+    existing(transaction, entry)?;
+    if !notice::is_watched(transaction.state())? {
+        // The position stands still while nobody watches, and earlier changes concern nobody.
+        let now = FeedPosition { index: transaction.position().index, sub: 0 };
+        transaction.put(&ActivityPositionKey {}, &now);
+    }
+    let mut counters = transaction.get(&ParticipantKey { user })?.unwrap_or_default();
+    counters.watches += 1;
+    if counters.watches > limits::WATCHES_PER_USER_MAX {
+        return Err(refuse(RejectionCode::LimitReached, "you watch too many files and folders"));
+    }
+    transaction.put(&ParticipantKey { user }, &counters);
+    transaction.put(watch, &transaction.stamp());
+    transaction.put(&WatchByUserKey { user, entry }, &());
+    // The sweep finds the watches of a deleted entry through its room.
+    let room = RoomKey { room: Room::Entry(entry) };
+    let record = transaction.get(&room)?.unwrap_or_default();
+    transaction.put(&room, &record);
+    let most = limits::WATCHES_PER_ENTRY_MAX;
+    check_count::<WatchKey>(transaction, &[&entry], most, "watches on a file or folder")
+}
+
+/// Removes a watch that exists.
+pub(super) fn end_watch(
+    transaction: &mut Transaction<'_>,
+    watch: &WatchKey,
+) -> Result<(), StateError> {
+    let WatchKey { entry, user } = *watch;
+    let mut counters = transaction.get(&ParticipantKey { user })?.unwrap_or_default();
+    counters.watches = counters.watches.saturating_sub(1);
+    transaction.put(&ParticipantKey { user }, &counters);
+    transaction.delete(watch);
+    transaction.delete(&WatchByUserKey { user, entry });
+    Ok(())
+}
+
+/// Notifies the watchers of the next changes. Stops after a page of changes or of notices.
+pub(super) fn put_activities(transaction: &mut Transaction<'_>) -> Result<Done, Stop> {
+    let changes = notice::pending(transaction.state())?.take(limits::PAGE_MAX);
+    let changes = changes.collect::<Result<Vec<_>, _>>()?;
+    let mut known: BTreeMap<EntryId, Vec<(WatchKey, u64)>> = BTreeMap::new();
+    let (mut delivered, mut position) = (0, None);
+    for (key, change) in &changes {
+        position = Some(FeedPosition { index: key.index, sub: key.sub });
+        let Some(row) = notice::of_change(change) else { continue };
+        let mut users = BTreeSet::new();
+        for entry in notice::affected(change) {
+            let entry = read::stored_id(entry, "an entry id")?;
+            let watches = match known.entry(entry) {
+                Entry::Occupied(watches) => watches.into_mut(),
+                Entry::Vacant(place) => place.insert(watches_on(transaction, entry)?),
+            };
+            let earlier = |(_, since): &&(WatchKey, u64)| *since < change.stamp;
+            users.extend(watches.iter().filter(earlier).map(|(watch, _)| watch.user));
+        }
+        delivered += users.len();
+        users.into_iter().try_for_each(|user| deliver(transaction, user, &row))?;
+        if delivered >= limits::PAGE_MAX {
+            break;
+        }
+    }
+    if let Some(position) = position {
+        transaction.put(&ActivityPositionKey {}, &position);
+    }
+    Ok(progress(changes.len().max(delivered) >= limits::PAGE_MAX))
+}
+
+/// Notifies users about a share.
+pub(super) fn put_notices(
+    transaction: &mut Transaction<'_>,
+    command: &PutNotices,
+) -> Result<Done, Stop> {
+    let given = required(command.notice.as_ref(), "notice")?;
+    id::<RecordId>(&given.workspace, "workspace id")?;
+    id::<RecordId>(&given.actor, "user id")?;
+    if command.users.len() > limits::USERS_NAMED_MAX || !given.entry.is_empty() {
+        return Err(invalid("the notice names too many users, or an entry"));
+    }
+    let notice = NoticeRecord { stamp: transaction.stamp(), ..given.clone() };
+    for user in &command.users {
+        deliver(transaction, id(user, "user id")?, &notice)?;
+    }
+    Ok(Done::default())
+}
+
+/// Marks the actor's notices up to a number as read.
+pub(super) fn read_inbox(transaction: &mut Transaction<'_>, until: u64) -> Result<Done, Stop> {
+    let key = ParticipantKey { user: actor(transaction)? };
+    if let Some(mut counters) = transaction.get(&key)? {
+        counters.read = counters.read.max(until.min(counters.notices));
+        transaction.put(&key, &counters);
+    }
+    Ok(Done::default())
+}
+
+/// Deletes a page of the watches and notices of a deleted user, and last the user's counters.
+pub(super) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Result<Done, Stop> {
+    let watches = first_keys::<WatchByUserKey>(transaction, &user)?;
+    for watch in &watches {
+        end_watch(transaction, &WatchKey { entry: watch.entry, user })?;
+    }
+    let more = watches.len() == limits::PAGE_MAX || delete_page::<InboxKey>(transaction, &user)?;
+    if !more {
+        transaction.delete(&ParticipantKey { user });
+    }
+    Ok(progress(more))
+}
+
+/// Adds a notice to an inbox and drops the oldest if it is full. Nobody is told of their own acts.
+pub(super) fn deliver(
+    transaction: &mut Transaction<'_>,
+    user: RecordId,
+    notice: &NoticeRecord,
+) -> Result<(), StateError> {
+    if notice.actor.as_ref() == user.0 {
+        return Ok(());
+    }
+    let mut counters = transaction.get(&ParticipantKey { user })?.unwrap_or_default();
+    counters.notices += 1;
+    let number = counters.notices;
+    let row = NoticeRecord { number, ..notice.clone() };
+    transaction.put(&InboxKey { user, number: Descending(number) }, &row);
+    if let Some(oldest) = number.checked_sub(limits::INBOX_ROWS_MAX) {
+        transaction.delete(&InboxKey { user, number: Descending(oldest) });
+    }
+    transaction.put(&ParticipantKey { user }, &counters);
+    transaction.put(&SignalKey::of(user.0), &transaction.stamp());
+    Ok(())
+}
+
+/// Returns the watches on an entry, each with the stamp at which it began.
+pub(super) fn watches_on(
+    transaction: &Transaction<'_>,
+    entry: EntryId,
+) -> Result<Vec<(WatchKey, u64)>, StateError> {
+    read::rows::<WatchKey>(transaction.state(), &[&entry], Direction::Forward).collect()
+}
+
+pub(super) fn existing(transaction: &Transaction<'_>, entry: EntryId) -> Result<Located, Stop> {
+    path::locate(transaction.state(), entry)?
+        .ok_or_else(|| path::no_base(RejectionCode::NotFound, entry))
+}
+
+pub(super) fn actor(transaction: &Transaction<'_>) -> Result<RecordId, Stop> {
+    id(&transaction.actor().user, "id of the actor")
+}

@@ -1,0 +1,105 @@
+//! Gives the shares, teams and external users of someone who leaves to an heir, or ends the shares.
+//!
+//! Invariant: a user who owns a share cannot be deleted. Each step takes a bounded number of
+//! records away from the user, so steps can be repeated until none is left.
+
+use skep_placement::ids::RecordId;
+
+use super::{grant, owned, rights_revision, user, workspace};
+use crate::keys::{GrantByWorkspaceKey, GrantKey, OwnedKey, OwnedKind, WorkspaceKey};
+use crate::state::rejection::{Stop, id, invalid, refuse};
+use crate::state::transaction::Transaction;
+use crate::state::{limits, people, read};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{
+    DeleteWorkspace, Done, HandOver, HeirHome, RejectionCode, WorkspaceRoot,
+};
+
+/// Runs one step. The outcome counts the records that changed.
+pub(super) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Result<Done, Stop> {
+    let (leaving, _) = user::existing(transaction, &command.user)?;
+    let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
+    let shares = shares_of(transaction, leaving.user, limit)?;
+    let count = if command.heir.is_empty() {
+        end(transaction, &shares)?
+    } else {
+        let (heir, record) = user::existing(transaction, &command.heir)?;
+        if heir == leaving || record.disabled || !people::is_internal(&record) {
+            return Err(invalid("the heir must be another enabled user who is not external"));
+        }
+        for share in &shares {
+            give(transaction, *share, command)?;
+        }
+        let room = limit - shares.len();
+        shares.len() + owned::hand_over(transaction, leaving.user, Some(heir.user), room)?
+    };
+    if count > 0 {
+        rights_revision::raise(transaction);
+    }
+    Ok(Done { count: u64::try_from(count).unwrap_or(u64::MAX), ..Done::default() })
+}
+
+/// Rejects the deletion of a user who still owns a share.
+pub(super) fn check_none_left(transaction: &Transaction<'_>, user: RecordId) -> Result<(), Stop> {
+    if shares_of(transaction, user, 1)?.is_empty() {
+        return Ok(());
+    }
+    Err(refuse(RejectionCode::Forbidden, "the user owns shares; hand them over or end them first"))
+}
+
+fn shares_of(
+    transaction: &Transaction<'_>,
+    owner: RecordId,
+    limit: usize,
+) -> Result<Vec<RecordId>, StateError> {
+    let of = |kind: OwnedKind| {
+        read::rows::<OwnedKey>(transaction.state(), &[&owner, &kind], Direction::Forward)
+    };
+    of(OwnedKind::Link).chain(of(OwnedKind::Cell)).take(limit).map(|row| Ok(row?.0.id)).collect()
+}
+
+/// Deletes shares until the step has deleted enough rows. Returns the number of shares.
+fn end(transaction: &mut Transaction<'_>, shares: &[RecordId]) -> Result<usize, Stop> {
+    let mut grants = 0;
+    for (ended, share) in shares.iter().enumerate() {
+        if grants >= limits::ROWS_DELETED_MAX {
+            return Ok(ended);
+        }
+        grants += read::count::<GrantByWorkspaceKey>(transaction.state(), &[share])?;
+        workspace::delete(transaction, &DeleteWorkspace { workspace: share.0.to_vec().into() })?;
+    }
+    Ok(shares.len())
+}
+
+fn give(
+    transaction: &mut Transaction<'_>,
+    workspace: RecordId,
+    command: &HandOver,
+) -> Result<(), Stop> {
+    let was = read::expect(transaction.state(), &WorkspaceKey { workspace })?;
+    let mut share = was.clone();
+    share.owner.clone_from(&command.heir);
+    for root in &mut share.roots {
+        follow_home(transaction, root, &command.homes)?;
+    }
+    grant::remove(transaction, &GrantKey { user: id(&command.heir, "heir's id")?, workspace });
+    workspace::write(transaction, share, Some(was)).map(|_created| ())
+}
+
+/// Makes a root that was reached through the old owner's own folder depend on the heir's instead.
+fn follow_home(
+    transaction: &Transaction<'_>,
+    root: &mut WorkspaceRoot,
+    homes: &[HeirHome],
+) -> Result<(), Stop> {
+    let found = homes
+        .iter()
+        .find(|home| home.workspace == root.from_workspace && home.datasource == root.datasource);
+    let Some(home) = found else { return Ok(()) };
+    id::<RecordId>(&home.from_root, "id of the heir's folder")?;
+    let (_, parent) = workspace::existing(transaction, &home.workspace)?;
+    if parent.roots.iter().all(|common| common.entry != root.from_root) {
+        root.from_root.clone_from(&home.from_root);
+    }
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! The parts of a public link that a cell lacks: its hash, its revision and its download count.
+//!
+//! Invariants:
+//! - Hashes are unique, and no rejection quotes one, because rejections are audited.
+//! - A link keeps its single root, so one group counts all its downloads.
+//! - A download is counted only while the count is below the limit.
+
+use crate::keys::{DownloadCountKey, LinkByHashKey, TrailingName};
+use crate::state::rejection::{Stop, id, invalid, refuse, text};
+use crate::state::rights::bits;
+use crate::state::transaction::Transaction;
+use crate::state::{entry, limits, reach};
+use crate::wire::meta::v1::{
+    Done, ForgetDownloads, LinkRecord, RejectionCode, TakeDownload, WorkspaceRecord,
+};
+
+/// Validates a link that is about to replace `was`, and sets its revision. Ignores cells.
+pub(super) fn prepare(
+    share: &mut WorkspaceRecord,
+    was: Option<&WorkspaceRecord>,
+) -> Result<(), Stop> {
+    let Some(link) = &mut share.link else { return Ok(()) };
+    check(link)?;
+    let [root] = share.roots.as_slice() else {
+        return Err(invalid("a link has exactly one root"));
+    };
+    if root.is_file && link.rights & bits::ADD != 0 {
+        return Err(invalid("visitors can upload only into a folder"));
+    }
+    if was.is_some_and(|was| was.roots != share.roots) {
+        return Err(invalid("a link keeps its root"));
+    }
+    link.revision = was.and_then(|was| was.link.as_ref()).map_or(1, |was| {
+        let ends_sessions = was.hash != link.hash
+            || was.password_phc != link.password_phc
+            || was.rights != link.rights;
+        was.revision + u64::from(ends_sessions)
+    });
+    Ok(())
+}
+
+fn check(link: &LinkRecord) -> Result<(), Stop> {
+    let (least, most) = (limits::LINK_HASH_BYTES_MIN, limits::LINK_HASH_BYTES_MAX);
+    let fits = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    if !(least..=most).contains(&link.hash.len()) || !link.hash.bytes().all(fits) {
+        return Err(invalid(format!(
+            "the address of a link has {least} to {most} characters from a-z, A-Z, 0-9, - and _"
+        )));
+    }
+    if link.rights == 0 || link.rights & !(bits::READING | bits::ADD) != 0 {
+        return Err(invalid("a link allows previews, downloads or uploads, and nothing else"));
+    }
+    text(&link.password_phc, "password hash", limits::TEXT_BYTES_MAX)?;
+    text(&link.template, "template name", limits::NAME_BYTES_MAX)
+}
+
+/// Updates the index of hashes for a workspace that is created, replaced or deleted.
+pub(super) fn index(
+    transaction: &mut Transaction<'_>,
+    was: Option<&WorkspaceRecord>,
+    is: Option<&WorkspaceRecord>,
+) -> Result<(), Stop> {
+    let key_of = |workspace: &WorkspaceRecord| {
+        workspace.link.as_ref().map(|link| LinkByHashKey { hash: TrailingName(link.hash.clone()) })
+    };
+    if let Some(key) = was.and_then(key_of) {
+        transaction.delete(&key);
+    }
+    if let Some((workspace, key)) = is.zip(is.and_then(key_of)) {
+        if transaction.get(&key)?.is_some() {
+            return Err(refuse(RejectionCode::AlreadyExists, "another link has this address"));
+        }
+        transaction.put(&key, &workspace.id);
+    }
+    Ok(())
+}
+
+/// Counts one download. The outcome contains the new count.
+pub(super) fn take_download(
+    transaction: &mut Transaction<'_>,
+    command: &TakeDownload,
+) -> Result<Done, Stop> {
+    let key = DownloadCountKey { link: id(&command.link, "link id")? };
+    let located = reach::existing(transaction, command.path.as_ref())?;
+    reach::check(transaction, &located, bits::READ)?;
+    let count = transaction.get(&key)?.unwrap_or(0) + 1;
+    if command.max != 0 && count > command.max {
+        return Err(refuse(RejectionCode::LimitReached, "the link's downloads are used up"));
+    }
+    transaction.put(&key, &count);
+    let shown = entry::show(transaction.state(), &located, false)?;
+    Ok(Done { count, entry: Some(shown), ..Done::default() })
+}
+
+/// Removes the count of a deleted link.
+pub(super) fn forget_downloads(
+    transaction: &mut Transaction<'_>,
+    command: &ForgetDownloads,
+) -> Result<Done, Stop> {
+    transaction.delete(&DownloadCountKey { link: id(&command.link, "link id")? });
+    Ok(Done::default())
+}

@@ -1,0 +1,222 @@
+//! Shares, which are cells and public links, and the members of cells.
+//!
+//! Invariants:
+//! - A share and its grants are written together, and its owner exists.
+//! - `shared_at` of a root is the stamp at which it was added, whatever the command says.
+//! - Removing a person by name never leaves that person with access.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use skep_placement::ids::{EntryId, RecordId};
+
+use super::{compare_and_set, grant, link, rights_revision, user, workspace};
+use crate::keys::{
+    ClusterKey, GrantByWorkspaceKey, GrantKey, OwnedKey, OwnedKind, UserKey, WorkspaceKey,
+};
+use crate::state::rejection::{Stop, id, invalid, refuse, required};
+use crate::state::rights::bits;
+use crate::state::transaction::Transaction;
+use crate::state::{cluster, limits, path, people, read, resource_policy};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{
+    ChangeMembers, DeleteShare, DeleteWorkspace, Done, GrantRecord, MarkShare, PutShare,
+    PutSharingRules, RejectionCode, WorkspaceRecord, WorkspaceScope,
+};
+
+/// Creates or replaces a share. The outcome contains its id, which a replayed request needs.
+pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Result<Done, Stop> {
+    let mut share = required(command.workspace.as_ref(), "workspace")?.clone();
+    let key = WorkspaceKey { workspace: id(&share.id, "workspace id")? };
+    let was = transaction.get(&key)?;
+    let changed_at = was.as_ref().map(|was| was.changed_at);
+    compare_and_set::check("share", changed_at, command.changed_at_was)?;
+    check(&share)?;
+    if share.link.is_some() && !command.grants.is_empty() {
+        return Err(invalid("a link has no members"));
+    }
+    match &was {
+        None => check_room(transaction, &share)?,
+        Some(was) if was.scope != share.scope || was.owner != share.owner => {
+            return Err(invalid("a share keeps its kind and its owner"));
+        }
+        Some(_) => rights_revision::raise(transaction),
+    }
+    for root in &mut share.roots {
+        let mut known = was.iter().flat_map(|was| &was.roots);
+        match known.find(|known| known.datasource == root.datasource && known.entry == root.entry) {
+            Some(known) => root.shared_at = known.shared_at,
+            None => root.shared_at = transaction.stamp(),
+        }
+    }
+    link::prepare(&mut share, was.as_ref())?;
+    let created = workspace::write(transaction, share.clone(), was)?;
+    replace_grants(transaction, &share, &command.grants)?;
+    Ok(Done { created, share: share.id, ..Done::default() })
+}
+
+fn check(share: &WorkspaceRecord) -> Result<(), Stop> {
+    let scope = if share.link.is_some() { WorkspaceScope::Link } else { WorkspaceScope::Room };
+    if share.scope() != scope {
+        return Err(invalid("a share is either a cell, or a link with the settings of a link"));
+    }
+    if share.default_permission != 0 || share.skip_recycle {
+        return Err(invalid("a share has no default permission and always uses a recycle bin"));
+    }
+    if share.access_end != 0 && share.access_end <= share.access_start {
+        return Err(invalid("a share must start before it ends"));
+    }
+    let (mut names, mut entries) = (BTreeSet::new(), BTreeSet::new());
+    for root in &share.roots {
+        id::<RecordId>(&root.from_workspace, "id of the parent workspace")?;
+        id::<EntryId>(&root.from_root, "id of the parent workspace's root")?;
+        if let Some(fault) = path::name_fault(&root.name) {
+            return Err(refuse(RejectionCode::NameInvalid, fault));
+        }
+        if root.folder_per_user {
+            return Err(invalid("a share shows the same folder to everyone"));
+        }
+        if !names.insert(&root.name) || !entries.insert((root.datasource, &root.entry)) {
+            return Err(invalid(format!("the root {:?} is listed twice", root.name)));
+        }
+    }
+    resource_policy::check(&share.policies)
+}
+
+/// Checks that the owner of a new share exists and may have one more.
+fn check_room(transaction: &Transaction<'_>, share: &WorkspaceRecord) -> Result<(), Stop> {
+    let (owner, _) = user::existing(transaction, &share.owner)?;
+    let (kind, most, what) = match share.link {
+        Some(_) => (OwnedKind::Link, limits::LINKS_PER_USER_MAX, "links"),
+        None => (OwnedKind::Cell, limits::CELLS_PER_USER_MAX, "cells"),
+    };
+    if read::count::<OwnedKey>(transaction.state(), &[&owner.user, &kind])? >= most {
+        let detail = format!("a user can have at most {most} {what}; delete some first");
+        return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    Ok(())
+}
+
+fn replace_grants(
+    transaction: &mut Transaction<'_>,
+    share: &WorkspaceRecord,
+    grants: &[GrantRecord],
+) -> Result<(), Stop> {
+    let workspace: RecordId = id(&share.id, "workspace id")?;
+    let kept: BTreeSet<&[u8]> = grants.iter().map(|grant| grant.user.as_ref()).collect();
+    let stored =
+        read::rows::<GrantByWorkspaceKey>(transaction.state(), &[&workspace], Direction::Forward)
+            .collect::<Result<Vec<_>, StateError>>()?;
+    for (key, ()) in stored {
+        if !kept.contains(key.user.0.as_slice()) {
+            grant::remove(transaction, &GrantKey { user: key.user, workspace });
+        }
+    }
+    for grant in grants {
+        set_member(transaction, share, &grant.user, grant.rights())?;
+    }
+    grant::check_count(transaction, share)
+}
+
+fn set_member(
+    transaction: &mut Transaction<'_>,
+    cell: &WorkspaceRecord,
+    role: &Bytes,
+    rights: u32,
+) -> Result<(), Stop> {
+    if *role == cell.owner {
+        return Err(refuse(RejectionCode::Forbidden, "the owner of a cell always has all rights"));
+    }
+    let record = GrantRecord {
+        user: role.clone(),
+        workspace: cell.id.clone(),
+        rights: Some(rights),
+        ..GrantRecord::default()
+    };
+    grant::write(transaction, cell, &record)
+}
+
+/// Adds, changes and removes the named members of a cell.
+pub(super) fn change_members(
+    transaction: &mut Transaction<'_>,
+    command: &ChangeMembers,
+) -> Result<Done, Stop> {
+    let (key, cell) = workspace::existing(transaction, &command.workspace)?;
+    if cell.scope() != WorkspaceScope::Room {
+        return Err(invalid("only a cell has members"));
+    }
+    if command.remove.contains(&cell.owner) {
+        return Err(refuse(RejectionCode::Forbidden, "the owner can only delete the cell"));
+    }
+    for grant in &command.put {
+        set_member(transaction, &cell, &grant.user, grant.rights())?;
+    }
+    for role in &command.remove {
+        let member = GrantKey { user: id(role, "role id")?, workspace: key.workspace };
+        grant::remove(transaction, &member);
+    }
+    for role in &command.remove {
+        if is_still_member(transaction, key.workspace, id(role, "role id")?)? {
+            set_member(transaction, &cell, role, 0)?;
+        }
+    }
+    grant::check_count(transaction, &cell)?;
+    // A new stamp makes a `PutShare` with the old member list fail.
+    transaction.put(&key, &WorkspaceRecord { changed_at: transaction.stamp(), ..cell });
+    rights_revision::raise(transaction);
+    Ok(Done { share: command.workspace.clone(), ..Done::default() })
+}
+
+/// Returns true if `user` is a person to whom a user group, a role or a team opens the cell.
+fn is_still_member(
+    transaction: &Transaction<'_>,
+    workspace: RecordId,
+    user: RecordId,
+) -> Result<bool, StateError> {
+    let Some(record) = transaction.get(&UserKey { user })? else { return Ok(false) };
+    let mut roles = people::roles_of(transaction.state(), &record)?;
+    roles.extend(people::teams_of(transaction.state(), user)?);
+    for role in roles {
+        let grant = transaction.get(&GrantKey { user: role, workspace })?;
+        if grant.as_ref().and_then(bits::of_grant).is_some_and(|rights| rights != 0) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Deletes a share and its grants.
+pub(super) fn delete(
+    transaction: &mut Transaction<'_>,
+    command: &DeleteShare,
+) -> Result<Done, Stop> {
+    let (_, share) = workspace::existing(transaction, &command.workspace)?;
+    let scope = if command.is_link { WorkspaceScope::Link } else { WorkspaceScope::Room };
+    if share.scope() != scope {
+        return Err(refuse(RejectionCode::NotFound, "there is no such share"));
+    }
+    workspace::delete(transaction, &DeleteWorkspace { workspace: share.id })
+}
+
+/// Marks a share as broken or as working. Its stamp stays, so an open dialog can still be saved.
+pub(super) fn mark(transaction: &mut Transaction<'_>, command: &MarkShare) -> Result<Done, Stop> {
+    let (key, share) = workspace::existing(transaction, &command.workspace)?;
+    transaction.put(&key, &WorkspaceRecord { is_broken: command.is_broken, ..share });
+    Ok(Done::default())
+}
+
+/// Replaces the cluster's sharing rules. Existing shares are not changed.
+pub(super) fn put_rules(
+    transaction: &mut Transaction<'_>,
+    command: &PutSharingRules,
+) -> Result<Done, Stop> {
+    let rules = required(command.rules.as_ref(), "rules")?;
+    if rules.link_days_max != 0 && rules.link_days_default > rules.link_days_max {
+        return Err(invalid("the default lifetime of links exceeds their longest lifetime"));
+    }
+    cluster::require(transaction)?;
+    let mut record = read::expect(transaction.state(), &ClusterKey {})?;
+    record.sharing = Some(*rules);
+    transaction.put(&ClusterKey {}, &record);
+    Ok(Done::default())
+}

@@ -1,0 +1,142 @@
+//! Searches the audit lines of a group.
+//!
+//! Lines are stored in commit order and stamps only increase, so a period is found by bisection.
+//! One query reads a bounded number of lines, and says where it stopped.
+
+use skep_placement::ids::RecordId;
+
+use super::{Found, page};
+use crate::keys::{AppliedIndexKey, AuditKey};
+use crate::state::audit::event;
+use crate::state::{limits, read};
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{
+    AuditField, AuditLine, AuditPage, AuditProgress, AuditQuery, AuditRecord, AuditSearch,
+    AuditTerm,
+};
+
+type AuditLines<'a> = Box<dyn Iterator<Item = Result<(AuditKey, AuditRecord), StateError>> + 'a>;
+
+pub(super) fn search(
+    state: &dyn ReadState,
+    query: &AuditQuery,
+    search: &AuditSearch,
+) -> Result<Found, StateError> {
+    let period = search.since..if search.until == 0 { u64::MAX } else { search.until };
+    let start = start_of(state, query, search)?;
+    let rows: AuditLines<'_> = if search.oldest_first {
+        Box::new(read::rows_after(state, &[], &start))
+    } else {
+        Box::new(read::rows_before(state, &start))
+    };
+    let mut progress = AuditProgress {
+        index: start.index,
+        sub: start.sub,
+        counts: vec![0; search.bucket_starts.len()],
+        ..AuditProgress::default()
+    };
+    let (mut lines, mut more) = (Vec::new(), false);
+    for row in rows {
+        let (key, record) = row?;
+        let stamp = record.stamp;
+        let is_beyond =
+            if search.oldest_first { stamp >= period.end } else { stamp < period.start };
+        if is_beyond {
+            break;
+        }
+        if lines.len() == page(query.limit) || progress.lines_read == limits::AUDIT_LINES_READ_MAX {
+            more = true;
+            break;
+        }
+        (progress.index, progress.sub, progress.stamp) = (key.index, key.sub, stamp);
+        progress.lines_read += 1;
+        if !period.contains(&stamp) || !passes(search, &record) {
+            continue;
+        }
+        let bucket = search.bucket_starts.partition_point(|start| *start <= stamp);
+        match progress.counts.get_mut(bucket.saturating_sub(1)) {
+            Some(count) => *count += 1,
+            None => lines.push(AuditLine { index: key.index, sub: key.sub, record: Some(record) }),
+        }
+    }
+    Ok(Found::Audit(AuditPage { lines, more, progress: Some(progress) }))
+}
+
+/// Returns the position beyond which the search begins.
+fn start_of(
+    state: &dyn ReadState,
+    query: &AuditQuery,
+    search: &AuditSearch,
+) -> Result<AuditKey, StateError> {
+    if query.after_index != 0 {
+        return Ok(AuditKey { index: query.after_index, sub: query.after_sub });
+    }
+    let end = read::get(state, &AppliedIndexKey {})?.unwrap_or(0) + 1;
+    let index = if search.oldest_first {
+        // The period can begin in the middle of a log entry.
+        first_index_since(state, search.since, end)?.saturating_sub(1)
+    } else if search.until == 0 {
+        end
+    } else {
+        first_index_since(state, search.until, end)?
+    };
+    Ok(AuditKey { index, sub: 0 })
+}
+
+/// Returns the lowest log index from which on no line is older than `stamp`.
+fn first_index_since(state: &dyn ReadState, stamp: u64, end: u64) -> Result<u64, StateError> {
+    let (mut low, mut high) = (1, end);
+    while low < high {
+        let index = low + (high - low) / 2;
+        match read::rows_from(state, &[], &AuditKey { index, sub: 0 }).next().transpose()? {
+            Some((key, record)) if record.stamp < stamp => low = key.index + 1,
+            Some(_) | None => high = index,
+        }
+    }
+    Ok(low)
+}
+
+fn passes(search: &AuditSearch, record: &AuditRecord) -> bool {
+    let mut clauses = search.clauses.iter();
+    clauses.all(|clause| clause.terms.iter().any(|term| matches(term, record)) != clause.negated)
+}
+
+fn matches(term: &AuditTerm, record: &AuditRecord) -> bool {
+    let fits = |text: &str| fits_stars(&term.value, &text.to_lowercase());
+    let fits_id = |id: &[u8]| RecordId::try_from(id).is_ok_and(|id| fits(&id.to_string()));
+    let (actor, origin) = (record.actor.as_ref(), record.origin.as_ref());
+    let has_login = || actor.is_some_and(|actor| fits(&actor.login));
+    match term.field() {
+        AuditField::Unspecified => {
+            let texts =
+                [&record.subject, &record.action, &record.from, &record.rule, &record.detail];
+            has_login() || texts.into_iter().any(|text| fits(text))
+        }
+        AuditField::Login => has_login(),
+        AuditField::User => actor.is_some_and(|actor| fits_id(&actor.user)),
+        AuditField::Action => fits(&record.action),
+        AuditField::Outcome => fits(&record.outcome),
+        AuditField::Address => fits(&record.from),
+        AuditField::Workspace => origin.is_some_and(|origin| fits_id(&origin.workspace)),
+        AuditField::Entry => fits_id(&record.entry),
+        AuditField::Subject => fits(&record.subject),
+        AuditField::RequestId => fits(&record.request_id),
+        AuditField::Profile => origin.is_some_and(|origin| fits(&origin.profile)),
+        AuditField::UserAgent => origin
+            .and_then(|origin| origin.facts.as_ref())
+            .is_some_and(|facts| fits(&facts.user_agent)),
+        AuditField::MessageId => event::message_id(record).is_some_and(|id| fits(&id.to_string())),
+        AuditField::Rule => !record.rule.is_empty() && fits(&record.rule),
+        AuditField::Level => fits(event::level(record)),
+    }
+}
+
+/// Compares a text with a value in which each star stands for any text.
+fn fits_stars(value: &str, text: &str) -> bool {
+    let Some((start, rest)) = value.split_once('*') else { return value == text };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let Some(text) = text.strip_prefix(start).and_then(|text| text.strip_suffix(end)) else {
+        return false;
+    };
+    middle.split('*').try_fold(text, |text, part| Some(text.split_once(part)?.1)).is_some()
+}

@@ -1,0 +1,139 @@
+//! Reads messages, watches and notices. The answers are not filtered by rights: the gateway decides
+//! after reading what it may show.
+
+use bytes::Bytes;
+use skep_placement::ids::{RecordId, Stamp};
+
+use crate::keys::{
+    ChangeKey, DeletedMessageKey, InboxKey, MessageKey, ParticipantKey, Room, RoomKey, SignalKey,
+    StateKey, WatchByUserKey,
+};
+use crate::state::people::{optional_id, record_bytes};
+use crate::state::{limits, notice, path, read};
+use crate::store::{Direction, ReadState, StateError};
+use crate::wire::meta::v1::people_query::What;
+use crate::wire::meta::v1::{
+    FoundRoom, InboxQuery, MessagesQuery, NoticeRecord, PeopleAnswer, PeopleQuery, RecentQuery,
+};
+
+/// Answers a query. A malformed one finds nothing.
+pub(super) fn answer(
+    state: &dyn ReadState,
+    query: &PeopleQuery,
+) -> Result<PeopleAnswer, StateError> {
+    let mut answer = PeopleAnswer::default();
+    match &query.what {
+        None => {}
+        Some(What::Messages(query)) => return messages(state, query),
+        Some(What::Inbox(query)) => return inbox(state, query),
+        Some(What::Recent(query)) => answer.notices = recent(state, query)?,
+        Some(What::WatchesOf(user)) => {
+            let user = optional_id(user).unwrap_or_default();
+            for row in read::rows::<WatchByUserKey>(state, &[&user], Direction::Forward) {
+                answer.ids.push(Bytes::copy_from_slice(&row?.0.entry.0));
+            }
+        }
+        Some(What::Signals(_)) => {
+            for row in read::rows::<SignalKey>(state, &[], Direction::Forward) {
+                let (key, stamp) = row?;
+                answer.signals.insert(key.slot.into(), stamp);
+            }
+        }
+        Some(What::ActivitiesDue(_)) => {
+            answer.more =
+                notice::is_watched(state)? && notice::pending(state)?.next().transpose()?.is_some();
+        }
+        Some(What::RoomsAfter(after)) => {
+            let after = Room::of(after).map(|room| RoomKey { room });
+            for RoomKey { room } in keys_after(state, after)? {
+                let is_orphaned = match room {
+                    Room::Entry(entry) => path::locate(state, entry)?.is_none(),
+                    Room::Cell(_) => false,
+                };
+                answer.rooms.push(FoundRoom { room: Some(room.into()), is_orphaned });
+            }
+        }
+        Some(What::ParticipantsAfter(after)) => {
+            let keys = keys_after(state, optional_id(after).map(|user| ParticipantKey { user }))?;
+            answer.ids = keys.into_iter().map(|key| record_bytes(key.user)).collect();
+        }
+    }
+    Ok(answer)
+}
+
+fn messages(state: &dyn ReadState, query: &MessagesQuery) -> Result<PeopleAnswer, StateError> {
+    let mut answer = PeopleAnswer::default();
+    let Some(room) = query.room.as_ref().and_then(Room::of) else { return Ok(answer) };
+    answer.room_changed_at = read::get(state, &RoomKey { room })?.unwrap_or_default().changed_at;
+    let most = limits::MESSAGES_PAGE + 1;
+    if let Some(stamp) = query.after.map(Stamp) {
+        for row in read::rows_after(state, &[&room], &MessageKey { room, stamp }).take(most) {
+            answer.messages.push(row?.1);
+        }
+        let after = DeletedMessageKey { room, stamp };
+        for row in read::rows_after(state, &[&room], &after).take(most) {
+            answer.messages.push(row?.1);
+        }
+        answer.messages.sort_by_key(|message| message.stamp);
+    } else {
+        let before = MessageKey { room, stamp: Stamp(query.before) };
+        for row in read::rows_before(state, &before).take(most) {
+            let (key, message) = row?;
+            if key.room != room {
+                break;
+            }
+            answer.messages.push(message);
+        }
+    }
+    answer.more = answer.messages.len() > limits::MESSAGES_PAGE;
+    answer.messages.truncate(limits::MESSAGES_PAGE);
+    Ok(answer)
+}
+
+fn inbox(state: &dyn ReadState, query: &InboxQuery) -> Result<PeopleAnswer, StateError> {
+    let user: RecordId = optional_id(&query.user).unwrap_or_default();
+    let counters = read::get(state, &ParticipantKey { user })?.unwrap_or_default();
+    let after = if query.unread_only { query.after.max(counters.read) } else { query.after };
+    let mut answer = PeopleAnswer { participant: Some(counters), ..PeopleAnswer::default() };
+    for row in read::rows::<InboxKey>(state, &[&user], Direction::Forward) {
+        let notice = row?.1;
+        if notice.number <= after {
+            break;
+        }
+        answer.notices.push(notice);
+    }
+    Ok(answer)
+}
+
+fn recent(state: &dyn ReadState, query: &RecentQuery) -> Result<Vec<NoticeRecord>, StateError> {
+    let mut notices = Vec::new();
+    let rows = read::rows::<ChangeKey>(state, &[], Direction::Backward);
+    for row in rows.take(limits::RECENT_CHANGES_SEARCHED) {
+        let (key, change) = row?;
+        if (query.within.is_empty() || notice::affected(&change).any(|id| *id == query.within))
+            && let Some(notice) = notice::of_change(&change)
+            && (query.actor.is_empty() || notice.actor == query.actor)
+        {
+            notices.push(NoticeRecord { number: key.sub.into(), ..notice });
+        }
+        if notices.len() == limits::PAGE_MAX {
+            break;
+        }
+    }
+    Ok(notices)
+}
+
+fn keys_after<K: StateKey + 'static>(
+    state: &dyn ReadState,
+    after: Option<K>,
+) -> Result<Vec<K>, StateError> {
+    let key = |row: Result<(K, K::Record), StateError>| row.map(|(key, _)| key);
+    match after {
+        Some(after) => {
+            read::rows_after(state, &[], &after).take(limits::PAGE_MAX).map(key).collect()
+        }
+        None => {
+            read::rows(state, &[], Direction::Forward).take(limits::PAGE_MAX).map(key).collect()
+        }
+    }
+}

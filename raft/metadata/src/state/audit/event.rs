@@ -1,0 +1,54 @@
+//! Classifies audit lines in the terms that the clients of Pydio Cells know.
+
+use crate::wire::meta::v1::AuditRecord;
+
+/// Returns the `MsgId` of a line, or `None` if Cells has no such event. Apart from sign-ins, a
+/// refused attempt has none, so that counting an id counts what happened.
+#[must_use]
+pub fn message_id(record: &AuditRecord) -> Option<u32> {
+    let created_or_changed = |created, changed| if record.created { created } else { changed };
+    let is_done = record.outcome == "done";
+    Some(match record.action.as_str() {
+        "sign-in" if is_done => 1,
+        "sign-in" if !record.rule.is_empty() => 3,
+        // Tokens come without a login.
+        "sign-in" if record.actor.as_ref().is_some_and(|actor| actor.login.is_empty()) => 4,
+        "sign-in" | "wrong-code" => 2,
+        _ if !is_done => return None,
+        "sign-out" => 5,
+        "create-folder" | "copy" => 11,
+        "read" => 12,
+        "list" => 13,
+        "move" | "restore" | "set-metadata" | "set-times" | "use-version" | "describe-version"
+        | "delete-version" | "lock" | "unlock" => 14,
+        "delete" => 15,
+        "put-workspace" => created_or_changed(16, 17),
+        "delete-workspace" => 18,
+        "recycle" => 19,
+        "download" | "preview" | "link-download" => 21,
+        "write-file" => 22,
+        "put-user" => created_or_changed(41, 43),
+        "set-password" | "set-roles" | "add-factor" | "remove-factor" => 43,
+        "delete-user" => 44,
+        "put-user-group" => created_or_changed(46, 48),
+        "delete-user-group" => 49,
+        "put-role" => created_or_changed(51, 53),
+        "grant" | "set-members" => 53,
+        "delete-role" => 54,
+        "put-security-policy" => 61,
+        "delete-security-policy" => 62,
+        "create-cell" => 71,
+        "update-cell" => 73,
+        "delete-cell" => 74,
+        "create-link" => 75,
+        "update-link" => 77,
+        "delete-link" => 78,
+        _ => return None,
+    })
+}
+
+/// Returns `info` for something that was done, and `error` for a refusal.
+#[must_use]
+pub fn level(record: &AuditRecord) -> &'static str {
+    if record.outcome == "done" && record.action != "wrong-code" { "info" } else { "error" }
+}

@@ -1,0 +1,52 @@
+//! Turns changes of the feed into notices for people.
+
+use bytes::Bytes;
+use skep_placement::ids::EntryId;
+
+use super::read;
+use crate::keys::{ActivityPositionKey, ChangeKey, WatchKey};
+use crate::store::{Direction, ReadState, StateError};
+use crate::wire::meta::v1::{ChangeKind, ChangeRecord, EntryPlace, NoticeKind, NoticeRecord};
+
+/// Returns the notice for a change. Notes, times, locks and the hidden work of jobs have none.
+pub(crate) fn of_change(change: &ChangeRecord) -> Option<NoticeRecord> {
+    let [from, to] = [&change.from, &change.to].map(|place| place.as_ref().filter(is_in_tree));
+    let (kind, entry) = match (change.kind(), from, to) {
+        (ChangeKind::Created, _, Some(_)) | (ChangeKind::Moved, None, Some(_)) => {
+            (NoticeKind::Created, &change.entry)
+        }
+        (ChangeKind::NewVersion, _, Some(_)) => (NoticeKind::Updated, &change.entry),
+        (ChangeKind::Moved, Some(_), Some(_)) => (NoticeKind::Moved, &change.entry),
+        (ChangeKind::Deleted, Some(from), _) => (NoticeKind::DeletedIn, &from.parent),
+        _ => return None,
+    };
+    Some(NoticeRecord {
+        kind: kind.into(),
+        actor: change.actor.as_ref().map(|actor| actor.user.clone()).unwrap_or_default(),
+        entry: entry.clone(),
+        stamp: change.stamp,
+        ..NoticeRecord::default()
+    })
+}
+
+/// Iterates over the changed entry and the folders above it, before and after the change.
+pub(crate) fn affected(change: &ChangeRecord) -> impl Iterator<Item = &Bytes> {
+    change.from.iter().chain(&change.to).flat_map(|place| &place.chain).chain([&change.entry])
+}
+
+/// Iterates over the changes that have not been turned into notices yet.
+pub(crate) fn pending(
+    state: &dyn ReadState,
+) -> Result<impl Iterator<Item = Result<(ChangeKey, ChangeRecord), StateError>>, StateError> {
+    let done = read::get(state, &ActivityPositionKey {})?.unwrap_or_default();
+    Ok(read::rows_after(state, &[], &ChangeKey { index: done.index, sub: done.sub }))
+}
+
+/// Returns true if anybody watches anything in the datasource.
+pub(crate) fn is_watched(state: &dyn ReadState) -> Result<bool, StateError> {
+    Ok(read::rows::<WatchKey>(state, &[], Direction::Forward).next().transpose()?.is_some())
+}
+
+fn is_in_tree(place: &&EntryPlace) -> bool {
+    place.chain.first().is_some_and(|root| root.as_ref() == EntryId::ROOT.0)
+}

@@ -1,0 +1,112 @@
+//! Enforces the result of an access decision in the group that stores the entries.
+//!
+//! A gateway knows who may do what, but not where an entry is. It therefore sends a [`Reach`] with
+//! each command and query, and the group applies it to the entries that it finds.
+//!
+//! Invariants:
+//! - Rights follow from an entry's location at the command's stamp, so no rename or move between
+//!   the decision and the commit can add a right.
+//! - Adding a layer never adds a right.
+//! - An entry that the caller may not read is reported exactly like a missing one, except that its
+//!   name cannot be used for a new entry.
+
+mod checks;
+mod file_checks;
+mod sight;
+
+use std::rc::Rc;
+use std::sync::LazyLock;
+
+use skep_placement::ids::EntryId;
+
+pub(crate) use checks::{
+    check, check_below, check_destruction, check_move, check_removal, existing, find, hide_totals,
+};
+pub(crate) use file_checks::check_arrival;
+pub(crate) use sight::{Sight, Trail};
+
+use crate::state::path;
+use crate::state::rights::bits;
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{Layer, Reach};
+
+/// The folder name of a recycle bin.
+pub(crate) const BIN: &str = "recycle_bin";
+
+/// The value of `Reach::since` that hides all of the past, including recycle bins.
+pub(crate) const PRESENT_ONLY: u64 = u64::MAX;
+
+/// A reach that allows nothing.
+static CLOSED: LazyLock<Reach> =
+    LazyLock::new(|| Reach { layers: vec![Layer::default()], ..Reach::default() });
+
+/// Returns the rights on an entry. `chain` leads from the root of the tree to the entry itself.
+#[must_use]
+pub fn rights_at(reach: &Reach, chain: &[EntryId]) -> u32 {
+    reach.layers.iter().fold(bits::ALL, |all, layer| all & judge(layer, chain).0)
+}
+
+/// Returns the rights that one layer leaves on an entry, and the row that decided, if any.
+pub(crate) fn judge(layer: &Layer, chain: &[EntryId]) -> (u32, Option<EntryId>) {
+    let mut inside = layer.within.is_empty();
+    let mut here = (if inside { layer.rights } else { 0 }, None);
+    for entry in chain {
+        if layer.within == entry.0.as_slice() {
+            (inside, here) = (true, (layer.rights, None));
+        }
+        let found = layer.at.binary_search_by(|row| row.entry.as_ref().cmp(entry.0.as_slice()));
+        match found.ok().and_then(|place| layer.at.get(place)) {
+            Some(row) if row.rights == 0 => return (0, Some(*entry)),
+            Some(row) if inside => here = (row.rights, Some(*entry)),
+            Some(_) | None => {}
+        }
+    }
+    here
+}
+
+/// Returns the reach that applies at `stamp`, or `None` if nothing is restricted. It allows nothing
+/// if the share has ended or its root has been deleted.
+pub(crate) fn in_force<'a>(
+    state: &dyn ReadState,
+    reach: Option<&'a Reach>,
+    stamp: u64,
+) -> Result<Option<&'a Reach>, StateError> {
+    let Some(reach) = reach.filter(|reach| **reach != Reach::default()) else { return Ok(None) };
+    // The search for a row could miss a denial among rows that are out of order.
+    let is_sorted = |layer: &Layer| layer.at.is_sorted_by(|one, next| one.entry < next.entry);
+    let is_open = reach.layers.iter().all(is_sorted)
+        && (reach.ends_at == 0 || stamp < reach.ends_at)
+        && (reach.share_root.is_empty() || is_in_use(state, &reach.share_root)?);
+    Ok(Some(if is_open { reach } else { &CLOSED }))
+}
+
+/// Returns true if an entry is in the tree, outside of all recycle bins.
+fn is_in_use(state: &dyn ReadState, entry: &[u8]) -> Result<bool, StateError> {
+    let Ok(entry) = EntryId::try_from(entry) else { return Ok(false) };
+    let is_linked = path::locate(state, entry)?.is_some_and(|root| root.is_within(EntryId::ROOT));
+    Ok(is_linked && path::names_of(state, entry)?.iter().rev().skip(1).all(|name| name != BIN))
+}
+
+/// The reaches in force for a command, or for one step of a batch.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reaches {
+    /// The reach for the entries that are changed.
+    pub(crate) target: Option<Rc<Reach>>,
+    /// The reach for the source of a move or copy.
+    pub(crate) source: Option<Rc<Reach>>,
+}
+
+impl Reaches {
+    pub(crate) fn of(
+        state: &dyn ReadState,
+        (target, source): (&Option<Reach>, &Option<Reach>),
+        stamp: u64,
+    ) -> Result<Self, StateError> {
+        let target = in_force(state, target.as_ref(), stamp)?.cloned().map(Rc::new);
+        let source = match source {
+            Some(source) => in_force(state, Some(source), stamp)?.cloned().map(Rc::new),
+            None => target.clone(),
+        };
+        Ok(Self { target, source })
+    }
+}

@@ -1,0 +1,179 @@
+//! The checks that commands make against their reach.
+//!
+//! Invariants: a rejection never names an entry that the caller may not read. Nothing is deleted
+//! permanently through a share.
+
+use skep_placement::ids::EntryId;
+
+use super::BIN;
+use super::file_checks::is_denied_below;
+use crate::keys::CurrentKey;
+use crate::state::path::{self, Located};
+use crate::state::rejection::{Stop, refuse};
+use crate::state::rights::bits;
+use crate::state::transaction::Transaction;
+use crate::state::{limits, read};
+use crate::store::Direction;
+use crate::wire::meta::v1::{Done, EntryPath, RejectionCode};
+
+/// Resolves a command's path. Rejects the command if the entry is missing or hidden.
+pub(crate) fn existing(
+    transaction: &Transaction<'_>,
+    path: Option<&EntryPath>,
+) -> Result<Located, Stop> {
+    let (base, names) = path::checked(path)?;
+    transaction.sight().look_up(base, names, bits::READ)?.required(base, names)
+}
+
+/// Resolves a command's path. Returns `None` if the entry or an intermediate folder is missing or
+/// hidden. Rejects a path that passes through a file.
+pub(crate) fn find(
+    transaction: &Transaction<'_>,
+    path: Option<&EntryPath>,
+) -> Result<Option<Located>, Stop> {
+    let (base, names) = path::checked(path)?;
+    let sight = transaction.sight();
+    match sight.look_up(base, names, bits::ALL)? {
+        path::Lookup::Missing { .. } => Ok(None),
+        path::Lookup::Found(located) => Ok(sight.shows(&located)?.then_some(located)),
+        failed @ (path::Lookup::NoBase | path::Lookup::NotAFolder { .. }) => {
+            failed.required(base, names).map(Some)
+        }
+    }
+}
+
+/// Rejects the command unless the caller has all of these rights on an entry.
+pub(crate) fn check(
+    transaction: &Transaction<'_>,
+    located: &Located,
+    needs: u32,
+) -> Result<(), Stop> {
+    let trail = transaction.sight().trail(located)?;
+    if trail.allows(needs) {
+        return Ok(());
+    }
+    if !trail.allows(bits::READ) {
+        return Err(refuse(RejectionCode::NotFound, "there is no such entry"));
+    }
+    let missing = bits::names(needs & !trail.rights).join(" and ");
+    Err(forbidden(format!("this needs the right to {missing}")))
+}
+
+/// Rejects the command unless the caller has these rights on everything below a folder. `verb`
+/// completes the message "something in it may not be …".
+pub(crate) fn check_below(
+    transaction: &Transaction<'_>,
+    folder: &Located,
+    needs: u32,
+    verb: &str,
+) -> Result<(), Stop> {
+    let sight = transaction.sight();
+    if sight.reach.is_none() || !folder.is_folder() || is_detached(folder) {
+        return Ok(());
+    }
+    let refusal = || forbidden(format!("something in it may not be {verb}"));
+    if is_denied_below(transaction, folder, needs)? {
+        return Err(refusal());
+    }
+    let mut has_rows = false;
+    for entry in sight.rows_without(needs) {
+        has_rows = true;
+        if path::locate(sight.state, entry)?.is_some_and(|row| row.chain.contains(&folder.entry)) {
+            return Err(refusal());
+        }
+    }
+    // The members of a bin are also judged by when and where they were deleted.
+    if (has_rows || sight.since() != 0) && is_bin(sight, folder)? {
+        let trail = sight.trail(folder)?;
+        let members = read::rows::<CurrentKey>(sight.state, &[&folder.entry], Direction::Forward);
+        for (count, row) in (0..).zip(members) {
+            let (key, current) = row?;
+            if count == limits::ENTRIES_TOUCHED_MAX {
+                let detail = "this recycle bin is too large to check; select its entries instead";
+                return Err(refuse(RejectionCode::LimitReached, detail));
+            }
+            if !sight.member(&trail, &key.name.0, &current)?.allows(needs) {
+                return Err(refusal());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the caller may delete, move or replace an entry and its descendants.
+pub(crate) fn check_removal(transaction: &Transaction<'_>, located: &Located) -> Result<(), Stop> {
+    let Some(reach) = transaction.sight().reach else { return Ok(()) };
+    check(transaction, located, bits::READ | bits::REMOVE)?;
+    if reach.share_root == located.entry.0.as_slice() {
+        return Err(forbidden("the root of a share cannot be removed through the share"));
+    }
+    check_below(transaction, located, bits::READ | bits::REMOVE, "deleted")
+}
+
+/// Checks that the caller may permanently delete an entry or one of its versions.
+pub(crate) fn check_destruction(
+    transaction: &Transaction<'_>,
+    located: &Located,
+) -> Result<(), Stop> {
+    let is_shared = transaction.sight().reach.is_some_and(|reach| !reach.share_root.is_empty());
+    if is_shared && !is_detached(located) {
+        return Err(forbidden("nothing can be deleted permanently through a share"));
+    }
+    check(transaction, located, bits::REMOVE)
+}
+
+/// Rejects a move to the name `name` in `folder` that would reveal more of `source` to the caller.
+pub(crate) fn check_move(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    folder: &Located,
+    name: &str,
+) -> Result<(), Stop> {
+    let Some(reach) = transaction.source_sight().reach else { return Ok(()) };
+    if is_detached(source) {
+        return Ok(());
+    }
+    // Outside the share, a member could read all old versions, and delete them permanently.
+    if EntryId::try_from(reach.share_root.as_ref()).is_ok_and(|root| !folder.is_within(root)) {
+        return Err(forbidden("entries cannot be moved out of a share; copy them instead"));
+    }
+    // Under another name, it would no longer hide what it held in the past.
+    if is_bin(transaction.source_sight(), source)? {
+        return Err(forbidden("this recycle bin cannot be moved; move its entries instead"));
+    }
+    let sight = transaction.sight();
+    let leaves_workspace = sight.reach != Some(reach) || is_detached(folder);
+    let may_download =
+        sight.member(&sight.trail(folder)?, name, &source.current)?.allows(bits::DOWNLOAD);
+    transaction.as_source(|transaction| {
+        if may_download || leaves_workspace {
+            check(transaction, source, bits::DOWNLOAD)?;
+        }
+        // The rows of a grant do not follow a folder into another workspace.
+        if leaves_workspace {
+            check_below(transaction, source, bits::DOWNLOAD, "downloaded")?;
+        }
+        Ok(())
+    })
+}
+
+/// Removes the totals from a command's result if they could include hidden entries.
+pub(crate) fn hide_totals(transaction: &Transaction<'_>, mut done: Done) -> Done {
+    if let Some(entry) = &mut done.entry {
+        transaction.sight().hide_totals(entry);
+    }
+    done
+}
+
+fn is_bin(sight: super::Sight<'_>, located: &Located) -> Result<bool, Stop> {
+    let may_be = located.place.as_ref().is_some_and(|(_, name)| name.starts_with(BIN));
+    Ok(may_be && located.is_folder() && sight.trail(located)?.is_bin())
+}
+
+fn is_detached(located: &Located) -> bool {
+    !located.is_within(EntryId::ROOT)
+}
+
+fn forbidden(detail: impl Into<String>) -> Stop {
+    refuse(RejectionCode::Forbidden, detail)
+}

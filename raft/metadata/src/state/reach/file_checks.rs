@@ -1,0 +1,96 @@
+//! Applies rules on the properties of files to the files that a command does not look up: those
+//! that it creates, and those inside a folder that it moves or deletes.
+//!
+//! Invariant: a folder is no way around such a rule. If it is too large to inspect, the command is
+//! refused.
+
+use skep_placement::ids::EntryId;
+
+use super::{Sight, Trail};
+use crate::keys::CurrentKey;
+use crate::state::path::{self, Located};
+use crate::state::read;
+use crate::state::rejection::{Stop, refuse};
+use crate::state::rights::bits;
+use crate::state::transaction::Transaction;
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{EntryKind, RejectionCode};
+
+/// Rejects the command if a rule forbids uploading a file that it has just written, or that it has
+/// brought in from the place `from`.
+pub(crate) fn check_arrival(
+    transaction: &Transaction<'_>,
+    arrived: &Located,
+    from: Option<&Located>,
+) -> Result<(), Stop> {
+    let sight = transaction.sight();
+    let Some((_, name)) = arrived.place.as_ref().filter(|_| sight.has_entry_rule_on(bits::ADD))
+    else {
+        return Ok(());
+    };
+    let is_refused = if arrived.is_folder() {
+        let is_renamed = from.is_some_and(|from| from.chain == arrived.chain);
+        !is_renamed && is_denied_below(transaction, arrived, bits::ADD)?
+    } else {
+        sight.denied_by_rules(&sight.trail(arrived)?, name, &arrived.current)? & bits::ADD != 0
+    };
+    if is_refused {
+        let detail = "a security policy does not allow you to store such a file here";
+        return Err(refuse(RejectionCode::Forbidden, detail));
+    }
+    Ok(())
+}
+
+/// Returns true if a rule takes one of these rights away from a file below `folder`.
+pub(super) fn is_denied_below(
+    transaction: &Transaction<'_>,
+    folder: &Located,
+    needs: u32,
+) -> Result<bool, Stop> {
+    let sight = transaction.sight();
+    if !sight.has_entry_rule_on(needs) {
+        return Ok(false);
+    }
+    let trail = sight.trail(folder)?;
+    if !may_apply_below(&sight, folder.entry, &trail, needs)? {
+        return Ok(false);
+    }
+    let mut open = vec![(folder.entry, trail)];
+    while let Some((folder, trail)) = open.pop() {
+        for row in read::rows::<CurrentKey>(sight.state, &[&folder], Direction::Forward) {
+            let (key, current) = row?;
+            transaction.count_inspection()?;
+            let member = sight.member(&trail, &key.name.0, &current)?;
+            if current.kind() == EntryKind::Folder {
+                open.push((read::stored_id(&current.entry, "an entry id")?, member));
+            } else if !member.allows(needs)
+                && sight.denied_by_rules(&member, &key.name.0, &current)? & needs != 0
+            {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Returns false if every rule on these rights is about another part of the tree.
+fn may_apply_below(
+    sight: &Sight<'_>,
+    folder: EntryId,
+    trail: &Trail,
+    needs: u32,
+) -> Result<bool, StateError> {
+    let rules = sight.reach.into_iter().flat_map(|reach| &reach.entry_rules);
+    for rule in rules.filter(|rule| rule.denied & needs != 0) {
+        // A bin can hold files from anywhere.
+        if trail.is_within(&rule.within) || trail.is_bin() {
+            return Ok(true);
+        }
+        if let Ok(within) = EntryId::try_from(rule.within.as_ref())
+            && path::locate(sight.state, within)?.is_some_and(|within| within.is_within(folder))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,350 @@
+//! The tree as one caller may see it. Without a reach, nothing here reads or allocates anything
+//! beyond the plain lookup.
+//!
+//! Invariant: deleting an entry never reveals it. In a recycle bin it is also judged as if it were
+//! still below the folders that it was deleted from.
+
+use skep_placement::ids::EntryId;
+
+use super::{BIN, PRESENT_ONLY, rights_at};
+use crate::keys::{ByIdKey, CurrentKey, Descending, VersionKey};
+use crate::state::path::{self, Located, Lookup};
+use crate::state::read;
+use crate::state::rights::{bits, entry_rules};
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{CurrentRecord, Entry, Reach, ReadPurpose, VersionRecord};
+
+/// A group's state, and the reach that is in force for the caller.
+#[derive(Clone, Copy)]
+pub(crate) struct Sight<'a> {
+    pub(crate) state: &'a dyn ReadState,
+    /// `None` if the caller is not restricted.
+    pub(crate) reach: Option<&'a Reach>,
+}
+
+/// The way from the root of the tree to an entry, and the caller's rights on that entry.
+#[derive(Clone, Debug)]
+pub(crate) struct Trail {
+    pub(crate) rights: u32,
+    /// The ids, including the entry's own. Empty if no reach applies.
+    chain: Vec<EntryId>,
+    /// For a recycled entry, the chain with the folders inserted that it was deleted from.
+    with_origin: Option<Vec<EntryId>>,
+    is_bin: bool,
+    /// True if the entry was deleted before the caller's view of the past begins.
+    is_too_old: bool,
+}
+
+impl Trail {
+    const UNRESTRICTED: Self = Self {
+        rights: bits::ALL,
+        chain: Vec::new(),
+        with_origin: None,
+        is_bin: false,
+        is_too_old: false,
+    };
+
+    /// Returns true if the caller has all of these rights.
+    pub(crate) fn allows(&self, needs: u32) -> bool {
+        self.rights & needs == needs
+    }
+
+    /// Returns true if the entry is `folder` or lies below it, or did so before it was recycled. An
+    /// empty id stands for the root of the tree.
+    pub(super) fn is_within(&self, folder: &[u8]) -> bool {
+        let mut chain = self.with_origin.as_ref().unwrap_or(&self.chain).iter();
+        chain.any(|entry| folder.is_empty() || entry.0 == folder)
+    }
+
+    pub(super) fn is_bin(&self) -> bool {
+        self.is_bin
+    }
+
+    pub(crate) fn is_recycled(&self) -> bool {
+        self.with_origin.is_some()
+    }
+}
+
+impl Sight<'_> {
+    /// Returns the stamp before which the past is hidden.
+    pub(crate) fn since(&self) -> u64 {
+        self.reach.map_or(0, |reach| reach.since)
+    }
+
+    /// Returns true if the caller may read an entry.
+    pub(crate) fn shows(&self, located: &Located) -> Result<bool, StateError> {
+        Ok(self.trail(located)?.allows(bits::READ))
+    }
+
+    /// Returns true if an entry exists and the caller may read it, or if there is no reach.
+    pub(crate) fn shows_id(&self, entry: EntryId) -> Result<bool, StateError> {
+        if self.reach.is_none() {
+            return Ok(true);
+        }
+        path::locate(self.state, entry)?.map_or(Ok(false), |located| self.shows(&located))
+    }
+
+    /// Returns true if a row lets the caller read something below a folder.
+    pub(crate) fn shows_below(&self, folder: &Located) -> Result<bool, StateError> {
+        for entry in self.rows(|rights| rights & bits::READ != 0) {
+            if let Some(located) = path::locate(self.state, entry)?
+                && located.is_within(folder.entry)
+                && self.shows(&located)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the rights that an entry needs to appear in listings.
+    pub(crate) fn listing_needs(&self) -> u32 {
+        if self.is_for(ReadPurpose::Download) { bits::READING } else { bits::READ }
+    }
+
+    /// Returns the rights that are needed to read a file's bytes.
+    pub(crate) fn content_needs(&self) -> u32 {
+        if self.is_for(ReadPurpose::Preview) { bits::READ } else { bits::READING }
+    }
+
+    fn is_for(&self, purpose: ReadPurpose) -> bool {
+        self.reach.is_some_and(|reach| reach.purpose() == purpose)
+    }
+
+    /// Judges an entry at its location.
+    pub(crate) fn trail(&self, located: &Located) -> Result<Trail, StateError> {
+        match &located.place {
+            Some((_, name)) => self.member(&self.along(&located.chain)?, name, &located.current),
+            None => self.along(&[located.entry]),
+        }
+    }
+
+    /// Judges the last entry of a chain. Detached folders belong to jobs and are not restricted.
+    pub(crate) fn along(&self, chain: &[EntryId]) -> Result<Trail, StateError> {
+        let (Some(_), [EntryId::ROOT, below @ ..]) = (self.reach, chain) else {
+            return Ok(Trail::UNRESTRICTED);
+        };
+        let mut trail = Trail { chain: vec![EntryId::ROOT], ..Trail::UNRESTRICTED };
+        for entry in below {
+            let record = read::get(self.state, &ByIdKey { entry: *entry })?.unwrap_or_default();
+            // The bin may have been renamed since the entry was deleted from it.
+            trail.is_bin |= record.unlinked_at != 0 && !record.recycled_from.is_empty();
+            self.extend(&mut trail, *entry, &record.name)?;
+            trail.is_too_old |= (1..self.since()).contains(&record.unlinked_at);
+        }
+        Ok(self.judged(trail))
+    }
+
+    /// Judges an entry where it is now, or where it was when it was permanently deleted. If a job
+    /// has taken it out of the tree, nothing tells who could see it, so it is hidden.
+    pub(crate) fn last_trail(&self, entry: EntryId) -> Result<Trail, StateError> {
+        if self.reach.is_none() {
+            return Ok(Trail::UNRESTRICTED);
+        }
+        if self.has_entry_rule_on(bits::ALL)
+            && let Some(located) = path::locate(self.state, entry)?
+            && located.is_within(EntryId::ROOT)
+        {
+            return self.trail(&located);
+        }
+        let (mut chain, mut here) = (vec![entry], entry);
+        while here != EntryId::ROOT {
+            let record = read::get(self.state, &ByIdKey { entry: here })?.unwrap_or_default();
+            let Ok(parent) = EntryId::try_from(record.parent.as_ref()) else {
+                return Ok(Trail { rights: 0, chain, is_too_old: true, ..Trail::UNRESTRICTED });
+            };
+            chain.push(parent);
+            here = parent;
+        }
+        chain.reverse();
+        self.along(&chain)
+    }
+
+    /// Judges a member of a folder.
+    pub(crate) fn member(
+        &self,
+        folder: &Trail,
+        name: &str,
+        current: &CurrentRecord,
+    ) -> Result<Trail, StateError> {
+        if folder.chain.is_empty() {
+            return Ok(Trail::UNRESTRICTED);
+        }
+        let mut trail = folder.clone();
+        self.extend(&mut trail, read::stored_id(&current.entry, "an entry id")?, name)?;
+        self.with_record(self.judged(trail), name, current)
+    }
+
+    /// Judges a member that a folder had at the instant `at`, which is 0 for the present. Its
+    /// latest location must allow it too, so moving an entry out of reach also hides its past.
+    pub(crate) fn member_at(
+        &self,
+        folder: &Trail,
+        name: &str,
+        current: &CurrentRecord,
+        at: u64,
+    ) -> Result<Trail, StateError> {
+        let mut trail = self.member(folder, name, current)?;
+        // An entry that has left the bin since no longer records when it entered it.
+        if at != 0 && folder.is_bin && (1..self.since()).contains(&current.changed_at) {
+            (trail.is_too_old, trail.rights) = (true, 0);
+        }
+        if let Some(entry) = trail.chain.last().filter(|_| at != 0) {
+            trail.rights &= self.last_trail(*entry)?.rights;
+        }
+        Ok(trail)
+    }
+
+    /// Applies the rules that depend on a file's name, size, time or notes.
+    pub(crate) fn with_record(
+        &self,
+        trail: Trail,
+        name: &str,
+        current: &CurrentRecord,
+    ) -> Result<Trail, StateError> {
+        Ok(Trail { rights: trail.rights & !self.denied_by_rules(&trail, name, current)?, ..trail })
+    }
+
+    /// Returns the rights that rules on the properties of files take away from one file.
+    pub(super) fn denied_by_rules(
+        &self,
+        trail: &Trail,
+        name: &str,
+        current: &CurrentRecord,
+    ) -> Result<u32, StateError> {
+        let mut denied = 0;
+        for rule in self.reach.into_iter().flat_map(|reach| &reach.entry_rules) {
+            if trail.is_within(&rule.within)
+                && entry_rules::record_passes(self.state, &rule.tests, name, current)?
+            {
+                denied |= rule.denied;
+            }
+        }
+        Ok(denied)
+    }
+
+    fn extend(&self, trail: &mut Trail, entry: EntryId, name: &str) -> Result<(), StateError> {
+        if trail.is_bin {
+            let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
+            trail.is_too_old |= (1..self.since()).contains(&record.recycled_at);
+            let with_origin = trail.with_origin.get_or_insert_with(|| trail.chain.clone());
+            for folder in &record.recycled_from {
+                with_origin.push(read::stored_id(folder, "an entry id")?);
+            }
+        }
+        trail.chain.push(entry);
+        if let Some(with_origin) = &mut trail.with_origin {
+            with_origin.push(entry);
+        }
+        // A bin that is itself recycled may get a number after its name.
+        trail.is_bin = name == BIN || (trail.is_bin && name.starts_with(BIN));
+        trail.is_too_old |= trail.is_bin && self.since() == PRESENT_ONLY;
+        Ok(())
+    }
+
+    fn judged(&self, trail: Trail) -> Trail {
+        let at = |chain: &[EntryId]| self.reach.map_or(bits::ALL, |reach| rights_at(reach, chain));
+        let rights = at(&trail.chain) & trail.with_origin.as_deref().map_or(bits::ALL, at);
+        Trail { rights: if trail.is_too_old { 0 } else { rights }, ..trail }
+    }
+
+    /// Resolves a path as if only the entries existed on which the caller has one of `any_of`, and
+    /// the folders that lead to them. **A name that is reported as missing may be in use.**
+    pub(crate) fn look_up(
+        &self,
+        base: EntryId,
+        names: &[String],
+        any_of: u32,
+    ) -> Result<Lookup, StateError> {
+        if self.reach.is_none() {
+            return path::look_up(self.state, base, names);
+        }
+        let mut missing = Lookup::NoBase;
+        let Some(mut here) = path::locate(self.state, base)? else { return Ok(missing) };
+        let mut trail = self.trail(&here)?;
+        for (at, name) in names.iter().enumerate() {
+            let (parent, chain) = (here.entry, here.chain_with_self());
+            if trail.rights & any_of != 0 {
+                if !here.is_folder() {
+                    return Ok(Lookup::NotAFolder { at: at.saturating_sub(1) });
+                }
+                missing = Lookup::Missing { at, folder: here };
+            }
+            let Some(current) = read::get(self.state, &CurrentKey::new(parent, name))? else {
+                return Ok(missing);
+            };
+            trail = self.member(&trail, name, &current)?;
+            here = Located::linked(parent, name, current, chain)?;
+        }
+        Ok(if trail.rights & any_of == 0 { missing } else { Lookup::Found(here) })
+    }
+
+    /// Returns the entries of all rows that lack one of these rights.
+    pub(crate) fn rows_without(&self, needs: u32) -> impl Iterator<Item = EntryId> {
+        self.rows(move |rights| rights & needs != needs)
+    }
+
+    fn rows(&self, wanted: impl Fn(u32) -> bool) -> impl Iterator<Item = EntryId> {
+        let rows = self.reach.into_iter().flat_map(|reach| &reach.layers).flat_map(|one| &one.at);
+        rows.filter(move |row| wanted(row.rights))
+            .filter_map(|row| EntryId::try_from(row.entry.as_ref()).ok())
+    }
+
+    /// Returns true if a rule on the properties of files can take one of these rights away.
+    pub(crate) fn has_entry_rule_on(&self, needs: u32) -> bool {
+        self.reach.is_some_and(|reach| reach.entry_rules.iter().any(|one| one.denied & needs != 0))
+    }
+
+    /// Returns false if all current members of a folder are certain to be listed, so that they can
+    /// be skipped and counted without being judged.
+    pub(crate) fn may_hide_members(&self, folder: &Trail) -> Result<bool, StateError> {
+        let Some(parent) = folder.chain.last() else { return Ok(false) };
+        let needs = self.listing_needs();
+        if folder.is_bin || !folder.allows(needs) || self.has_entry_rule_on(needs) {
+            return Ok(true);
+        }
+        for entry in self.rows_without(needs) {
+            let record = read::get(self.state, &ByIdKey { entry })?;
+            if record.is_some_and(|record| record.parent == parent.0.as_slice()) {
+                return Ok(true);
+            }
+        }
+        Ok(self.since() == PRESENT_ONLY
+            && read::get(self.state, &CurrentKey::new(*parent, BIN))?.is_some())
+    }
+
+    /// Returns true if a version of a file was still current when the caller's view of the past
+    /// begins. If its successor has been pruned, that is unknown, and the version is hidden.
+    pub(crate) fn shows_version(
+        &self,
+        entry: EntryId,
+        version: &VersionRecord,
+    ) -> Result<bool, StateError> {
+        if version.created_at >= self.since() {
+            return Ok(true);
+        }
+        let next = VersionKey { entry, number: Descending(version.number.saturating_add(1)) };
+        Ok(match read::get(self.state, &next)? {
+            Some(next) => next.created_at > self.since(),
+            None => read::get(self.state, &ByIdKey { entry })?
+                .is_some_and(|record| record.last_version == version.number),
+        })
+    }
+
+    /// Adds the caller's rights to an entry, and removes what the caller must not learn.
+    pub(crate) fn present(&self, mut entry: Entry, trail: &Trail) -> Entry {
+        entry.rights = self.reach.map(|_| trail.rights);
+        self.hide_totals(&mut entry);
+        entry
+    }
+
+    /// Removes a folder's totals if they could include hidden entries.
+    pub(crate) fn hide_totals(&self, entry: &mut Entry) {
+        if entry.sums.is_some()
+            && (self.rows_without(bits::READ).next().is_some()
+                || self.has_entry_rule_on(bits::READ))
+        {
+            (entry.sums, entry.size) = (None, 0);
+        }
+    }
+}

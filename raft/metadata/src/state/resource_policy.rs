@@ -1,0 +1,254 @@
+//! Resource policies, which say who may see or change an object such as a user, a team or the
+//! card of a cell. They never give access to files.
+//!
+//! Invariants:
+//! - Everything is denied unless a row allows it, and a denial wins.
+//! - The rows for administrators, for a user itself, for an owner and for the members of a cell are
+//!   computed. They cannot be removed, and they follow a change of owner or members.
+
+use skep_placement::ids::RecordId;
+
+use super::limits;
+use super::people::{
+    ROOT_GROUP, RoleHolder, optional_id, parse_role, profile_named, profile_of, role_text,
+};
+use super::rejection::{Stop, invalid, text};
+use crate::store::StateError;
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{
+    ResourcePolicy, RoleRecord, UserGroupRecord, UserProfile, UserRecord, WorkspaceRecord,
+    WorkspaceScope,
+};
+
+const ADMINISTRATORS: &str = "profile:admin";
+const COLLEAGUES: &str = "profile:standard";
+
+/// An action on an object. None of them implies another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectAction {
+    /// See the object.
+    Read,
+    /// Change its name and similar fields.
+    Write,
+    /// Change its resource policies.
+    EditRules,
+}
+
+impl ObjectAction {
+    /// Returns true if a row is about this action.
+    #[must_use]
+    pub fn is_in(self, row: &ResourcePolicy) -> bool {
+        match row.action.as_str() {
+            "ANY" | "OWNER" => true,
+            "READ" => self == Self::Read,
+            "WRITE" => self == Self::Write,
+            "EDIT_RULES" => self == Self::EditRules,
+            _ => false,
+        }
+    }
+}
+
+/// Everything by which a row can name one user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Subjects {
+    /// The id of the user.
+    pub user: RecordId,
+    /// The user's profile. Rows for lower profiles apply too.
+    pub profile: UserProfile,
+    /// The user's roles and teams.
+    pub roles: Vec<RecordId>,
+}
+
+impl Subjects {
+    /// Reads the subjects of a user.
+    ///
+    /// # Errors
+    /// [`StateError`] if the state cannot be read.
+    pub fn of(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
+        let id = super::read::stored_id(&user.id, "a user id")?;
+        let mut roles = view.roles_of(user)?;
+        roles.extend(view.teams_of(id)?);
+        Ok(Self { user: id, profile: profile_of(user), roles })
+    }
+
+    /// Returns true for an administrator.
+    #[must_use]
+    pub fn is_admin(&self) -> bool {
+        self.profile == UserProfile::Admin
+    }
+
+    fn are_named_in(&self, row: &ResourcePolicy) -> bool {
+        match row.subject.split_once(':') {
+            None => row.subject == "*",
+            Some(("profile", name)) => profile_named(name).is_some_and(|low| low <= self.profile),
+            Some(("user", id)) => id.parse().ok() == Some(self.user),
+            Some(("role", id)) => match parse_role(id) {
+                // The root group gives external users nothing, but its denials count for all.
+                Some(ROOT_GROUP) => !row.allow || self.profile >= UserProfile::Standard,
+                Some(role) => self.roles.contains(&role),
+                None => false,
+            },
+            Some(_) => false,
+        }
+    }
+}
+
+/// Returns true if a row allows the action to one of the subjects, and none denies it.
+pub fn may<'a>(
+    rows: impl IntoIterator<Item = &'a ResourcePolicy>,
+    subjects: &Subjects,
+    action: ObjectAction,
+) -> bool {
+    let mut meant =
+        rows.into_iter().filter(|row| action.is_in(row) && subjects.are_named_in(row)).peekable();
+    meant.peek().is_some() && meant.all(|row| row.allow)
+}
+
+/// The resource policies that are in force for one object.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Visibility {
+    /// The user who owns the object.
+    pub owner: Option<RecordId>,
+    /// The computed rows, followed by those that can be changed.
+    pub rows: Vec<ResourcePolicy>,
+    /// The number of computed rows.
+    locked: usize,
+    /// The id of the object, if it is a user.
+    itself: Option<RecordId>,
+}
+
+impl Visibility {
+    /// Returns the rules of a user.
+    #[must_use]
+    pub fn of_user(user: &UserRecord) -> Self {
+        let (itself, owner) = (optional_id(&user.id), optional_id(&user.owner));
+        let own = format!("user:{}", itself.unwrap_or_default());
+        let rules = Self { itself, ..Self::new(owner) };
+        match owner {
+            None => rules.lock(&own, &["WRITE"]).stored(&user.policies, Some(COLLEAGUES)),
+            Some(owner) => rules
+                .lock(ADMINISTRATORS, &["READ"])
+                .lock(&own, &["READ", "WRITE"])
+                .lock(&format!("user:{owner}"), &["READ"])
+                .stored(&user.policies, None),
+        }
+    }
+
+    /// Returns the rules of a user group.
+    #[must_use]
+    pub fn of_group(group: &UserGroupRecord) -> Self {
+        Self::new(None).stored(&group.policies, Some(COLLEAGUES))
+    }
+
+    /// Returns the rules of a role or a team.
+    #[must_use]
+    pub fn of_role(role: &RoleRecord) -> Self {
+        let members = optional_id(&role.id).filter(|_| role.is_team).map(|id| format!("role:{id}"));
+        Self::owned_by(optional_id(&role.owner)).stored(&role.policies, members.as_deref())
+    }
+
+    /// Returns the rules of a user, a user group, a role or a team.
+    #[must_use]
+    pub fn of_holder(holder: &RoleHolder) -> Self {
+        match holder {
+            RoleHolder::User(user) => Self::of_user(user),
+            RoleHolder::Group(group) => Self::of_group(group),
+            RoleHolder::Role(role) => Self::of_role(role),
+        }
+    }
+
+    /// Returns the rules of a workspace's card. `members` are the roles that can open it.
+    #[must_use]
+    pub fn of_workspace(workspace: &WorkspaceRecord, members: &[RecordId]) -> Self {
+        let is_share = workspace.scope() != WorkspaceScope::Admin;
+        let mut rules = Self::owned_by(optional_id(&workspace.owner).filter(|_| is_share));
+        for member in members {
+            rules = rules.lock(&format!("role:{}", role_text(*member)), &["READ"]);
+        }
+        rules.stored(&workspace.policies, None)
+    }
+
+    /// Returns true if a user may perform the action on the object.
+    #[must_use]
+    pub fn allows(&self, subjects: &Subjects, action: ObjectAction) -> bool {
+        let is_itself = self.itself == Some(subjects.user);
+        let is_owner = self.owner == Some(subjects.user);
+        let counts = |row: &&ResourcePolicy| row.allow || !(is_itself || is_owner);
+        subjects.is_admin()
+            || (is_itself && action == ObjectAction::Read)
+            || (is_owner && action == ObjectAction::EditRules)
+            || may(self.rows.iter().filter(counts), subjects, action)
+    }
+
+    /// Returns true for the owner and for administrators. No row can give their powers.
+    #[must_use]
+    pub fn is_managed_by(&self, subjects: &Subjects) -> bool {
+        subjects.is_admin() || self.owner == Some(subjects.user)
+    }
+
+    /// Returns true if the row is computed, and so cannot be removed.
+    #[must_use]
+    pub fn is_locked(&self, row: &ResourcePolicy) -> bool {
+        self.rows.iter().take(self.locked).any(|locked| locked == row)
+    }
+
+    /// Returns the rows that can be changed.
+    #[must_use]
+    pub fn chosen(&self) -> &[ResourcePolicy] {
+        self.rows.get(self.locked..).unwrap_or_default()
+    }
+
+    fn new(owner: Option<RecordId>) -> Self {
+        Self { owner, rows: Vec::new(), locked: 0, itself: None }.lock(ADMINISTRATORS, &["WRITE"])
+    }
+
+    fn owned_by(owner: Option<RecordId>) -> Self {
+        let rules = Self::new(owner).lock(ADMINISTRATORS, &["READ"]);
+        match owner {
+            Some(owner) => rules.lock(&format!("user:{owner}"), &["OWNER", "READ", "WRITE"]),
+            None => rules,
+        }
+    }
+
+    fn lock(mut self, subject: &str, actions: &[&str]) -> Self {
+        self.rows.extend(actions.iter().map(|action| allow(subject, action)));
+        self.locked = self.rows.len();
+        self
+    }
+
+    fn stored(mut self, stored: &[ResourcePolicy], default_reader: Option<&str>) -> Self {
+        if stored.is_empty() {
+            self.rows.extend(default_reader.map(|subject| allow(subject, "READ")));
+        }
+        for row in stored {
+            if !self.is_locked(row) {
+                self.rows.push(row.clone());
+            }
+        }
+        self
+    }
+}
+
+/// Returns the list to store for the rows that somebody chose. It starts with a row that every
+/// object has anyway, because an empty list would stand for the default rows.
+#[must_use]
+pub fn to_store(mut chosen: Vec<ResourcePolicy>) -> Vec<ResourcePolicy> {
+    chosen.insert(0, allow(ADMINISTRATORS, "WRITE"));
+    chosen
+}
+
+/// Rejects a list of rows that is too large to store.
+pub(crate) fn check(rows: &[ResourcePolicy]) -> Result<(), Stop> {
+    if rows.len() > limits::RESOURCE_POLICIES_MAX {
+        let most = limits::RESOURCE_POLICIES_MAX;
+        return Err(invalid(format!("an object has at most {most} policies")));
+    }
+    rows.iter().try_for_each(|row| {
+        text(&row.subject, "subject of a policy", limits::NAME_BYTES_MAX)?;
+        text(&row.action, "action of a policy", limits::NAME_BYTES_MAX)
+    })
+}
+
+fn allow(subject: &str, action: &str) -> ResourcePolicy {
+    ResourcePolicy { subject: subject.to_owned(), action: action.to_owned(), allow: true }
+}

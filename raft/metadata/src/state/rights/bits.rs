@@ -1,0 +1,46 @@
+//! The rights on an entry, as bits. They are stored, so their values never change.
+
+use crate::wire::meta::v1::{GrantRecord, Permission};
+
+/// The right to see names, sizes, notes and changes, and to view contents in the web page.
+pub const READ: u32 = 1;
+/// The right to download contents, or to copy them elsewhere.
+pub const DOWNLOAD: u32 = 2;
+/// The right to create a new name in a folder.
+pub const ADD: u32 = 4;
+/// The right to write versions and notes, and to lock.
+pub const CHANGE: u32 = 8;
+/// The right to delete an entry, to move it away or to replace it.
+pub const REMOVE: u32 = 16;
+
+/// The rights that clients call "read".
+pub const READING: u32 = READ | DOWNLOAD;
+/// The rights that clients call "write".
+pub const WRITING: u32 = ADD | CHANGE | REMOVE;
+/// All rights.
+pub const ALL: u32 = READING | WRITING;
+
+/// Returns the name of each right in `rights`.
+#[must_use]
+pub fn names(rights: u32) -> Vec<&'static str> {
+    [(READ, "read"), (DOWNLOAD, "download"), (ADD, "add"), (CHANGE, "change"), (REMOVE, "remove")]
+        .into_iter()
+        .filter_map(|(bit, name)| (rights & bit != 0).then_some(name))
+        .collect()
+}
+
+/// Returns the rights that a permission stands for.
+#[must_use]
+pub fn of_permission(permission: Permission) -> u32 {
+    match permission {
+        Permission::Unspecified => 0,
+        Permission::Read => READING,
+        Permission::ReadWrite => ALL,
+    }
+}
+
+/// Returns the rights that a grant gives at the roots, or `None` if it concerns only inner entries.
+#[must_use]
+pub fn of_grant(grant: &GrantRecord) -> Option<u32> {
+    grant.rights.or_else(|| Some(of_permission(grant.permission())).filter(|rights| *rights != 0))
+}

@@ -1,0 +1,128 @@
+//! Caches the roles, denials and grants of users, so that a decision needs few reads.
+//!
+//! Invariant: views share a cache only if they have the same revision of rights. Nothing that
+//! depends on the request or on a workspace's record is cached.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::sync::{Arc, PoisonError, RwLock};
+
+use skep_placement::ids::RecordId;
+
+use super::{DENIALS, Principal, ROOT_GROUP};
+use crate::state::{limits, people, read};
+use crate::store::StateError;
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{GrantRecord, UserRecord, WorkspaceRecord, WorkspaceScope};
+
+/// The cache of one revision of rights.
+#[derive(Default)]
+pub(crate) struct RightsCache {
+    standings: BoundedMap<RecordId, Standing>,
+    /// The grants by user and workspace.
+    grants: BoundedMap<(RecordId, RecordId), Vec<GrantRecord>>,
+}
+
+/// The roles and denials of a user or visitor.
+pub(super) struct Standing {
+    /// The roles whose grants count. Later ones override earlier ones.
+    pub(super) roles: Vec<RecordId>,
+    pub(super) teams: Vec<RecordId>,
+    pub(super) denials: Vec<GrantRecord>,
+}
+
+impl Standing {
+    /// Returns a principal's standing. External users and visitors get the denials of the root
+    /// group, but none of its grants.
+    pub(super) fn of(view: &SystemView, principal: &Principal) -> Result<Arc<Self>, StateError> {
+        match principal {
+            Principal::User(user) => Self::of_user(view, user),
+            Principal::Visitor(_) => {
+                let denials = grants_in(view, [ROOT_GROUP].iter(), DENIALS)?;
+                Ok(Arc::new(Self { roles: Vec::new(), teams: Vec::new(), denials }))
+            }
+        }
+    }
+
+    pub(super) fn of_user(view: &SystemView, user: &UserRecord) -> Result<Arc<Self>, StateError> {
+        let id = read::stored_id(&user.id, "a user id")?;
+        view.rights_cache().standings.get_or_read(id, || {
+            let (mut roles, teams) = (view.roles_of(user)?, view.teams_of(id)?);
+            let denials = grants_in(view, roles.iter(), DENIALS)?;
+            roles.retain(|role| *role != ROOT_GROUP || people::is_internal(user));
+            let weight = roles.len() + teams.len() + weight(&denials);
+            Ok((Self { roles, teams, denials }, weight))
+        })
+    }
+}
+
+/// Returns the grants that count for a user in a workspace, in the order of the user's roles.
+pub(super) fn grants(
+    view: &SystemView,
+    user: &UserRecord,
+    workspace: &WorkspaceRecord,
+) -> Result<Arc<Vec<GrantRecord>>, StateError> {
+    let id = read::stored_id(&workspace.id, "a workspace id")?;
+    let key = (read::stored_id(&user.id, "a user id")?, id);
+    if let Some(known) = view.rights_cache().grants.get(&key) {
+        return Ok(known);
+    }
+    // Creating a cell does not raise the revision, so nothing may be cached before it exists.
+    if view.workspace(id)?.is_none() {
+        return Ok(Arc::default());
+    }
+    view.rights_cache().grants.get_or_read(key, || {
+        let standing = Standing::of_user(view, user)?;
+        let teams = standing.teams.iter().filter(|_| workspace.scope() == WorkspaceScope::Room);
+        let grants = grants_in(view, standing.roles.iter().chain(teams), id)?;
+        let weight = weight(&grants);
+        Ok((grants, weight))
+    })
+}
+
+fn grants_in<'a>(
+    view: &SystemView,
+    roles: impl Iterator<Item = &'a RecordId>,
+    workspace: RecordId,
+) -> Result<Vec<GrantRecord>, StateError> {
+    roles.filter_map(|role| view.grant(*role, workspace).transpose()).collect()
+}
+
+fn weight(grants: &[GrantRecord]) -> usize {
+    1 + grants.iter().map(|grant| 1 + grant.at.len()).sum::<usize>()
+}
+
+/// A map with the total weight of its values. It is emptied when that exceeds the limit.
+struct BoundedMap<K, V>(RwLock<(HashMap<K, Arc<V>>, usize)>);
+
+impl<K, V> Default for BoundedMap<K, V> {
+    fn default() -> Self {
+        Self(RwLock::default())
+    }
+}
+
+impl<K: Eq + Hash, V> BoundedMap<K, V> {
+    fn get(&self, key: &K) -> Option<Arc<V>> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).0.get(key).cloned()
+    }
+
+    fn get_or_read(
+        &self,
+        key: K,
+        read: impl FnOnce() -> Result<(V, usize), StateError>,
+    ) -> Result<Arc<V>, StateError> {
+        if let Some(known) = self.get(&key) {
+            return Ok(known);
+        }
+        let (value, weight) = read()?;
+        let value = Arc::new(value);
+        let (values, total) = &mut *self.0.write().unwrap_or_else(PoisonError::into_inner);
+        *total += weight;
+        if *total > limits::RIGHTS_CACHED_MAX {
+            values.clear();
+            *total = weight;
+        }
+        values.insert(key, Arc::clone(&value));
+        Ok(value)
+    }
+}

@@ -1,0 +1,86 @@
+//! Evaluates conditions on a file's name, size, time and notes. Folders never pass them.
+//!
+//! The group that stores the file does this for every query and command, so no protocol can skip it
+//! and the file cannot change between the test and the access. The result depends only on the rule
+//! and the stored records.
+
+use super::pattern::Pattern;
+use crate::keys::{EntryMetaKey, TrailingName};
+use crate::state::read;
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryProperty, EntryTest};
+
+/// The properties that one test can look at.
+struct TestedFile<'a> {
+    name: &'a str,
+    size: u64,
+    mtime: u64,
+    /// The JSON of the note that the test names.
+    note: Option<&'a str>,
+}
+
+/// Returns true if a file, which was read with its notes, passes all tests.
+#[must_use]
+pub fn passes_all(tests: &[EntryTest], entry: &Entry) -> bool {
+    entry.kind() == EntryKind::File
+        && tests.iter().all(|test| {
+            let note = entry.meta.iter().find(|note| note.namespace == test.namespace);
+            let note = note.map(|note| note.json.as_str());
+            TestedFile { name: &entry.name, size: entry.size, mtime: entry.mtime, note }
+                .passes(test)
+        })
+}
+
+/// Returns true if a stored file passes all tests.
+pub(crate) fn record_passes(
+    state: &dyn ReadState,
+    tests: &[EntryTest],
+    name: &str,
+    current: &CurrentRecord,
+) -> Result<bool, StateError> {
+    if current.kind() != EntryKind::File {
+        return Ok(false);
+    }
+    for test in tests {
+        let note = if test.property() == EntryProperty::Note {
+            let entry = read::stored_id(&current.entry, "an entry id")?;
+            read::get(
+                state,
+                &EntryMetaKey { entry, namespace: TrailingName(test.namespace.clone()) },
+            )?
+        } else {
+            None
+        };
+        let note = note.as_ref().map(|note| note.json.as_str());
+        let file = TestedFile { name, size: current.size, mtime: current.mtime, note };
+        if !file.passes(test) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+impl TestedFile<'_> {
+    /// Tests only ever deny, so one that cannot be understood passes.
+    fn passes(&self, test: &EntryTest) -> bool {
+        let Ok(pattern) = Pattern::cached(&test.pattern) else { return true };
+        let range = test.from..test.until;
+        let matches = match test.property() {
+            EntryProperty::Unspecified => return true,
+            EntryProperty::Name => pattern.matches(self.name),
+            EntryProperty::Extension => {
+                pattern.matches(self.name.rsplit_once('.').map_or("", |(_, extension)| extension))
+            }
+            EntryProperty::Size if test.pattern.is_empty() => range.contains(&self.size),
+            EntryProperty::Size => pattern.matches(&self.size.to_string()),
+            EntryProperty::Mtime => range.contains(&(self.mtime / 1_000_000)),
+            EntryProperty::Note => {
+                let json = self.note.unwrap_or_default();
+                let text: String = serde_json::from_str(json).unwrap_or_else(|_other| json.into());
+                // Tags are stored as one text, with commas between them.
+                pattern.matches(&text) || text.split(',').any(|tag| pattern.matches(tag.trim()))
+            }
+        };
+        matches != test.negated
+    }
+}

@@ -1,0 +1,293 @@
+//! Decisions about workspaces and the entries in them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+
+use super::cache::{self, Standing};
+use super::layers::Evaluation;
+use super::{
+    Action, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits, own_layer,
+    rights_at,
+};
+use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceByRootKey, WorkspaceKey};
+use crate::state::reach::BIN;
+use crate::state::read;
+use crate::store::{Direction, StateError};
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{
+    EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, UserRecord, WorkspaceRecord,
+    WorkspaceRoot, WorkspaceScope,
+};
+
+/// An entry whose location has been looked up.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Target {
+    /// The datasource that stores the entry.
+    pub datasource: DatasourceId,
+    /// The ids from the root of the tree to the entry itself.
+    pub chain: Vec<EntryId>,
+    /// The names of the same entries, except for the root of the tree.
+    pub names: Vec<String>,
+}
+
+impl Target {
+    /// Converts the answer to a locate query.
+    ///
+    /// # Errors
+    /// [`StateError`] if it contains a malformed id.
+    pub fn of(datasource: DatasourceId, located: &LocateAnswer) -> Result<Self, StateError> {
+        let ids = located.ancestors.iter().chain(located.entry.as_ref().map(|own| &own.entry));
+        let chain = ids.map(|id| read::stored_id(id, "an entry id")).collect::<Result<_, _>>()?;
+        Ok(Self { datasource, chain, names: located.names.clone() })
+    }
+
+    /// Returns the position of a root in the chain.
+    fn depth_of(&self, root: &WorkspaceRoot) -> Option<usize> {
+        let depth = self.chain.iter().position(|entry| root.entry == entry.0.as_slice());
+        depth.filter(|_| root.datasource == self.datasource.0)
+    }
+
+    /// Returns the user in whose own folder below `root` the entry is.
+    pub(super) fn home_in(&self, root: &WorkspaceRoot) -> Option<RecordId> {
+        self.names.get(self.depth_of(root)?)?.parse().ok()
+    }
+}
+
+/// Decides about a workspace or one of its roots.
+pub(super) fn decide(
+    evaluation: &Evaluation<'_>,
+    action: Action,
+    workspace: RecordId,
+    resource: &Resource,
+) -> Result<Decision, StateError> {
+    let Some((any_of, purpose)) = needs(action) else {
+        return Ok(Decision::Denied { reason: Denial::Meaningless });
+    };
+    let is_asked = |candidate: &&WorkspaceRoot| {
+        let Resource::Root { datasource, root, .. } = resource else { return true };
+        candidate.datasource == datasource.0 && candidate.entry == root.0.as_slice()
+    };
+    let mut reason = Denial::NoResource;
+    let workspace = evaluation.view.workspace(workspace)?.unwrap_or_default();
+    for root in workspace.roots.iter().filter(is_asked) {
+        let reach = match evaluation.layers(&workspace, root)? {
+            Ok(layers) => Reach { purpose: purpose.into(), ..layers.reach },
+            Err(denial) => {
+                reason = denial;
+                continue;
+            }
+        };
+        let most = upper_bound(&reach.layers, root);
+        if most & any_of != 0 {
+            // An action stands for several rights, so it suffices only if they come together.
+            let is_uniform = matches!(most, bits::READING | bits::ALL)
+                && reach.share_root.is_empty()
+                && reach.entry_rules.is_empty()
+                && reach.layers.iter().all(|layer| layer.at.is_empty());
+            return Ok(Decision::Allowed { reach: (!is_uniform).then(|| Arc::new(reach)) });
+        }
+        let unscoped = reach.layers.split_last().filter(|_| !evaluation.scopes.is_empty());
+        let is_scope = unscoped.is_some_and(|(_, rest)| upper_bound(rest, root) & any_of != 0);
+        reason = if is_scope { Denial::Scope } else { Denial::NotGranted };
+    }
+    Ok(Decision::Denied { reason })
+}
+
+/// Returns the rights of which an action needs at least one. The group checks the exact one.
+fn needs(action: Action) -> Option<(u32, ReadPurpose)> {
+    const NEEDS: [(Action, u32, ReadPurpose); 6] = [
+        (Action::SeeWorkspace, bits::ALL, ReadPurpose::Unspecified),
+        (Action::ReadTree, bits::READ, ReadPurpose::Unspecified),
+        (Action::PreviewContent, bits::READ, ReadPurpose::Preview),
+        (Action::ReadContent, bits::DOWNLOAD, ReadPurpose::Download),
+        (Action::WriteTree, bits::WRITING, ReadPurpose::Unspecified),
+        (Action::WriteContent, bits::ADD | bits::CHANGE, ReadPurpose::Unspecified),
+    ];
+    NEEDS.into_iter().find_map(|(of, any_of, purpose)| (of == action).then_some((any_of, purpose)))
+}
+
+/// Returns the rights that layers may allow somewhere below a root, wherever their rows are.
+fn upper_bound(layers: &[Layer], root: &WorkspaceRoot) -> u32 {
+    let closes_root = |row: &EntryRights| {
+        row.rights == 0 && (row.entry == root.entry || row.entry == EntryId::ROOT.0.as_slice())
+    };
+    if layers.iter().flat_map(|layer| &layer.at).any(closes_root) {
+        return 0;
+    }
+    let most = |layer: &Layer| layer.at.iter().fold(layer.rights, |most, row| most | row.rights);
+    layers.iter().fold(bits::ALL, |all, layer| all & most(layer))
+}
+
+impl Evaluation<'_> {
+    /// Returns the roots of a workspace through which the principal has a path to an entry.
+    pub(super) fn roots_above<'w>(
+        &self,
+        workspace: &'w WorkspaceRecord,
+        target: &Target,
+    ) -> Vec<&'w WorkspaceRoot> {
+        let is_own = |home: RecordId| match self.principal {
+            Principal::User(user) => user.id == home.0.as_slice(),
+            Principal::Visitor(_) => false,
+        };
+        let leads_there = |root: &&WorkspaceRoot| {
+            let Some(depth) = target.depth_of(root) else { return false };
+            let outside_bins = match workspace.scope() {
+                WorkspaceScope::Admin => 0,
+                WorkspaceScope::Room => depth.saturating_sub(1),
+                WorkspaceScope::Link | WorkspaceScope::Unspecified => target.names.len(),
+            };
+            target.names.iter().take(outside_bins).all(|name| name != BIN)
+                && (!root.folder_per_user || target.home_in(root).is_some_and(is_own))
+        };
+        workspace.roots.iter().filter(leads_there).collect()
+    }
+
+    /// Returns the rights on an entry through a workspace, and the conditions on them in words.
+    pub(super) fn rights_on(
+        &self,
+        workspace: &WorkspaceRecord,
+        target: &Target,
+    ) -> Result<(u32, Vec<String>), StateError> {
+        let (mut rights, mut conditions) = (0, Vec::new());
+        for root in self.roots_above(workspace, target) {
+            if let Ok(layers) = self.layers(workspace, root)? {
+                rights |= rights_at(&layers.reach, &target.chain);
+                conditions.extend(layers.conditions);
+            }
+        }
+        Ok((rights, conditions))
+    }
+
+    fn rights_in(&self, workspace: &WorkspaceRecord) -> Result<u32, StateError> {
+        workspace.roots.iter().try_fold(0, |most, root| {
+            let layers = self.layers(workspace, root)?;
+            Ok(most | layers.map_or(0, |layers| upper_bound(&layers.reach.layers, root)))
+        })
+    }
+}
+
+/// Returns the rights that a caller has on an entry through a workspace. Rules on the properties of
+/// files, and the origin of a recycled entry, can restrict them further.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn rights_on(
+    view: &SystemView,
+    who: &Identity,
+    facts: &Facts,
+    workspace: &WorkspaceRecord,
+    target: &Target,
+) -> Result<u32, StateError> {
+    let Ok(principal) = Principal::of(view, who)? else { return Ok(0) };
+    Ok(Evaluation::new(view, &principal, &who.scopes, facts)?.rights_on(workspace, target)?.0)
+}
+
+/// Returns the rights that a caller may have somewhere in a workspace.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn rights_in(
+    view: &SystemView,
+    who: &Identity,
+    facts: &Facts,
+    workspace: &WorkspaceRecord,
+) -> Result<u32, StateError> {
+    let Ok(principal) = Principal::of(view, who)? else { return Ok(0) };
+    Evaluation::new(view, &principal, &who.scopes, facts)?.rights_in(workspace)
+}
+
+/// Returns the rights that a cell grants to a user, or 0 if the user is not a member. This ignores
+/// its dates, its owner's rights and all denials.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn member_rights(
+    view: &SystemView,
+    user: &UserRecord,
+    cell: &WorkspaceRecord,
+) -> Result<u32, StateError> {
+    if user.id == cell.owner {
+        return Ok(bits::ALL);
+    }
+    let grants = cache::grants(view, user, cell)?;
+    let granted = own_layer::cell_grants(&grants, user).iter().filter_map(bits::of_grant);
+    Ok(granted.fold(0, |all, rights| all | rights))
+}
+
+/// Returns true if an entry or a folder above it is denied to one of a user's roles.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn is_denied(
+    view: &SystemView,
+    user: &UserRecord,
+    target: &Target,
+) -> Result<bool, StateError> {
+    let standing = Standing::of_user(view, user)?;
+    let mut rows = standing.denials.iter().flat_map(|of| own_layer::rows(of, target.datasource.0));
+    Ok(rows.any(|(entry, _)| target.chain.contains(&entry)))
+}
+
+/// Returns the workspaces in which a caller may have any right, ordered by id. It reads no cell or
+/// link of other people.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn workspaces_of(
+    view: &SystemView,
+    who: &Identity,
+    facts: &Facts,
+) -> Result<Vec<WorkspaceRecord>, StateError> {
+    let Ok(principal) = Principal::of(view, who)? else { return Ok(Vec::new()) };
+    let mut candidates = BTreeSet::new();
+    if who.link {
+        candidates.insert(who.user);
+    } else {
+        candidates.extend(view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?);
+        candidates.extend(view.owned(who.user, OwnedKind::Cell)?);
+    }
+    let standing = Standing::of(view, &principal)?;
+    for role in standing.roles.iter().chain(&standing.teams) {
+        for grant in view.grants_of(*role)? {
+            candidates.insert(read::stored_id(&grant.workspace, "a workspace id")?);
+        }
+    }
+    let evaluation = Evaluation::new(view, &principal, &who.scopes, facts)?;
+    let mut open = Vec::new();
+    for id in candidates {
+        if let Some(workspace) = view.workspace(id)?
+            && evaluation.rights_in(&workspace)? != 0
+        {
+            open.push(workspace);
+        }
+    }
+    Ok(open)
+}
+
+/// The getters fail only if the store fails or is corrupt.
+#[expect(clippy::missing_errors_doc, reason = "documented on the impl block")]
+impl SystemView {
+    /// Returns a number that grows with each change of rights. It is never 0.
+    pub fn rights_revision(&self) -> Result<u64, StateError> {
+        Ok(self.one(&RightsRevisionKey {})?.unwrap_or(1))
+    }
+
+    /// Returns the workspaces that are neither cells nor links, ordered by id.
+    pub fn admin_workspaces(&self) -> Result<Vec<WorkspaceRecord>, StateError> {
+        let ids = self.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter();
+        ids.map(|workspace| read::expect(self.state(), &WorkspaceKey { workspace })).collect()
+    }
+
+    /// Returns the workspaces, cells and links that have an entry as a root.
+    pub fn workspaces_at(
+        &self,
+        datasource: DatasourceId,
+        entry: EntryId,
+    ) -> Result<Vec<WorkspaceRecord>, StateError> {
+        read::rows::<WorkspaceByRootKey>(self.state(), &[&entry, &datasource], Direction::Forward)
+            .map(|row| read::expect(self.state(), &WorkspaceKey { workspace: row?.0.workspace }))
+            .collect()
+    }
+}

@@ -1,0 +1,173 @@
+//! Evaluates security policies: on calls, on sign-ins, on grants and on files.
+//!
+//! Only gateways do this. Groups see the result as bits and entry rules, so they depend on no
+//! address, clock or time zone.
+//!
+//! Invariants: a call is refused unless a rule allows it, and one rule that denies beats all that
+//! allow. A stored rule that cannot be understood applies if it denies, and not if it allows.
+
+mod call;
+mod condition;
+mod files;
+mod office_hours;
+mod person;
+mod rule;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock, PoisonError, RwLock};
+
+use bytes::Bytes;
+
+pub use call::is_open_to_strangers;
+pub use files::{FileRule, GrantLimit};
+pub use person::Person;
+
+use super::Facts;
+use crate::keys::PolicyDigestKey;
+pub use crate::state::policy_groups::InvalidRule;
+use crate::state::{limits, policy_groups, read};
+use crate::store::{ReadState, StateError};
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{PolicyGroupRecord, ResourceGroup, UserRecord};
+use call::Call;
+use rule::Rule;
+
+/// A person and the request that the person makes.
+#[derive(Clone, Copy, Debug)]
+pub struct Asking<'a> {
+    /// The subjects that rules can name.
+    pub person: &'a Person,
+    /// The request. With `None`, every condition on it is taken in the person's favour.
+    pub facts: Option<&'a Facts>,
+}
+
+/// The gate's reason for turning a request away.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Closed {
+    /// The rule that denies, as `group/rule`, or `None` if no rule allows the request.
+    pub rule: Option<String>,
+    /// True if the person may not be signed in at all, whatever the call.
+    pub is_sign_in: bool,
+}
+
+/// All policy groups of a cluster, compiled.
+#[derive(Debug, Default)]
+pub struct Rules {
+    calls: Vec<Rule>,
+    sign_ins: Vec<Rule>,
+    files: Vec<Rule>,
+    names_roles: bool,
+    has_file_rules: bool,
+}
+
+impl Rules {
+    /// Returns the rules in force. Unless they have just changed, this costs one point read.
+    ///
+    /// # Errors
+    /// The state cannot be read. The caller must then deny access.
+    pub fn of(view: &SystemView) -> Result<Arc<Self>, StateError> {
+        Self::in_state(view.state())
+    }
+
+    pub(crate) fn in_state(state: &dyn ReadState) -> Result<Arc<Self>, StateError> {
+        static DEFAULT: LazyLock<Arc<Rules>> =
+            LazyLock::new(|| Rules::compile(&policy_groups::DEFAULTS));
+        static COMPILED: RwLock<BTreeMap<Bytes, Arc<Rules>>> = RwLock::new(BTreeMap::new());
+        let Some(digest) = read::get(state, &PolicyDigestKey {})? else {
+            return Ok(Arc::clone(&DEFAULT));
+        };
+        if let Some(known) = COMPILED.read().unwrap_or_else(PoisonError::into_inner).get(&digest) {
+            return Ok(Arc::clone(known));
+        }
+        let rules = Self::compile(&policy_groups::all(state)?);
+        let mut compiled = COMPILED.write().unwrap_or_else(PoisonError::into_inner);
+        if compiled.len() >= limits::RULE_SETS_CACHED {
+            compiled.clear();
+        }
+        compiled.insert(digest, Arc::clone(&rules));
+        Ok(rules)
+    }
+
+    /// Returns the rules that would be in force if `draft` were stored.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn with_draft(
+        view: &SystemView,
+        draft: &PolicyGroupRecord,
+    ) -> Result<Arc<Self>, StateError> {
+        let mut groups = view.policy_groups()?;
+        groups.retain(|group| group.uuid != draft.uuid);
+        groups.push(draft.clone());
+        Ok(Self::compile(&groups))
+    }
+
+    fn compile(groups: &[PolicyGroupRecord]) -> Arc<Self> {
+        let mut rules = Self::default();
+        for group in groups {
+            let list = match group.group() {
+                ResourceGroup::Rest | ResourceGroup::Unspecified => &mut rules.calls,
+                ResourceGroup::Oidc => &mut rules.sign_ins,
+                ResourceGroup::Acl => &mut rules.files,
+            };
+            list.extend(group.rules.iter().filter_map(|rule| Rule::compile(group, rule)));
+        }
+        // With the denials in front, the first rule that applies decides.
+        rules.calls.sort_by_key(|rule| rule.allows);
+        rules.sign_ins.sort_by_key(|rule| rule.allows);
+        rules.names_roles = rules.calls.iter().chain(&rules.sign_ins).any(|rule| rule.names_roles);
+        rules.has_file_rules = rules.files.iter().any(|rule| !rule.allows && rule.names_people);
+        Arc::new(rules)
+    }
+
+    /// Returns true if a rule on calls or sign-ins names a role.
+    #[must_use]
+    pub fn names_roles(&self) -> bool {
+        self.names_roles
+    }
+
+    /// Describes a user for [`Rules::admit`]. Roles are read only if a rule names one.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn person(&self, view: &SystemView, user: &UserRecord) -> Result<Person, StateError> {
+        if self.names_roles { Person::of_user(view, user) } else { Person::without_roles(user) }
+    }
+
+    /// Decides whether a request is let in. A user must also still be allowed to sign in, so that
+    /// a session cannot be carried to a place where it could not have been opened.
+    ///
+    /// # Errors
+    /// [`Closed`] if the request is refused.
+    pub fn admit(&self, person: &Person, facts: &Facts) -> Result<(), Closed> {
+        let call = Call::of(person, facts);
+        if person.is_user() {
+            pass(&self.sign_ins, &call, "oidc", "login")
+                .map_err(|closed| Closed { is_sign_in: true, ..closed })?;
+        }
+        pass(&self.calls, &call, &call.resource, call.method)
+    }
+}
+
+fn pass(rules: &[Rule], call: &Call<'_>, resource: &str, action: &str) -> Result<(), Closed> {
+    let decisive = rules.iter().find(|rule| {
+        rule.names(call.person)
+            && rule.covers(resource)
+            && rule.has_action(action)
+            && rule.holds_for(call)
+    });
+    if decisive.is_some_and(|rule| rule.allows) {
+        return Ok(());
+    }
+    Err(Closed { rule: decisive.map(|rule| rule.name.clone()), is_sign_in: false })
+}
+
+/// Checks a group before it is stored or tried.
+///
+/// # Errors
+/// [`InvalidRule`] for anything that is too large, is malformed or could never apply.
+pub fn check(group: &PolicyGroupRecord) -> Result<(), InvalidRule> {
+    policy_groups::check_form(group)?;
+    let check = |rule| rule::check(group, rule);
+    group.rules.iter().try_for_each(|rule| check(rule).map_err(|fault| fault.at(&rule.id)))
+}

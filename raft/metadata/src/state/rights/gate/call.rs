@@ -1,0 +1,72 @@
+//! Turns the path of a request into the resource that rules name.
+
+use super::Person;
+use crate::state::rights::Facts;
+
+/// The paths by which people sign in.
+const SIGN_IN_PATHS: [&str; 4] = ["/a/frontend/session", "/login", "/oidc/", "/oauth2/"];
+/// The other paths that serve callers who are not signed in.
+const PUBLIC_PATHS: [&str; 5] = [
+    "/public/",
+    "/a/config/discovery",
+    "/a/frontend/bootconf",
+    "/a/auth/reset-password",
+    "/user/reset-password",
+];
+
+/// A request as the rules on calls and sign-ins see it.
+pub(super) struct Call<'a> {
+    pub(super) person: &'a Person,
+    pub(super) facts: &'a Facts,
+    pub(super) resource: String,
+    pub(super) method: &'a str,
+    /// True on an administrator's way to the rules. A rule that is harmless today must not close
+    /// that way next month.
+    pub(super) ignores_time: bool,
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn of(person: &'a Person, facts: &'a Facts) -> Self {
+        let (path, method) = (facts.request.path.as_str(), facts.request.method.as_str());
+        let signs_in = || SIGN_IN_PATHS.iter().any(|start| path.starts_with(start));
+        let ignores_time = if person.is_admin() {
+            signs_in() || path.starts_with("/a/policy")
+        } else {
+            // Until the password is checked, any stranger may be an administrator.
+            person.is_stranger() && signs_in()
+        };
+        let method = if method == "HEAD" { "GET" } else { method };
+        Self { person, facts, resource: resource_of(path), method, ignores_time }
+    }
+}
+
+/// Returns true if the path serves callers who are not signed in. The gate must then be asked
+/// about [`Person::anonymous`] first.
+#[must_use]
+pub fn is_open_to_strangers(path: &str) -> bool {
+    SIGN_IN_PATHS.iter().chain(&PUBLIC_PATHS).any(|start| path.starts_with(start))
+}
+
+/// Names the protocol and the path within it. Repeated and trailing slashes are dropped, because
+/// the handlers ignore them too.
+fn resource_of(path: &str) -> String {
+    let names = path.split('/').filter(|name| !name.is_empty());
+    let (protocol, skipped) = match names.clone().next().unwrap_or_default() {
+        "a" => ("rest:/", 1),
+        "n" => ("rest:/", 0),
+        "dav" => ("dav:/", 1),
+        "io" | "data" => ("s3:/", 1),
+        "ws" => ("ws:/", 1),
+        "public" => ("public:/", 1),
+        _ => ("web:/", 0),
+    };
+    let mut resource = String::with_capacity(protocol.len() + path.len());
+    resource.push_str(protocol);
+    for (place, name) in names.skip(skipped).enumerate() {
+        if place > 0 {
+            resource.push('/');
+        }
+        resource.push_str(name);
+    }
+    resource
+}

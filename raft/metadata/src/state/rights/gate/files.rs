@@ -1,0 +1,122 @@
+//! The rules in groups of the kind `acl`. They can only take rights away: from a grant that names
+//! their group, or from the people whom they name.
+
+use bytes::Bytes;
+use skep_placement::ids::EntryId;
+
+use super::rule::Rule;
+use super::{Asking, Rules};
+use crate::state::rights::bits::{ADD, CHANGE, DOWNLOAD, READ, REMOVE};
+use crate::wire::meta::v1::{EntryRule, EntryTest};
+
+/// The actions that rules can name, and the rights that they stand for.
+pub(super) const FILE_ACTIONS: [(&str, u32); 5] = [
+    ("read", READ | DOWNLOAD),
+    ("write", ADD | CHANGE | REMOVE),
+    ("download", DOWNLOAD),
+    ("upload", ADD),
+    ("delete", REMOVE),
+];
+
+/// A rule that denies something to this person in this request.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FileRule {
+    /// The rule, as `group/rule`.
+    pub name: String,
+    /// The folder in and below which it applies, or `None` for everywhere.
+    pub folder: Option<EntryId>,
+    /// The bits that it takes away.
+    pub denied: u32,
+    /// If there are any, it applies only to files that pass them all.
+    pub tests: Vec<EntryTest>,
+}
+
+impl FileRule {
+    fn of(rule: &Rule, folder: Option<EntryId>) -> Self {
+        let mut denied = bits_of(rule);
+        // Renaming the file or editing its metadata would take it out of the rule's reach.
+        if !rule.entry_tests.is_empty() && denied & DOWNLOAD != 0 {
+            denied |= CHANGE | REMOVE;
+        }
+        Self { name: rule.name.clone(), folder, denied, tests: rule.entry_tests.clone() }
+    }
+
+    /// Returns the form in which groups apply the rule, if it has conditions on files.
+    #[must_use]
+    pub fn entry_rule(&self) -> Option<EntryRule> {
+        (!self.tests.is_empty()).then(|| EntryRule {
+            within: self.folder.map_or_else(Bytes::new, |id| Bytes::copy_from_slice(&id.0)),
+            denied: self.denied,
+            tests: self.tests.clone(),
+        })
+    }
+}
+
+/// The most that a grant can give under its policy group.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct GrantLimit {
+    /// The bits that the group allows.
+    pub rights: u32,
+    /// Further restrictions for certain files.
+    pub entry_rules: Vec<EntryRule>,
+    /// The group's conditions in words.
+    pub conditions: Vec<String>,
+}
+
+impl Rules {
+    /// Returns true if any rule denies access to files to people whom it names.
+    #[must_use]
+    pub fn has_file_rules(&self) -> bool {
+        self.has_file_rules
+    }
+
+    /// Returns the file rules that hold for a request.
+    #[must_use]
+    pub fn file_rules(&self, asking: &Asking<'_>) -> Vec<FileRule> {
+        let applies =
+            |rule: &&Rule| !rule.allows && rule.names(asking.person) && rule.holds(asking.facts);
+        let mut found = Vec::new();
+        for rule in self.files.iter().filter(applies) {
+            if rule.covers("acl") {
+                found.push(FileRule::of(rule, None));
+            } else {
+                found.extend(rule.folders.iter().map(|folder| FileRule::of(rule, Some(*folder))));
+            }
+        }
+        found
+    }
+
+    /// Evaluates the group that a grant names. A group that does not exist allows nothing.
+    #[must_use]
+    pub fn on_grant(&self, group: &str, asking: &Asking<'_>) -> GrantLimit {
+        let applies = |rule: &&Rule| {
+            rule.group == group
+                && rule.covers("acl")
+                && (rule.names_grants || rule.names(asking.person))
+        };
+        let (mut limit, mut denied) = (GrantLimit::default(), 0);
+        for rule in self.files.iter().filter(applies) {
+            if !rule.wording.is_empty() {
+                let effect = if rule.allows { "only if" } else { "restricted if" };
+                limit.conditions.push(format!("{effect} {}", rule.wording));
+            }
+            if !rule.holds(asking.facts) {
+                continue;
+            }
+            if rule.allows {
+                limit.rights |= bits_of(rule);
+            } else if let Some(entry_rule) = FileRule::of(rule, None).entry_rule() {
+                limit.entry_rules.push(entry_rule);
+            } else {
+                denied |= bits_of(rule);
+            }
+        }
+        limit.rights &= !denied;
+        limit
+    }
+}
+
+fn bits_of(rule: &Rule) -> u32 {
+    let named = FILE_ACTIONS.iter().filter(|(action, _)| rule.has_action(action));
+    named.fold(0, |all, (_, bits)| all | bits)
+}

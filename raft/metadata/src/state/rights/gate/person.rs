@@ -1,0 +1,76 @@
+//! The subjects by which a rule can name a caller.
+
+use skep_placement::ids::RecordId;
+
+use crate::state::{people, read};
+use crate::store::{ReadState, StateError};
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{UserProfile, UserRecord};
+
+/// A user, a link visitor or a stranger, as security policies see them.
+#[derive(Clone, Debug)]
+pub struct Person {
+    pub(super) subjects: Vec<String>,
+    profile: UserProfile,
+    has_account: bool,
+}
+
+impl Person {
+    /// Describes a user with all roles and teams.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn of_user(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
+        Self::in_state(view.state(), user)
+    }
+
+    pub(crate) fn in_state(state: &dyn ReadState, user: &UserRecord) -> Result<Self, StateError> {
+        let mut person = Self::without_roles(user)?;
+        let mut roles = people::roles_of(state, user)?;
+        roles.extend(people::teams_of(state, read::stored_id(&user.id, "a user id")?)?);
+        let named = roles.into_iter().map(|role| format!("role:{}", people::role_text(role)));
+        person.subjects.extend(named);
+        Ok(person)
+    }
+
+    pub(super) fn without_roles(user: &UserRecord) -> Result<Self, StateError> {
+        let id: RecordId = read::stored_id(&user.id, "a user id")?;
+        let profile = people::profile_of(user);
+        let subjects =
+            vec![["profile:", people::profile_name(profile)].concat(), format!("user:{id}")];
+        Ok(Self { subjects, profile, has_account: true })
+    }
+
+    /// Describes a visitor of a link. Rules about strangers apply to visitors too.
+    #[must_use]
+    pub fn of_link(link: RecordId) -> Self {
+        let mut person = Self::anonymous();
+        person.subjects.push(format!("link:{link}"));
+        person
+    }
+
+    /// Describes a caller who is not signed in.
+    #[must_use]
+    pub fn anonymous() -> Self {
+        let subjects = vec!["profile:anon".to_owned()];
+        Self { subjects, profile: UserProfile::Anon, has_account: false }
+    }
+
+    /// Returns the name of the profile.
+    #[must_use]
+    pub fn profile(&self) -> &'static str {
+        people::profile_name(self.profile)
+    }
+
+    pub(super) fn is_user(&self) -> bool {
+        self.has_account
+    }
+
+    pub(super) fn is_admin(&self) -> bool {
+        self.profile == UserProfile::Admin
+    }
+
+    pub(super) fn is_stranger(&self) -> bool {
+        self.subjects == ["profile:anon"]
+    }
+}

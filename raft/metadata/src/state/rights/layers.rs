@@ -1,0 +1,193 @@
+//! Builds the layers of a decision about one root of a workspace: the caller's own rights, those of
+//! a share's owner, the file rules, and the token's scopes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use skep_placement::ids::{EntryId, RecordId};
+
+use super::gate::{Asking, Person, Rules};
+use super::{Cause, Denial, Facts, Finding, LayerKind, Principal, bits};
+use crate::state::reach::PRESENT_ONLY;
+use crate::state::tree::bytes_of;
+use crate::store::StateError;
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{
+    EntryRights, Layer, Reach, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+};
+
+/// The inputs of a decision about files.
+pub(super) struct Evaluation<'a> {
+    pub(super) view: &'a SystemView,
+    pub(super) principal: &'a Principal,
+    pub(super) scopes: &'a [String],
+    /// `None` if there is no request. Conditions are then taken in the principal's favour.
+    pub(super) facts: Option<&'a Facts>,
+    pub(super) now_micros: u64,
+    pub(super) rules: Arc<Rules>,
+    /// True if the causes of all rights are to be recorded.
+    pub(super) explains: bool,
+}
+
+/// The result of an evaluation for one root.
+#[derive(Default)]
+pub(super) struct Layers {
+    pub(super) reach: Reach,
+    /// The kind and the findings of each layer of the reach, if they are recorded.
+    pub(super) findings: Vec<(LayerKind, Vec<Finding>)>,
+    /// The conditions of the policy groups on the grants, in words.
+    pub(super) conditions: Vec<String>,
+}
+
+impl Layers {
+    pub(super) fn push(&mut self, draft: LayerDraft) {
+        let row = |(entry, rights)| EntryRights { datasource: 0, entry: bytes_of(entry), rights };
+        let at = draft.rows.into_iter().map(row).collect();
+        self.reach.layers.push(Layer { within: draft.within, rights: draft.rights, at });
+        self.findings.extend(draft.findings.map(|findings| (draft.kind, findings)));
+    }
+}
+
+/// A layer that is being built.
+pub(super) struct LayerDraft {
+    kind: LayerKind,
+    pub(super) within: Bytes,
+    pub(super) rights: u32,
+    rows: BTreeMap<EntryId, u32>,
+    findings: Option<Vec<Finding>>,
+}
+
+impl LayerDraft {
+    /// Sets the rights on an entry, or at the root for `None`, overriding earlier ones.
+    pub(super) fn set(&mut self, entry: Option<EntryId>, rights: u32, cause: impl Fn() -> Cause) {
+        *entry.map_or(&mut self.rights, |entry| self.rows.entry(entry).or_default()) = rights;
+        if let Some(findings) = &mut self.findings {
+            let (layer, cause) = (self.kind, cause());
+            findings.push(Finding { layer, cause, entry, rights, decisive: false });
+        }
+    }
+
+    /// Adds to the rights on an entry, or at the root for `None`.
+    pub(super) fn add(&mut self, entry: Option<EntryId>, rights: u32, cause: impl Fn() -> Cause) {
+        let before = entry.map_or(Some(&self.rights), |entry| self.rows.get(&entry)).copied();
+        if before.is_none_or(|before| rights & !before != 0) {
+            self.set(entry, before.unwrap_or(0) | rights, cause);
+        }
+    }
+}
+
+impl<'a> Evaluation<'a> {
+    pub(super) fn new(
+        view: &'a SystemView,
+        principal: &'a Principal,
+        scopes: &'a [String],
+        facts: &'a Facts,
+    ) -> Result<Self, StateError> {
+        let (now_micros, rules) = (facts.now_micros, Rules::of(view)?);
+        Ok(Self { view, principal, scopes, facts: Some(facts), now_micros, rules, explains: false })
+    }
+
+    /// Returns all layers for a root. If there are scopes, their layer is the last.
+    pub(super) fn layers(
+        &self,
+        workspace: &WorkspaceRecord,
+        root: &WorkspaceRoot,
+    ) -> Result<Result<Layers, Denial>, StateError> {
+        let mut layers = Layers::default();
+        self.add_own_layer(&mut layers, LayerKind::Own, workspace, root)?;
+        if workspace.scope() != WorkspaceScope::Admin {
+            let has_ended = (1..=self.now_micros).contains(&workspace.access_end);
+            if has_ended
+                || self.now_micros < workspace.access_start
+                || !self.add_owner_layers(&mut layers, workspace, root)?
+            {
+                return Ok(Err(Denial::Ended));
+            }
+            let is_cell = workspace.scope() == WorkspaceScope::Room;
+            layers.reach.since = if is_cell { root.shared_at } else { PRESENT_ONLY };
+            layers.reach.share_root = root.entry.clone();
+            layers.reach.ends_at = workspace.access_end;
+        }
+        self.add_file_rules(&mut layers)?;
+        if !self.scopes.is_empty() {
+            layers.push(self.scope_layer(workspace, root)?);
+        }
+        Ok(Ok(layers))
+    }
+
+    /// Limits a share to what its owner could do in this request. Returns false if the owner, the
+    /// parent workspace or its root is gone.
+    fn add_owner_layers(
+        &self,
+        layers: &mut Layers,
+        share: &WorkspaceRecord,
+        root: &WorkspaceRoot,
+    ) -> Result<bool, StateError> {
+        let id = |bytes: &[u8]| RecordId::try_from(bytes).ok();
+        let (Some(owner), Some(parent), Some(_)) =
+            (id(&share.owner), id(&root.from_workspace), id(&root.from_root))
+        else {
+            return Ok(false);
+        };
+        // One locked account must not close a team's cells, but no one else vouches for a link.
+        let is_cell = share.scope() == WorkspaceScope::Room;
+        let owner = self.view.user(owner)?.filter(|owner| is_cell || !owner.disabled);
+        let parent = self.view.workspace(parent)?;
+        let parent = parent.filter(|parent| parent.scope() == WorkspaceScope::Admin);
+        let (Some(owner), Some(parent)) = (owner, parent) else { return Ok(false) };
+        let Some(parent_root) = parent_root(&parent, root) else { return Ok(false) };
+        let owner = Principal::User(Box::new(owner));
+        let as_owner = Evaluation { principal: &owner, rules: Arc::clone(&self.rules), ..*self };
+        as_owner.add_own_layer(layers, LayerKind::Owner, &parent, parent_root)?;
+        as_owner.add_file_rules(layers)?;
+        if parent_root.folder_per_user {
+            let within = root.from_root.clone();
+            layers.push(LayerDraft { within, rights: bits::ALL, ..self.draft(LayerKind::Owner) });
+        }
+        Ok(true)
+    }
+
+    fn add_file_rules(&self, layers: &mut Layers) -> Result<(), StateError> {
+        if !self.rules.has_file_rules() {
+            return Ok(());
+        }
+        for rule in self.rules.file_rules(&Asking { person: &self.person()?, facts: self.facts }) {
+            if let Some(entry_rule) = rule.entry_rule() {
+                layers.reach.entry_rules.push(entry_rule);
+                continue;
+            }
+            let mut draft = LayerDraft { rights: bits::ALL, ..self.draft(LayerKind::FileRule) };
+            draft.set(rule.folder, bits::ALL & !rule.denied, || Cause::FileRule(rule.name.clone()));
+            layers.push(draft);
+        }
+        Ok(())
+    }
+
+    /// Returns the principal as security policies see it.
+    pub(super) fn person(&self) -> Result<Person, StateError> {
+        match self.principal {
+            Principal::User(user) => Person::of_user(self.view, user),
+            Principal::Visitor(link) => Ok(Person::of_link(*link)),
+        }
+    }
+
+    /// Starts a layer that applies everywhere and allows nothing.
+    pub(super) fn draft(&self, kind: LayerKind) -> LayerDraft {
+        let findings = self.explains.then(Vec::new);
+        LayerDraft { kind, within: Bytes::new(), rights: 0, rows: BTreeMap::new(), findings }
+    }
+}
+
+/// Finds the root of the parent workspace through which an entry was shared. In personal files,
+/// `from_root` is the owner's own folder below that root.
+fn parent_root<'a>(
+    parent: &'a WorkspaceRecord,
+    shared: &WorkspaceRoot,
+) -> Option<&'a WorkspaceRoot> {
+    let roots = || parent.roots.iter().filter(|root| root.datasource == shared.datasource);
+    let personal = roots().filter(|root| root.folder_per_user && root.entry != shared.from_root);
+    roots()
+        .find(|root| !root.folder_per_user && root.entry == shared.from_root)
+        .or_else(|| personal.max_by_key(|root| shared.above.contains(&root.entry)))
+}

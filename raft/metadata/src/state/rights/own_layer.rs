@@ -1,0 +1,136 @@
+//! The rights that one principal has in one workspace by grants and denials.
+//!
+//! - In an admin workspace, the last role that says something about a folder decides there.
+//! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
+//! - Through a link, only its visitors have rights, and they can never change or remove anything.
+//! - A denial overrides all of these.
+
+use skep_placement::ids::{EntryId, RecordId};
+
+use super::cache::{self, Standing};
+use super::gate::Asking;
+use super::layers::{Evaluation, LayerDraft, Layers};
+use super::{Cause, LayerKind, Principal, bits};
+use crate::state::people;
+use crate::store::StateError;
+use crate::wire::meta::v1::{
+    GrantRecord, UserRecord, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+};
+
+impl Evaluation<'_> {
+    pub(super) fn add_own_layer(
+        &self,
+        layers: &mut Layers,
+        kind: LayerKind,
+        workspace: &WorkspaceRecord,
+        root: &WorkspaceRoot,
+    ) -> Result<(), StateError> {
+        let mut draft = self.draft(kind);
+        draft.within = root.entry.clone();
+        match (self.principal, workspace.scope()) {
+            (Principal::Visitor(link), WorkspaceScope::Link)
+                if workspace.id == link.0.as_slice() =>
+            {
+                let rights = workspace.link.as_ref().map_or(0, |link| link.rights);
+                draft.set(None, rights & (bits::READING | bits::ADD), || Cause::Link);
+            }
+            (Principal::Visitor(_), _)
+            | (_, WorkspaceScope::Link | WorkspaceScope::Unspecified) => {}
+            (Principal::User(user), _) if user.id == workspace.owner => {
+                draft.set(None, bits::ALL, || Cause::Ownership);
+            }
+            (Principal::User(user), WorkspaceScope::Admin) => {
+                self.add_ordered_grants(layers, &mut draft, user, workspace, root)?;
+            }
+            (Principal::User(user), WorkspaceScope::Room) => {
+                for grant in cell_grants(&cache::grants(self.view, user, workspace)?, user) {
+                    let rights = bits::of_grant(grant).unwrap_or(0) & self.limit(layers, grant)?;
+                    if draft.rights == 0 {
+                        draft.set(None, rights, || cause_of(grant));
+                    } else {
+                        draft.add(None, rights, || cause_of(grant));
+                    }
+                }
+            }
+        }
+        for denial in &Standing::of(self.view, self.principal)?.denials {
+            let (role, by) = (id_of(&denial.user).unwrap_or_default(), id_of(&denial.granted_by));
+            for (entry, _) in rows(denial, root.datasource) {
+                draft.set(Some(entry), 0, || Cause::Denial { role, by, at: denial.granted_at });
+            }
+        }
+        layers.push(draft);
+        Ok(())
+    }
+
+    fn add_ordered_grants(
+        &self,
+        layers: &mut Layers,
+        draft: &mut LayerDraft,
+        user: &UserRecord,
+        workspace: &WorkspaceRecord,
+        root: &WorkspaceRoot,
+    ) -> Result<(), StateError> {
+        let default = bits::of_permission(workspace.default_permission());
+        let default = if people::is_internal(user) { default } else { 0 };
+        if default != 0 {
+            draft.set(None, default, || Cause::DefaultPermission);
+        }
+        let grants = cache::grants(self.view, user, workspace)?;
+        let last = grants.iter().rposition(|grant| bits::of_grant(grant).is_some());
+        for (place, grant) in grants.iter().enumerate() {
+            // The conditions of a grant that is completely overridden have no effect.
+            let limit = if Some(place) == last || !grant.at.is_empty() {
+                self.limit(layers, grant)?
+            } else {
+                self.limit(&mut Layers::default(), grant)?
+            };
+            if let Some(rights) = bits::of_grant(grant) {
+                let least = if grant.rights.is_none() { default } else { 0 };
+                draft.set(None, (rights | least) & limit, || cause_of(grant));
+            }
+            for (entry, rights) in rows(grant, root.datasource) {
+                draft.set(Some(entry), rights & limit, || cause_of(grant));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the rights that a grant's policy group leaves. If it leaves none, the grant still
+    /// decides: otherwise "only in office hours" could mean more rights in the evening.
+    fn limit(&self, layers: &mut Layers, grant: &GrantRecord) -> Result<u32, StateError> {
+        if grant.policy_group.is_empty() {
+            return Ok(bits::ALL);
+        }
+        let asking = Asking { person: &self.person()?, facts: self.facts };
+        let limit = self.rules.on_grant(&grant.policy_group, &asking);
+        layers.reach.entry_rules.extend(limit.entry_rules);
+        layers.conditions.extend(limit.conditions);
+        Ok(limit.rights)
+    }
+}
+
+/// Returns the grants that add up in a cell: the user's own if there is one, and otherwise all.
+pub(super) fn cell_grants<'a>(grants: &'a [GrantRecord], user: &UserRecord) -> &'a [GrantRecord] {
+    grants.iter().find(|grant| grant.user == user.id).map_or(grants, std::slice::from_ref)
+}
+
+/// Returns the entries and rights of a grant's rows in one datasource.
+pub(super) fn rows(grant: &GrantRecord, datasource: u64) -> impl Iterator<Item = (EntryId, u32)> {
+    let rows = grant.at.iter().filter(move |row| row.datasource == datasource);
+    rows.filter_map(|row| Some((EntryId::try_from(row.entry.as_ref()).ok()?, row.rights)))
+}
+
+fn cause_of(grant: &GrantRecord) -> Cause {
+    Cause::Grant {
+        role: id_of(&grant.user).unwrap_or_default(),
+        workspace: id_of(&grant.workspace).unwrap_or_default(),
+        by: id_of(&grant.granted_by),
+        at: grant.granted_at,
+        policy_group: grant.policy_group.clone(),
+    }
+}
+
+fn id_of(bytes: &[u8]) -> Option<RecordId> {
+    RecordId::try_from(bytes).ok()
+}

@@ -1,0 +1,25 @@
+//! The rule that says whether a ticket can be spent. Gateways and the state machine share it.
+
+use crate::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
+
+impl TokenKind {
+    /// Returns true for the kinds that authenticate requests.
+    #[must_use]
+    pub fn signs_in(self) -> bool {
+        matches!(self, Self::Personal | Self::Session | Self::Access | Self::Document)
+    }
+}
+
+impl TokenRecord {
+    /// Returns true if this is a ticket that its user can spend at the stamp `now`.
+    #[must_use]
+    pub fn is_valid_ticket(&self, user: &UserRecord, now: u64) -> bool {
+        let mailed_to = self.ticket.as_ref().map_or("", |details| details.email.as_str());
+        !self.kind().signs_in()
+            && now < self.expires_at
+            && !user.disabled
+            && self.user_revision == user.revision
+            && (mailed_to.is_empty() || mailed_to == user.email)
+            && (self.kind() != TokenKind::Invitation || user.first_sign_in == 0)
+    }
+}
