@@ -19,6 +19,8 @@ pub(crate) enum Command {
     Demo(DemoOptions),
     /// Check formatting, lints and tidy rules, and run all tests (used by .ci/run)
     Test(TestOptions),
+    /// Build the web page, which the next build of Skep embeds
+    Web(WebOptions),
     /// Check crate dependencies, licences, file names, comments, line widths and proofs of rights
     Tidy,
     /// Benchmark clusters against this machine's limits and write bench/RESULTS.md
@@ -67,6 +69,14 @@ pub(crate) struct TestOptions {
     /// Run only tests whose name contains this, and no other step
     #[arg(value_name = "FILTER")]
     pub(crate) filter: Option<String>,
+}
+
+/// Options of `cargo xtask web`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct WebOptions {
+    /// Also build Skep and run the page's checks and browser tests
+    #[arg(long)]
+    pub(crate) test: bool,
 }
 
 /// Options of `cargo xtask instructions`.

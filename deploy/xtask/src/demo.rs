@@ -10,6 +10,7 @@ mod guide;
 mod load;
 mod manifest;
 mod parallel;
+mod people;
 mod plan;
 mod processes;
 mod tree;
@@ -22,7 +23,7 @@ use crate::cli::DemoOptions;
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
 use crate::machine::{self, SpaceRequirement};
-use crate::{build, output, packages, target};
+use crate::{build, output, packages, target, web};
 use cluster::DemoCluster;
 use folder::DemoFolder;
 use std::process::ExitCode;
@@ -78,6 +79,10 @@ fn start(
     check_machine(options, folder, &loads)?;
 
     output::heading("Building");
+    if let Err(fault) = web::build() {
+        interrupt.check()?;
+        output::warning(&format!("continuing without building the web page: {fault}"));
+    }
     let skep = build::skep()
         .map_err(|fault| if interrupt.requested() { Fault::new("interrupted") } else { fault })?;
     interrupt.check()?;
@@ -135,5 +140,7 @@ fn fill_and_show(
 ) -> Result<(), Fault> {
     output::heading("Loading files");
     load::run(folder, cluster.file(), loads, interrupt)?;
+    output::heading("Adding people, a cell and a link");
+    people::run(cluster.file())?;
     guide::show(folder, cluster.file(), cluster.binary(), options)
 }

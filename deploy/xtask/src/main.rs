@@ -1,4 +1,4 @@
-//! Development tasks, run as `cargo xtask demo`, `test`, `tidy`, `bench` or `instructions`.
+//! Development tasks, run as `cargo xtask demo`, `test`, `web`, `tidy`, `bench` or `instructions`.
 //!
 //! This crate is not part of the product, and nothing depends on it. It must build with only a Rust
 //! toolchain, so none of its dependencies may need a C compiler.
@@ -20,6 +20,7 @@ mod source_text;
 mod target;
 mod test_run;
 mod tidy;
+mod web;
 
 use clap::Parser;
 use cli::{Command, XtaskCli};
@@ -30,6 +31,7 @@ fn main() -> ExitCode {
     let result = match cli.command {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test_run::run(&options),
+        Command::Web(options) => web::run(&options),
         Command::Tidy => tidy::run(),
         Command::Bench(options) => bench::run(&options),
         Command::Instructions(options) => instructions::run(&options),

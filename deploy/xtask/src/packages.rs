@@ -32,7 +32,7 @@ pub(crate) const TO_BUILD: [DebianPackage; 2] = [
 ];
 
 /// Optional packages, without which some tests are skipped.
-pub(crate) const TO_TEST: [DebianPackage; 4] = [
+pub(crate) const TO_TEST: [DebianPackage; 5] = [
     DebianPackage {
         name: "e2fsprogs",
         why: "creates ext4 file systems for the power-cut tests",
@@ -53,7 +53,38 @@ pub(crate) const TO_TEST: [DebianPackage; 4] = [
         why: "checks a cluster's WebDAV compliance",
         present: has_litmus,
     },
+    DebianPackage {
+        name: "python3-aiosmtpd",
+        why: "receives the mail that the tests send",
+        present: has_aiosmtpd,
+    },
 ];
+
+/// The packages that build the web page.
+pub(crate) const TO_BUILD_PAGE: [DebianPackage; 2] = [
+    DebianPackage {
+        name: "nodejs",
+        why: "runs the tools that build the web page",
+        present: || on_path("node").is_some(),
+    },
+    DebianPackage {
+        name: "npm",
+        why: "fetches the tools that build the web page",
+        present: || on_path("npm").is_some(),
+    },
+];
+
+/// The browser for the tests of the web page.
+pub(crate) const TO_TEST_PAGE: [DebianPackage; 1] = [DebianPackage {
+    name: "chromium",
+    why: "runs the browser tests of the web page",
+    present: || chromium().is_some(),
+}];
+
+/// Returns the path of the browser for tests, if there is one.
+pub(crate) fn chromium() -> Option<PathBuf> {
+    env::var_os("SKEP_CHROMIUM").map(PathBuf::from).or_else(|| on_path("chromium"))
+}
 
 /// Installs missing packages, or fails with the command that would install them.
 pub(crate) fn ensure(needed: &[DebianPackage]) -> Result<(), Fault> {
@@ -178,6 +209,11 @@ fn has_python() -> bool {
 
 fn has_losetup() -> bool {
     on_path("losetup").is_some() && on_path("mount").is_some()
+}
+
+fn has_aiosmtpd() -> bool {
+    let probe = Command::new("/usr/bin/python3").args(["-c", "import aiosmtpd"]).output();
+    probe.is_ok_and(|output| output.status.success())
 }
 
 fn has_litmus() -> bool {

@@ -4,6 +4,7 @@
 //! quick.
 
 mod counts;
+mod page;
 mod steps;
 
 use crate::cli::TestOptions;
@@ -44,6 +45,15 @@ struct StepOutcome {
 
 /// Runs the command.
 pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
+    run_steps(&steps::of(options), options)
+}
+
+/// Runs only the steps that test the web page.
+pub(crate) fn run_page() -> Result<ExitCode, Fault> {
+    run_steps(&steps::of_page(), &TestOptions { long: false, filter: None })
+}
+
+fn run_steps(steps: &[TestStep], options: &TestOptions) -> Result<ExitCode, Fault> {
     output::heading("Checking the machine");
     packages::ensure(&packages::TO_BUILD)?;
     packages::ensure_if_possible(&packages::TO_TEST);
@@ -53,7 +63,7 @@ pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
     rocksdb::ensure()?;
     let skipped_log = target.join(format!("skipped-{}.log", std::process::id()));
     let outcomes: Result<Vec<StepOutcome>, Fault> =
-        steps::of(options).iter().map(|step| run_step(step, options, &skipped_log)).collect();
+        steps.iter().map(|step| run_step(step, options, &skipped_log)).collect();
     let skipped = skipped_lines(&skipped_log);
     // The file does not exist if no test was skipped.
     fs::remove_file(&skipped_log).ok();
@@ -83,6 +93,8 @@ fn run_step(
             }
             Err(fault) => StepStatus::of(report_error(&fault)),
         },
+        StepAction::Page(step) => page::run(*step, options, &mut counts)
+            .unwrap_or_else(|fault| StepStatus::of(report_error(&fault))),
         StepAction::Cargo(arguments) => {
             StepStatus::of(steps::cargo(arguments, options, skipped_log, &mut counts)?)
         }

@@ -1,8 +1,9 @@
-//! A minimal WebDAV client for loading and verifying files.
+//! A minimal WebDAV and REST client for loading and verifying files.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
 use std::fmt;
 use std::io::Read;
 use std::time::Duration;
@@ -103,6 +104,19 @@ impl DavClient {
         let body = answer.into_body();
         let length = body.content_length();
         Ok((length, body.into_with_config().limit(u64::MAX).reader()))
+    }
+
+    /// Sends a REST request and returns its answer.
+    pub(crate) fn rest(
+        &self,
+        method: &str,
+        url: &str,
+        body: &Value,
+    ) -> Result<Value, RequestFault> {
+        let request =
+            Request::builder().method(method).uri(url).header("Authorization", &self.authorization);
+        let mut answer = self.answer(request.body(body.to_string()))?;
+        answer.body_mut().read_json().map_err(|cause| RequestFault::NoAnswer(cause.to_string()))
     }
 
     fn request(&self, method: &str, node: &str, path: &str) -> ureq::http::request::Builder {

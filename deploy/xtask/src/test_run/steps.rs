@@ -4,12 +4,13 @@
 //! optimised, because they search millions of states.
 
 use super::counts::TestCounts;
+use super::page::PageStep;
 use crate::cli::TestOptions;
 use crate::fault::Fault;
 use crate::{output, target};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 /// The features enabled for tests. Failpoints do nothing unless armed by an environment variable.
 const TEST_FEATURES: &str = "skep/failpoints";
@@ -29,8 +30,21 @@ pub(crate) enum StepAction {
     Tidy,
     /// Compares the instruction counts of the microbenchmarks.
     Instructions,
+    /// Builds or tests the web page.
+    Page(PageStep),
     /// Runs cargo with these arguments.
     Cargo(Vec<String>),
+}
+
+const BUILD_PAGE: TestStep =
+    TestStep { title: "Web page", work: StepAction::Page(PageStep::Build) };
+const BROWSER_TESTS: TestStep =
+    TestStep { title: "Browser tests", work: StepAction::Page(PageStep::Browser) };
+
+/// Returns the steps that test only the web page.
+pub(crate) fn of_page() -> [TestStep; 3] {
+    let build = ["build", "--package", "skep", "--features", TEST_FEATURES].map(str::to_owned);
+    [BUILD_PAGE, TestStep { title: "Binary", work: StepAction::Cargo(build.into()) }, BROWSER_TESTS]
 }
 
 /// The steps that these options ask for.
@@ -41,6 +55,8 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
     };
     let mut steps = Vec::new();
     if options.filter.is_none() {
+        // The page comes first, because the binary embeds it.
+        steps.push(BUILD_PAGE);
         steps.push(cargo("Formatting", "fmt --all --check"));
         steps.push(cargo(
             "Formatting of the models",
@@ -74,6 +90,9 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
         arguments.extend(options.filter.clone());
     }
     steps.push(TestStep { title: "Tests", work: StepAction::Cargo(tests) });
+    if options.filter.is_none() {
+        steps.push(BROWSER_TESTS);
+    }
     steps.push(TestStep { title: "Models", work: StepAction::Cargo(models) });
     // Counting instructions needs a release build, which takes another ten minutes.
     if options.filter.is_none() && options.long {
@@ -90,17 +109,26 @@ pub(crate) fn cargo(
     counts: &mut TestCounts,
 ) -> Result<bool, Fault> {
     let mut command = target::cargo()?;
-    command
-        .args(arguments)
-        .env("SKEP_SKIPPED_LOG", skipped_log)
-        .env("SKEP_BIN", target::target_dir()?.join("debug/skep"));
+    command.args(arguments).env("SKEP_SKIPPED_LOG", skipped_log);
+    count_tests(command, options, counts)
+}
+
+/// Runs a test runner, forwards its output and counts the tests in it. Returns true on success.
+pub(crate) fn count_tests(
+    mut command: Command,
+    options: &TestOptions,
+    counts: &mut TestCounts,
+) -> Result<bool, Fault> {
+    let program = command.get_program().to_string_lossy().into_owned();
+    command.env("SKEP_BIN", target::target_dir()?.join("debug/skep"));
     if options.long {
         command.env("SKEP_LONG", "1");
     }
-    let mut child =
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(|cause| {
-            Fault::new(format!("cannot run cargo {}: {cause}", arguments.join(" ")))
-        })?;
+    let mut child = command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .spawn()
+        .map_err(|cause| Fault::new(format!("cannot run {program}: {cause}")))?;
     let stdout = child.stdout.take().expect("stdout is piped");
     let mut lines = BufReader::new(stdout);
     let mut line = Vec::new();
@@ -110,8 +138,9 @@ pub(crate) fn cargo(
         *counts += TestCounts::of_line(&text).unwrap_or_default();
         line.clear();
     }
-    let status =
-        child.wait().map_err(|cause| Fault::new(format!("failed to wait for cargo: {cause}")))?;
+    let status = child
+        .wait()
+        .map_err(|cause| Fault::new(format!("failed to wait for {program}: {cause}")))?;
     Ok(status.success())
 }
 
@@ -141,6 +170,8 @@ mod tests {
             "Tidy",
             "Documentation",
             "Tests",
+            "Web page",
+            "Browser tests",
             "Models",
             "Instruction counts",
         ] {

@@ -9,7 +9,8 @@ struct CrateScope {
     allowed: &'static [&'static str],
 }
 
-const PLACES: [CrateScope; 4] = [
+const PLACES: [CrateScope; 5] = [
+    CrateScope { crate_name: "regex", allowed: &["raft/metadata/src/state/rights/pattern.rs"] },
     CrateScope { crate_name: "openraft", allowed: &["raft/src/", "raft/tests/", "raft/benches/"] },
     CrateScope { crate_name: "axum", allowed: &["api/"] },
     CrateScope {
@@ -20,6 +21,15 @@ const PLACES: [CrateScope; 4] = [
         crate_name: "blake3",
         allowed: &["placement/src/chunk.rs", "chaos-tests/", "bench/", "deploy/xtask/"],
     },
+];
+
+/// The code that applies commands and answers queries. It must not evaluate security policies,
+/// because their results depend on the time zones that a node knows.
+const STATE_MACHINE: [&str; 4] = [
+    "raft/metadata/src/apply",
+    "raft/metadata/src/command",
+    "raft/metadata/src/query",
+    "raft/metadata/src/state/reach",
 ];
 
 /// Checks one file.
@@ -41,6 +51,15 @@ pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {
         {
             let what = format!("`{}` may be named only in {}", place.crate_name, place.allowed[0]);
             findings.push(Finding::new(&file.path, line_of(&code, byte), what));
+        }
+    }
+    if STATE_MACHINE.iter().any(|start| file.path.starts_with(start)) {
+        let is_gap = |letter: char| !letter.is_alphanumeric() && letter != '_';
+        for (line, number) in code.lines().zip(1..) {
+            if line.split(is_gap).any(|word| word == "gate") {
+                let what = "the state machine must not use `gate`".to_owned();
+                findings.push(Finding::new(&file.path, number, what));
+            }
         }
     }
     findings
@@ -75,6 +94,8 @@ mod tests {
             ("placement/src/choose.rs", "let hash = ::blake3::hash(b\"\");\n"),
             ("placement/src/repair_plan.rs", "use reed_solomon_erasure as codec;\n"),
             ("raft/src/x.rs", "extern crate blake3;\n"),
+            ("raft/metadata/src/state/x.rs", "use regex::Regex;\n"),
+            ("raft/metadata/src/command/x.rs", "use crate::state::rights::{bits, gate};\n"),
             ("api/tests/x.rs", "use {openraft::Raft};\n"),
         ];
         for (path, text) in planted {

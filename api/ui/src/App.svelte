@@ -1,0 +1,46 @@
+<script lang="ts">
+  import { followEvents, onEvent } from './core/live.svelte';
+  import { moveToPeer } from './core/nodes.svelte';
+  import { applyPreferences } from './core/preferences.svelte';
+  import { followLink, route } from './core/router.svelte';
+  import { renewToken, session } from './core/session.svelte';
+  import { refreshWorkspaces } from './core/workspaces';
+  import { preloadScreens, screens } from './routes';
+  import Overlays from './shell/Overlays.svelte';
+  import Problem from './ui/Problem.svelte';
+  import Tray from './upload/Tray.svelte';
+
+  const PRELOAD_AFTER_MS = 1500;
+  const load = $derived(screens[route.parts[0]]);
+  const reload = () => location.reload();
+
+  async function start() {
+    await renewToken().catch(async (error) => {
+      if (error instanceof TypeError) await moveToPeer();
+      throw error;
+    });
+    await refreshWorkspaces();
+    followEvents();
+    onEvent((message) => {
+      if (['idm', 'resync'].includes(message['@type'])) refreshWorkspaces().catch(() => {});
+    });
+    setTimeout(() => preloadScreens(session.user.admin), PRELOAD_AFTER_MS);
+  }
+
+  const started = start();
+  $effect(applyPreferences);
+</script>
+
+<svelte:window onclick={followLink} />
+
+{#await started then}
+  {#await load() then { default: Screen }}
+    <Screen />
+  {:catch}
+    <Problem error="This screen couldn't be loaded. There may be a new version." retry={reload} />
+  {/await}
+  <Tray />
+  <Overlays />
+{:catch error}
+  <Problem {error} retry={reload} />
+{/await}

@@ -1,0 +1,76 @@
+<!-- Lists activities. Showing the notifications marks them as read. -->
+<script lang="ts">
+  import { query } from '../core/api';
+  import { liveResource } from '../core/changes.svelte';
+  import { formatWhen } from '../core/format';
+  import { announce } from '../core/live.svelte';
+  import { folderUrl, itemUrl } from '../core/router.svelte';
+  import type { Schema } from '../core/schema';
+  import Avatar from '../ui/Avatar.svelte';
+  import Loaded from '../ui/Loaded.svelte';
+
+  const PAGE_SIZE = 50;
+  interface Props {
+    context: 'MYFEED' | 'NODE_ID' | 'USER_ID';
+    of?: string;
+    empty: string;
+  }
+  let { context, of = '', empty }: Props = $props();
+
+  let offset = $state(0);
+  // A notification keeps its mark for as long as this list is open.
+  const unread = new Set<string>();
+
+  const feed = liveResource(async (signal) => {
+    const { items } = await query<Schema<'activityObject'>>(
+      '/a/activity/stream',
+      { Context: context, ContextData: of, Offset: offset, Limit: PAGE_SIZE },
+      { signal },
+    );
+    for (const item of items) if (item.unread) unread.add(item.id);
+    if (context === 'MYFEED') announce({ '@type': 'notifications-read' });
+    return items;
+  }, 'activity');
+
+  const urlOf = ({ type, href = '' }: { type: string; href?: string }) =>
+    type === 'Link' ? '/links' : href.includes('/') ? itemUrl(href) : folderUrl(href);
+</script>
+
+<Loaded resource={feed}>
+  {#snippet children(items)}
+    <ul class="people">
+      {#each items as { id, actor, object, summary, updated }}
+        <li>
+          <Avatar name={actor.name || '?'} size="m" />
+          <a
+            class="grow anywhere"
+            href={object.href || object.type === 'Link' ? urlOf(object) : undefined}
+          >
+            {summary}<span class="detail">{formatWhen(Date.parse(updated) / 1000)}</span>
+          </a>
+          {#if unread.has(id)}<span class="count">new</span>{/if}
+        </li>
+      {:else}<li class="soft">{offset ? 'There is nothing older.' : empty}</li>{/each}
+    </ul>
+    <div class="line">
+      {#if offset}<button class="btn btn-s" onclick={() => (offset -= PAGE_SIZE)}>
+          Newer
+        </button>{/if}
+      {#if items.length === PAGE_SIZE}<button
+          class="btn btn-s"
+          onclick={() => (offset += PAGE_SIZE)}
+        >
+          Older
+        </button>{/if}
+    </div>
+  {/snippet}
+</Loaded>
+
+<style>
+  li {
+    padding-block: var(--s2);
+  }
+  a[href]:hover {
+    color: var(--accent-text);
+  }
+</style>

@@ -1,0 +1,24 @@
+import { post, query } from '../core/api';
+import { changed } from '../core/changes.svelte';
+import { report } from '../core/overlays.svelte';
+import type { Schema } from '../core/schema';
+
+export async function listWatches(ObjectIds: string[], signal: AbortSignal) {
+  return (
+    await query<{ subscriptions: Schema<'activitySubscription'>[] }>(
+      '/a/activity/subscriptions',
+      { ObjectIds },
+      { signal },
+    )
+  ).subscriptions;
+}
+
+export const setWatch = (ObjectId: string, isWatched: boolean) =>
+  report('Your notifications weren’t changed', async () => {
+    await post('/a/activity/subscribe', {
+      ObjectType: 'NODE',
+      ObjectId,
+      Events: isWatched ? ['change'] : [],
+    });
+    changed();
+  });

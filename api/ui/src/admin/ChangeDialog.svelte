@@ -1,0 +1,29 @@
+<!-- A dialog that sends REST calls, and shows the equivalent command. -->
+<script lang="ts">
+  import type { ComponentProps } from 'svelte';
+  import Dialog from '../ui/Dialog.svelte';
+  import TextField from '../ui/TextField.svelte';
+  import { send, type Call } from './calls';
+  import Command from './Command.svelte';
+
+  type Props = ComponentProps<typeof Dialog> & {
+    calls: Call[];
+    command?: string;
+    text?: string;
+    /** The name that must be typed to confirm a change that cannot be undone. */
+    confirmation?: string;
+  };
+  let { calls, command, text, confirmation, disabled, children, ...dialog }: Props = $props();
+  let typed = $state('');
+</script>
+
+<Dialog
+  onsubmit={() => send(calls)}
+  disabled={disabled || typed !== (confirmation ?? '')}
+  {...dialog}
+>
+  {#if text}<p>{text}</p>{/if}
+  {@render children?.()}
+  {#if confirmation}<TextField label="Type {confirmation} to confirm" bind:value={typed} />{/if}
+  <Command {calls} {command} />
+</Dialog>

@@ -1,0 +1,16 @@
+<script lang="ts">
+  import CopyBox from '../ui/CopyBox.svelte';
+  import Fold from '../ui/Fold.svelte';
+  import { curl, type Call } from './calls';
+
+  let { calls, command }: { calls: Call[]; command?: string } = $props();
+</script>
+
+<Fold label="As a command">
+  <CopyBox label="Command" text={command ?? calls.map(curl).join('\n')} />
+  <p class="tiny soft">
+    {command
+      ? 'Run it on any node, with SKEP_CONFIG set to the node’s configuration file.'
+      : 'Set TOKEN to a personal token of an administrator.'}
+  </p>
+</Fold>

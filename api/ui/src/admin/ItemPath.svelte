@@ -1,0 +1,13 @@
+<script lang="ts">
+  import { get } from '../core/api';
+  import { resource } from '../core/resource.svelte';
+  import type { Schema } from '../core/schema';
+
+  let props: { id: string } = $props();
+  const id = $derived(props.id);
+  const found = resource((signal) =>
+    get<Schema<'ItemPath'>>(`/a/skep/path/${encodeURIComponent(id)}`, { signal }),
+  );
+</script>
+
+<bdi>{found.error ? `the item ${id}` : (found.value?.Path ?? '…')}</bdi>

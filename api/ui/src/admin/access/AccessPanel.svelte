@@ -1,0 +1,94 @@
+<script lang="ts">
+  import { query } from '../../core/api';
+  import { liveResource } from '../../core/changes.svelte';
+  import { openDialog } from '../../core/overlays.svelte';
+  import type { Schema } from '../../core/schema';
+  import SubjectName from '../../people/SubjectName.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import IconButton from '../../ui/IconButton.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import SidePanel from '../../ui/SidePanel.svelte';
+  import type { Call } from '../calls';
+  import ChangeDialog from '../ChangeDialog.svelte';
+  import ItemPath from '../ItemPath.svelte';
+  import GrantDialog from './GrantDialog.svelte';
+  import { ACCESS, settingsOf, type Workspace } from './workspaces';
+
+  type Row = Schema<'idmACL'>;
+  let { workspace, onclose }: { workspace: Workspace; onclose: () => void } = $props();
+
+  const isInner = (row: Row) => !row.WorkspaceID || !workspace.RootUUIDs.includes(row.NodeID);
+
+  /** The rows of each role and folder. Blocks belong to no workspace, so all of them are listed. */
+  const grants = liveResource(async (signal) => {
+    const Queries = [
+      {
+        WorkspaceIDs: [workspace.UUID],
+        Actions: ['read', 'write', 'policy'].map((Name) => ({ Name })),
+      },
+      { Actions: [{ Name: 'deny' }] },
+    ];
+    const { ACLs } = await query<Schema<'restACLCollection'>>('/a/acl', { Queries }, { signal });
+    return [
+      ...Map.groupBy(ACLs, (row) =>
+        [row.WorkspaceID, row.RoleID, isInner(row) && row.NodeID].join(),
+      ).values(),
+    ];
+  });
+
+  function accessOf(rows: Row[]) {
+    const { read, write, deny, policy } = Object.fromEntries(
+      rows.map(({ Action }) => [Action.Name, Action.Value]),
+    );
+    if (deny) return 'Blocked in every workspace';
+    if (policy) return `Limited by the policy ${policy}`;
+    return ACCESS[(read === '1' ? 'r' : '') + (write === '1' ? 'w' : '')] ?? 'Can only upload';
+  }
+
+  function remove({ RoleID, WorkspaceID, NodeID }: Row) {
+    const call: Call = [
+      'POST',
+      '/a/acl/bulk/delete',
+      { RoleID, WorkspaceID, NodeID, Action: WorkspaceID ? undefined : { Name: 'deny' } },
+    ];
+    openDialog(ChangeDialog, {
+      title: 'Remove this entry?',
+      text: 'The access of their other groups and roles applies again.',
+      action: 'Remove entry',
+      calls: [call],
+    });
+  }
+</script>
+
+<SidePanel
+  title="Access to {workspace.Label}"
+  subtitle="All colleagues: {ACCESS[settingsOf(workspace).DEFAULT_RIGHTS].toLowerCase()}"
+  {onclose}
+>
+  <div>
+    <button class="btn" onclick={() => openDialog(GrantDialog, { workspace })}>
+      <Icon name="person-add" />Set access
+    </button>
+  </div>
+  <Loaded resource={grants}>
+    {#snippet children(list)}
+      <ul class="people">
+        {#each list as rows (rows[0].ID)}
+          {const [row] = $derived(rows)}
+          <li>
+            <span class="grow">
+              <SubjectName subject="role:{row.RoleID}" /><span class="detail">
+                {accessOf(rows)}{#if isInner(row)}: <ItemPath id={row.NodeID} />{/if}
+              </span>
+            </span>
+            <IconButton icon="close" small label="Remove this entry" onclick={() => remove(row)} />
+          </li>
+        {/each}
+      </ul>
+    {/snippet}
+  </Loaded>
+  <p class="small faint">
+    A person’s own entry overrides their roles, and roles override groups. A block overrides
+    everything.
+  </p>
+</SidePanel>

@@ -1,0 +1,78 @@
+<script lang="ts">
+  import { query } from '../../core/api';
+  import { liveResource } from '../../core/changes.svelte';
+  import { formatBytes } from '../../core/format';
+  import { openDialog } from '../../core/overlays.svelte';
+  import type { Schema } from '../../core/schema';
+  import Icon from '../../ui/Icon.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import Screen from '../../ui/Screen.svelte';
+  import Table from '../../ui/Table.svelte';
+  import { skep } from '../calls';
+  import { useCluster } from '../cluster/cluster';
+  import { asking, editing } from '../menu';
+  import AccessPanel from './AccessPanel.svelte';
+  import WorkspaceDialog from './WorkspaceDialog.svelte';
+  import { ACCESS, settingsOf, workspacePath, type Workspace } from './workspaces';
+
+  const cluster = useCluster();
+  const workspaces = liveResource((signal) =>
+    query<Schema<'restWorkspaceCollection'>>('/a/workspace', {}, { signal }),
+  );
+  let chosenId = $state<string>();
+  const chosen = $derived(workspaces.value?.Workspaces.find(({ UUID }) => UUID === chosenId));
+
+  const edit = (workspace?: Workspace) =>
+    openDialog(WorkspaceDialog, {
+      workspace,
+      datasources: cluster.value?.status.datasources.map(({ name }) => name) ?? [],
+    });
+
+  const menu = (workspace: Workspace) => ({
+    name: workspace.Label,
+    entries: [
+      editing(() => edit(workspace)),
+      { label: 'Access', icon: 'key', run: () => (chosenId = workspace.UUID) },
+      asking({
+        label: 'Delete workspace',
+        name: workspace.Label,
+        confirmation: workspace.Slug,
+        text: 'Everyone loses the access that it gives, also through cells and public links made from it. Its files stay in the datasource.',
+        call: ['DELETE', workspacePath(workspace.Slug)],
+        command: skep('workspace', 'delete', workspace.Slug),
+      }),
+    ],
+  });
+</script>
+
+<Screen title="Workspaces">
+  {#snippet actions()}<button class="btn btn-main" disabled={!cluster.value} onclick={() => edit()}>
+      <Icon name="plus" />New workspace
+    </button>{/snippet}
+  <Loaded resource={workspaces}>
+    {#snippet children({ Workspaces })}
+      <Table
+        label="Workspaces"
+        columns={['Workspace', 'All colleagues', 'Quota', 'Recycle bin']}
+        rows={Workspaces.filter(({ Scope }) => Scope === 'ADMIN')}
+        {menu}
+      >
+        {#snippet cells(workspace)}
+          {const settings = $derived(settingsOf(workspace))}
+          <td>
+            <button class="row-link" onclick={() => (chosenId = workspace.UUID)}>
+              {workspace.Label}<span class="detail">{workspace.Slug}</span>
+            </button>
+          </td>
+          <td>{ACCESS[settings.DEFAULT_RIGHTS]}</td><td>
+            {settings.QUOTA ? formatBytes(settings.QUOTA) : 'No limit'}
+          </td><td>{settings.SKIP_RECYCLE ? 'Off' : 'On'}</td>
+        {/snippet}
+      </Table>
+    {/snippet}
+  </Loaded>
+</Screen>
+{#if chosen}{#key chosenId}<AccessPanel
+      workspace={chosen}
+      onclose={() => (chosenId = undefined)}
+    />{/key}{/if}

@@ -1,0 +1,156 @@
+<script lang="ts">
+  import { formatDay, formatExactTime, formatMoment } from '../../core/format';
+  import { dayOf, endOfDay, nowSeconds, startOfDay } from '../../core/forms';
+  import { openDialog } from '../../core/overlays.svelte';
+  import { route } from '../../core/router.svelte';
+  import Checkbox from '../../ui/Checkbox.svelte';
+  import Chip from '../../ui/Chip.svelte';
+  import Empty from '../../ui/Empty.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import Problem from '../../ui/Problem.svelte';
+  import Skeleton from '../../ui/Skeleton.svelte';
+  import EventPanel from './EventPanel.svelte';
+  import ExportDialog from './ExportDialog.svelte';
+  import Histogram from './Histogram.svelte';
+  import {
+    actionOf,
+    AuditSearch,
+    FIELDS,
+    termsOf,
+    type AuditEvent,
+    type Filters,
+  } from './search.svelte';
+
+  const DAY_SECONDS = 86_400;
+  const user = route.query.get('user');
+
+  let filters = $state<Filters>(user ? { UserName: user } : {});
+  let period = $state({ since: nowSeconds() - DAY_SECONDS, until: 0 });
+  let onlyRefused = $state(false);
+  let field = $state<keyof Filters>('Msg');
+  let typed = $state('');
+  let chosen = $state.raw<AuditEvent>();
+
+  const terms = $derived([...termsOf(filters), onlyRefused ? '-Outcome:done' : ''].join(' '));
+  const text = $derived(
+    `+Ts:>=${period.since || 1} ${period.until ? `+Ts:<${period.until}` : ''} ${terms}`.trim(),
+  );
+  const search = $derived(new AuditSearch(text));
+  const days = $derived(Math.round((nowSeconds() - period.since) / DAY_SECONDS));
+  $effect(() => search.follow());
+
+  function addFilter(event: SubmitEvent) {
+    event.preventDefault();
+    filters[field] = field === 'Action' ? typed.replaceAll(' ', '-') : typed;
+    typed = '';
+  }
+</script>
+
+<main class="main">
+  <header class="place">
+    <h1 class="grow">Audit log</h1>
+    {#if !period.until}<span class={['live', { 'live-lost': search.error }]}>Live</span>{/if}
+    <button class="btn" onclick={() => openDialog(ExportDialog, { text })}>
+      <Icon name="download" />Export
+    </button>
+  </header>
+  <form class="filters" onsubmit={addFilter}>
+    <select class="input" aria-label="Filter by" bind:value={field}>
+      {#each Object.entries(FIELDS) as [value, label]}<option {value}>{label}</option>{/each}
+    </select>
+    <input
+      class="input grow"
+      required
+      aria-label="Filter"
+      placeholder="Filter events"
+      bind:value={typed}
+    />
+    <button class="btn">Add filter</button>
+  </form>
+  <div class="filters small">
+    <input
+      class="input"
+      type="date"
+      aria-label="From"
+      value={dayOf(period.since)}
+      onchange={({ currentTarget }) =>
+        (period.since = Math.max(0, startOfDay(currentTarget.value)))}
+    />
+    to
+    <input
+      class="input"
+      type="date"
+      aria-label="Until"
+      value={dayOf(period.until && period.until - 1)}
+      onchange={({ currentTarget: { value } }) =>
+        (period.until = value ? Math.max(0, endOfDay(value) + 1) : 0)}
+    />
+    <Checkbox label="Only refused" bind:checked={onlyRefused} />
+    {#if period.until}<Chip
+        label="{formatMoment(period.since)} to {formatMoment(period.until)}"
+        onremove={() => (period = { since: nowSeconds() - DAY_SECONDS, until: 0 })}
+      />{/if}
+    {#each Object.keys(filters) as (keyof Filters)[] as key (key)}<Chip
+        label="{FIELDS[key]}: {filters[key]}"
+        onremove={() => delete filters[key]}
+      />{/each}
+  </div>
+  <Histogram
+    {terms}
+    unit={days <= 1 ? 'H' : days <= 30 ? 'D' : 'M'}
+    {...period}
+    onselect={(since, until) => (period = { since, until })}
+  />
+  <Problem error={search.error} />
+  <div class="scroll">
+    {#if search.events?.length}
+      <table class="log" aria-label="Events">
+        <thead>
+          <tr>
+            <th class="log-time">Time</th><th class="log-person">Person</th><th class="log-action">
+              Action
+            </th><th>Item</th><th class="log-address">From</th>
+          </tr>
+        </thead>
+        <tbody>
+          {#each search.events as event (event.Id)}
+            <tr aria-current={event.Id === chosen?.Id} onclick={() => (chosen = event)}>
+              <td>
+                <button class="linkish">
+                  <span class="soft only-wide">{formatDay(event.Ts)}</span>
+                  {formatExactTime(event.Ts)}
+                </button>
+              </td>
+              <td>{event.UserName || '–'}</td>
+              <td>
+                {#if event.Outcome === 'done'}{actionOf(event)}{:else}<b class="is-bad strong">
+                    {event.Rule ? 'Blocked' : 'Refused'}:
+                  </b>
+                  {actionOf(event)}{/if}
+              </td>
+              <td><bdi>{event.NodePath}</bdi></td><td class="log-address soft">
+                {event.RemoteAddress}
+              </td>
+            </tr>
+          {/each}
+        </tbody>
+      </table>
+    {:else if search.events}<Empty
+        icon="audit"
+        title={search.older ? 'No match so far' : 'No event matches'}
+        text="Remove a filter or choose an earlier date."
+      />
+    {:else if !search.error}<Skeleton />{/if}
+    {#if search.isFull}<p class="note">
+        Only the newest events are shown. Add a filter, or export all of them.
+      </p>
+    {:else if search.older}<div class="page">
+        <button class="btn" onclick={() => search.loadOlder()}>Search older events</button>
+      </div>{/if}
+  </div>
+</main>
+{#if chosen}<EventPanel
+    event={chosen}
+    onfilter={(related) => (filters = related)}
+    onclose={() => (chosen = undefined)}
+  />{/if}

@@ -1,0 +1,108 @@
+<script lang="ts">
+  import { messageOf } from '../../core/api';
+  import { formatTime, plural } from '../../core/format';
+  import { openDialog } from '../../core/overlays.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import IconButton from '../../ui/IconButton.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import DatasourceTable from '../storage/DatasourceTable.svelte';
+  import AddNodeDialog from './AddNodeDialog.svelte';
+  import { useCluster } from './cluster';
+  import ClusterPicture from './ClusterPicture.svelte';
+  import DeviceTable from './DeviceTable.svelte';
+  import Figures from './Figures.svelte';
+  import { consequenceOf, headlineOf } from './headline';
+
+  const OVERDUE_MS = 6000;
+  const cluster = useCluster();
+  let asTable = $state(false);
+  let isOverdue = $state(false);
+  const isStale = $derived(cluster.error || isOverdue);
+
+  // A request is retried for half a minute before it fails. Don't claim health for that long.
+  $effect(() => {
+    isOverdue = false;
+    if (!cluster.loading) return;
+    const timer = setTimeout(() => (isOverdue = true), OVERDUE_MS);
+    return () => clearTimeout(timer);
+  });
+</script>
+
+<main class="scroll page">
+  <Loaded resource={cluster}>
+    {#snippet children(overview)}
+      {const { status } = $derived(overview)}
+      {const { tone, title } = $derived(
+        isStale ? { tone: 'bad', title: 'The cluster doesn’t respond.' } : headlineOf(overview),
+      )}
+      <header class="headline">
+        <Icon name={tone} class="is-{tone}" />
+        <div class="grow">
+          <h1 aria-live="polite">{title}</h1>
+          <p>
+            {#if isStale}This was its state at {formatTime(overview.time)}.
+              <code class="mono">skep status</code> on a node works even without a quorum.
+            {:else}<b>{consequenceOf(overview)}</b>
+              {status.nodes.filter((node) => node.alive).length} of {plural(
+                status.nodes.length,
+                'node is',
+                'nodes are',
+              )} online.{/if}
+          </p>
+        </div>
+        {#if tone === 'bad'}<a class="btn" href="/admin/nodes">Open nodes</a>
+        {:else}<button class="btn" onclick={() => openDialog(AddNodeDialog, {})}>
+            <Icon name="plus" />Add a node
+          </button>{/if}
+      </header>
+      {#if asTable}<DeviceTable {status} />{:else}<ClusterPicture {overview} />{/if}
+      <div class="legend">
+        <span>
+          <svg class="key" aria-hidden="true">
+            <rect class="fill" y="50%" width="100%" height="50%" /><rect
+              class="edge"
+              y="50%"
+              width="100%"
+              height="1.5"
+            />
+          </svg>used disk space
+        </span>
+        <span class="line grow"><Icon name="crown" small />leads a Raft group</span>
+        <span class="pair">
+          <IconButton
+            icon="cluster"
+            label="As a picture"
+            aria-pressed={!asTable}
+            onclick={() => (asTable = false)}
+          />
+          <IconButton
+            icon="list"
+            label="As a table"
+            aria-pressed={asTable}
+            onclick={() => (asTable = true)}
+          />
+        </span>
+      </div>
+      <Figures {overview} />
+      {#if status.warnings.length}
+        <ul class="plain" aria-label="Warnings">
+          {#each status.warnings as warning}
+            <li class="line small">
+              <Icon name="warn" small class="is-warn" /><span>
+                {#each messageOf(warning).split('`') as part, index}<span
+                    class={{ mono: index % 2 }}
+                  >
+                    {part}
+                  </span>{/each}
+              </span>
+            </li>
+          {/each}
+        </ul>
+      {/if}
+      <section class="section">
+        <h2>Datasources</h2>
+        <DatasourceTable {status} />
+      </section>
+    {/snippet}
+  </Loaded>
+</main>

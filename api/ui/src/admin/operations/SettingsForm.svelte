@@ -1,0 +1,45 @@
+<!-- A form for settings that are read with GET and stored with PUT at the same path. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { get } from '../../core/api';
+  import { toast } from '../../core/overlays.svelte';
+  import { resource } from '../../core/resource.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import Problem from '../../ui/Problem.svelte';
+  import { send, type Call } from '../calls';
+  import Command from '../Command.svelte';
+
+  interface Props {
+    title: string;
+    path: string;
+    fields: Snippet<[any]>;
+  }
+  let { title, path, fields }: Props = $props();
+
+  let values = $state<object>();
+  let error = $state.raw<unknown>();
+  const stored = resource(async (signal) => {
+    values = await get<object>(path, { signal });
+    return true;
+  });
+  const calls = $derived<Call[]>([['PUT', path, values]]);
+
+  function onsubmit(event: SubmitEvent) {
+    event.preventDefault();
+    error = undefined;
+    send(calls).then(
+      () => toast(`${title} settings saved`),
+      (failure) => (error = failure),
+    );
+  }
+</script>
+
+<form class="section form-width" aria-label={title} {onsubmit}>
+  <h2>{title}</h2>
+  <Loaded resource={stored}>
+    {@render fields(values)}
+    <Problem {error} />
+    <div><button class="btn">Save {title.toLowerCase()} settings</button></div>
+    <Command {calls} />
+  </Loaded>
+</form>

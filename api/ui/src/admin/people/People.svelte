@@ -1,0 +1,119 @@
+<script lang="ts">
+  import { liveResource } from '../../core/changes.svelte';
+  import { debounced } from '../../core/forms';
+  import { openDialog } from '../../core/overlays.svelte';
+  import { navigate } from '../../core/router.svelte';
+  import { session } from '../../core/session.svelte';
+  import { partyOf, PROFILES, type User, type UserPage } from '../../people/contacts';
+  import PartyName from '../../people/PartyName.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import Pager from '../../ui/Pager.svelte';
+  import Screen from '../../ui/Screen.svelte';
+  import Table from '../../ui/Table.svelte';
+  import { skep } from '../calls';
+  import { asking, editing } from '../menu';
+  import State from '../State.svelte';
+  import { DISABLED, locksOf } from './accounts';
+  import DeletePersonDialog from './DeletePersonDialog.svelte';
+  import PersonDialog from './PersonDialog.svelte';
+
+  const PAGE_SIZE = 50;
+  let search = $state('');
+  let offset = $state(0);
+
+  const people = liveResource((signal) => {
+    const pattern = `*${search}*`;
+    const Queries = [
+      { Login: pattern },
+      { AttributeName: 'displayName', AttributeValue: pattern },
+    ].map((filter) => ({ ...filter, NodeType: 'USER' }));
+    return debounced<UserPage>('/a/user', { Queries, Offset: offset, Limit: PAGE_SIZE }, signal);
+  });
+
+  function menu(user: User) {
+    const name = partyOf(user).Label;
+    const of = new URLSearchParams({ user: user.Login });
+    const isOther = user.Uuid !== session.user.id;
+    return {
+      name,
+      entries: [
+        editing(() => openDialog(PersonDialog, { user })),
+        {
+          label: 'Show in the audit log',
+          icon: 'audit',
+          run: () => navigate(`/admin/audit?${of}`),
+        },
+        isOther &&
+          asking({
+            label: 'Sign out everywhere',
+            icon: 'key',
+            name,
+            text: 'They can sign in again, and their personal tokens keep working.',
+            call: ['DELETE', `/a/skep/sessions?${of}`],
+            command: skep('user', 'sign-out', user.Login),
+          }),
+        isOther &&
+          asking({
+            label: 'Reset two-step sign-in',
+            icon: 'shield',
+            name,
+            text: 'Their authenticator apps and recovery codes stop working, and the password alone signs them in.',
+            call: ['POST', `/a/skep/factors/remove?${of}`, {}],
+            command: skep('user', 'remove-factors', user.Login),
+          }),
+        isOther && {
+          label: 'Delete account',
+          icon: 'bin',
+          danger: true,
+          run: () => openDialog(DeletePersonDialog, { user }),
+        },
+      ],
+    };
+  }
+</script>
+
+<Screen title="People">
+  {#snippet actions()}<button class="btn btn-main" onclick={() => openDialog(PersonDialog, {})}>
+      <Icon name="person-add" />New person
+    </button>{/snippet}
+  <label class="search">
+    <Icon name="filter" small /><input
+      aria-label="Filter people"
+      placeholder="Filter by name or username"
+      bind:value={search}
+      oninput={() => (offset = 0)}
+    />
+  </label>
+  <Loaded resource={people}>
+    {#snippet children({ Users, Total })}
+      <Table
+        label="People"
+        columns={['Name', 'Username', 'Profile', 'Group', 'Roles and teams']}
+        rows={Users}
+        empty="Nobody matches “{search}”."
+        {menu}
+      >
+        {#snippet cells(user)}
+          <td>
+            <button class="row-link line" onclick={() => openDialog(PersonDialog, { user })}>
+              <PartyName party={partyOf(user)} />
+            </button>
+          </td>
+          <td>{user.Login}</td>
+          <td>
+            {PROFILES[user.Attributes.profile]}
+            {#if locksOf(user).includes(DISABLED)}<State tone="warn" text="disabled" />{/if}
+          </td>
+          <td>{user.GroupPath.slice(1)}</td>
+          <td class="soft">
+            {user.Roles?.filter((role) => !role.UserRole && !role.GroupRole)
+              .map((role) => role.Label)
+              .join(', ')}
+          </td>
+        {/snippet}
+      </Table>
+      <Pager bind:offset size={PAGE_SIZE} total={Total} />
+    {/snippet}
+  </Loaded>
+</Screen>

@@ -1,0 +1,21 @@
+import { query } from '../../core/api';
+import type { Schema } from '../../core/schema';
+import type { User } from '../../people/contacts';
+
+/** The lock that keeps a person from signing in. */
+export const DISABLED = 'logout';
+
+export const locksOf = (user?: User): string[] => JSON.parse(user?.Attributes.locks || '[]');
+
+/** Returns the paths of all groups below the root, each after its parent. */
+export async function listGroups(signal: AbortSignal) {
+  const { Groups } = await query<Schema<'restUsersCollection'>>(
+    '/a/user',
+    { Queries: [{ NodeType: 'GROUP' }] },
+    { signal },
+  );
+  return Groups.map((group) => group.FullPath!).sort();
+}
+
+export const groupOptions = (paths: string[]) =>
+  Object.fromEntries(['/', ...paths].map((path) => [path, path.slice(1) || 'None']));

@@ -1,0 +1,112 @@
+<script lang="ts">
+  import { toggled } from '../../core/forms';
+  import { idAt } from '../../core/item-id';
+  import { resource } from '../../core/resource.svelte';
+  import { listRoles, PROFILES, subjectOf } from '../../people/contacts';
+  import PartyPicker from '../../people/PartyPicker.svelte';
+  import SubjectName from '../../people/SubjectName.svelte';
+  import Checkboxes from '../../ui/Checkboxes.svelte';
+  import Dialog from '../../ui/Dialog.svelte';
+  import Field from '../../ui/Field.svelte';
+  import IconButton from '../../ui/IconButton.svelte';
+  import PathField from '../../ui/PathField.svelte';
+  import SelectField from '../../ui/SelectField.svelte';
+  import TextField from '../../ui/TextField.svelte';
+  import ConditionFields from './ConditionFields.svelte';
+  import { FILE_ACTIONS, type Draft } from './rules';
+
+  const CROWDS = {
+    '*': 'Everyone',
+    ...Object.fromEntries(Object.entries(PROFILES).map(([id, label]) => [`profile:${id}`, label])),
+    'link:<.+>': 'Link visitors',
+  };
+
+  interface Props {
+    draft: Draft;
+    ondraft: (draft: Draft) => void;
+    onclose: () => void;
+  }
+  let { draft, ondraft, onclose }: Props = $props();
+
+  const kind = draft.group.ResourceGroup;
+  const rule = $state(structuredClone(draft.rule));
+  const api = $state({ actions: rule.actions.join(' '), resources: rule.resources.join('\n') });
+  const roles = resource(listRoles);
+  let path = $state('');
+
+  async function onsubmit() {
+    if (path) rule.resources = [`acl:${await idAt(path)}`];
+    if (kind === 'rest') {
+      rule.actions = api.actions.split(' ').filter(Boolean);
+      rule.resources = api.resources.split('\n').filter(Boolean);
+    }
+    ondraft({ group: draft.group, rule: $state.snapshot(rule) });
+  }
+</script>
+
+<Dialog
+  title={draft.group.Policies.length ? 'Edit rule' : 'New rule'}
+  subtitle="You see what it would have done before you save it."
+  action="Try rule"
+  wide
+  disabled={!rule.subjects.length || !rule.actions.length}
+  {onsubmit}
+  {onclose}
+>
+  <TextField
+    label="Name"
+    required
+    placeholder="Evenings are read-only for contractors"
+    bind:value={rule.description}
+  />
+  {#if kind === 'acl'}
+    <Checkboxes
+      label={rule.effect === 'deny' ? 'Block' : 'Allow'}
+      options={FILE_ACTIONS}
+      bind:value={rule.actions}
+    />
+    <PathField
+      label="In this folder"
+      hint={rule.resources.includes('acl')
+        ? 'Leave it empty for all files.'
+        : 'Leave it empty to keep the present folder.'}
+      bind:value={path}
+    />
+  {:else}<SelectField
+      label="Effect"
+      options={{ deny: 'Block', allow: 'Allow' }}
+      bind:value={rule.effect}
+    />{/if}
+  {#if kind === 'rest'}
+    <TextField
+      label="HTTP methods"
+      required
+      hint="Separate them with spaces. <.+> stands for all."
+      bind:value={api.actions}
+    />
+    <Field label="Addresses" hint="One per line, such as rest:/share<.*> or dav:<.*>">
+      <textarea class="input mono" rows="3" required bind:value={api.resources}></textarea>
+    </Field>
+  {/if}
+  <Checkboxes label="For" options={CROWDS} bind:value={rule.subjects} />
+  <PartyPicker
+    label="Add a person, group or role"
+    except={rule.subjects.map((subject) => subject.split(':')[1])}
+    extra={roles.value?.map((role) => ({ ...role, Kind: 'role' }))}
+    onpick={(party) => rule.subjects.push(subjectOf(party))}
+  />
+  {#each rule.subjects.filter((subject) => !(subject in CROWDS)) as subject}
+    <div class="line">
+      <span class="grow"><SubjectName {subject} /></span><IconButton
+        icon="close"
+        small
+        label="Remove from the rule"
+        onclick={() => (rule.subjects = toggled(rule.subjects, subject))}
+      />
+    </div>
+  {/each}
+  <ConditionFields
+    onFiles={kind === 'acl' && rule.effect === 'deny'}
+    bind:conditions={rule.conditions}
+  />
+</Dialog>

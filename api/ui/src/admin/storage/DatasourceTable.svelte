@@ -1,0 +1,48 @@
+<script lang="ts">
+  import { get } from '../../core/api';
+  import { formatBytes, plural } from '../../core/format';
+  import { openDialog, report } from '../../core/overlays.svelte';
+  import type { Schema } from '../../core/schema';
+  import Table from '../../ui/Table.svelte';
+  import type { Status } from '../cluster/cluster';
+  import { editing } from '../menu';
+  import State from '../State.svelte';
+  import DatasourceDialog from './DatasourceDialog.svelte';
+  import { listPolicies } from './versioning';
+
+  let { status }: { status: Status } = $props();
+
+  const edit = (name: string) =>
+    report('The datasource couldn’t be loaded', async () => {
+      const datasource = await get<Schema<'objectDataSource'>>(`/a/config/datasource/${name}`);
+      openDialog(DatasourceDialog, { datasource, policies: await listPolicies() });
+    });
+</script>
+
+<Table
+  label="Datasources"
+  columns={['Name', 'Profile', 'Files', 'Stored', 'Versioning']}
+  rows={status.datasources}
+  menu={({ name }) => ({ name, entries: [editing(() => edit(name))] })}
+>
+  {#snippet cells(row)}
+    {const pool = $derived(status.pools.find(({ id }) => id === row.pool))}
+    <td class="strong">{row.name}</td>
+    <td>
+      {pool?.code} by {pool?.domain}
+      {#if pool?.automatic}<span class="chip chip-flat">auto</span>{/if}
+    </td>
+    <td>
+      {#if row.available}{formatBytes(row.logical_bytes)}
+        <span class="soft">in {plural(row.entries, 'item')}</span>{:else}<State
+          tone="bad"
+          text="doesn’t respond"
+        />{/if}
+    </td>
+    <td>
+      {row.available ? formatBytes(row.stored_bytes) : 'unknown'}
+      {#if row.quota_bytes}<span class="soft">of {formatBytes(row.quota_bytes)}</span>{/if}
+    </td>
+    <td>{row.policy}</td>
+  {/snippet}
+</Table>

@@ -1,0 +1,34 @@
+<script lang="ts">
+  import { formatBytes, formatList, plural } from '../../core/format';
+  import { debounced } from '../../core/forms';
+  import { resource } from '../../core/resource.svelte';
+  import type { Schema } from '../../core/schema';
+  import Outcome from '../../ui/Outcome.svelte';
+  import Problem from '../../ui/Problem.svelte';
+  import { sum } from '../cluster/cluster';
+  import { policyPath, type Policy } from './versioning';
+
+  type Preview = Schema<'skepPreviewPolicyResponse'>;
+  let { policy, datasources }: { policy: Policy; datasources: string[] } = $props();
+
+  const previews = resource((signal) =>
+    Promise.all(
+      datasources.map((Datasource) =>
+        debounced<Preview>(`${policyPath(policy)}/preview`, { Datasource, Policy: policy }, signal),
+      ),
+    ),
+  );
+  const total = (field: keyof Preview) =>
+    sum(previews.value ?? [], (preview) => Number(preview[field]));
+</script>
+
+{#if previews.error}<Problem error={previews.error} retry={previews.refresh} />
+{:else}
+  <Outcome icon="versions">
+    {#if previews.loading}Counting the versions in {formatList(datasources)}…
+    {:else}<b class="strong">
+        This would remove {plural(total('Versions'), 'version')} ({formatBytes(total('Bytes'))})
+      </b>
+      from {formatList(datasources)} now. Current versions always stay.{/if}
+  </Outcome>
+{/if}

@@ -1,0 +1,79 @@
+<script lang="ts">
+  import { get } from '../../core/api';
+  import { liveResource } from '../../core/changes.svelte';
+  import { formatList } from '../../core/format';
+  import { randomUuid } from '../../core/forms';
+  import { openDialog } from '../../core/overlays.svelte';
+  import type { Schema } from '../../core/schema';
+  import Icon from '../../ui/Icon.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import Screen from '../../ui/Screen.svelte';
+  import Table from '../../ui/Table.svelte';
+  import { asking, editing } from '../menu';
+  import PeriodRail from './PeriodRail.svelte';
+  import { AFTER_DELETION, listPolicies, policyPath, type Policy } from './versioning';
+  import VersioningDialog from './VersioningDialog.svelte';
+
+  const loaded = liveResource(async (signal) => ({
+    policies: await listPolicies(signal),
+    datasources: (await get<Schema<'restDataSourceCollection'>>('/a/config/datasource', { signal }))
+      .DataSources,
+  }));
+
+  const usersOf = ({ Uuid }: Policy) =>
+    loaded
+      .value!.datasources.filter((row) => row.VersioningPolicyName === Uuid)
+      .map(({ Name }) => Name);
+  const edit = (policy: Policy) =>
+    openDialog(VersioningDialog, {
+      policy,
+      users: usersOf(policy),
+      datasources: loaded.value!.datasources.map(({ Name }) => Name),
+    });
+  const copy = (policy: Policy) =>
+    edit({ ...policy, Uuid: randomUuid(), Name: '', Description: '', BuiltIn: false });
+
+  const menu = (policy: Policy) => ({
+    name: policy.Name,
+    entries: [
+      !policy.BuiltIn && editing(() => edit(policy)),
+      { label: 'Copy and edit', icon: 'copy', run: () => copy(policy) },
+      !policy.BuiltIn &&
+        asking({
+          label: 'Delete policy',
+          name: policy.Name,
+          text: 'A policy can be deleted once no datasource uses it.',
+          call: ['DELETE', policyPath(policy)],
+        }),
+    ],
+  });
+</script>
+
+<Screen title="Versioning" subtitle="A policy says how many old versions are kept as they age.">
+  {#snippet actions()}<button
+      class="btn btn-main"
+      disabled={!loaded.value}
+      onclick={() => copy(loaded.value!.policies[0])}
+    >
+      <Icon name="plus" />New policy
+    </button>{/snippet}
+  <Loaded resource={loaded}>
+    {#snippet children({ policies })}
+      <Table
+        label="Versioning policies"
+        columns={['Policy', 'Versions kept, by age', 'After deletion', 'Used by']}
+        rows={policies}
+        {menu}
+      >
+        {#snippet cells(policy)}
+          <td class="strong">
+            {policy.Name}{#if policy.BuiltIn}<span class="detail">built in</span>{/if}
+          </td>
+          <td><PeriodRail periods={policy.KeepPeriods} /></td><td>
+            {AFTER_DELETION[policy.NodeDeletedStrategy]}
+          </td><td>{formatList(usersOf(policy)) || '–'}</td>
+        {/snippet}
+      </Table>
+    {/snippet}
+  </Loaded>
+</Screen>

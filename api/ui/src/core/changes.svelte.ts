@@ -1,0 +1,18 @@
+// Keeps lists of people, shares and settings up to date.
+
+import { announce, onEvent } from './live.svelte';
+import { resource } from './resource.svelte';
+
+/** Tells all lists that this page has changed something other than files. */
+export const changed = () => announce({ '@type': 'idm' });
+
+/** A resource that reloads after `changed`, after missed events, and on events of type `also`. */
+export function liveResource<T>(load: (signal: AbortSignal) => Promise<T>, also = 'idm') {
+  const loaded = resource(load);
+  $effect(() =>
+    onEvent((message) => {
+      if (['idm', 'resync', also].includes(message['@type'])) void loaded.refresh();
+    }),
+  );
+  return loaded;
+}

@@ -1,0 +1,34 @@
+/** The body of a refusal. */
+export interface RestError {
+  Code?: string;
+  Detail?: string;
+  Meta?: Record<string, string>;
+}
+
+export class ApiError extends Error {
+  readonly status: number;
+  readonly code: string;
+  readonly requestId: string;
+
+  constructor(status: number, body: RestError, requestId = '') {
+    super(body.Detail || `The server couldn't handle the request (status ${status})`);
+    this.status = status;
+    this.code = body.Meta?.code ?? '';
+    this.requestId = requestId;
+  }
+
+  static async of(response: Response) {
+    const body = await response.json().catch(() => ({}));
+    return new ApiError(response.status, body, response.headers.get('x-request-id') ?? '');
+  }
+}
+
+export const hasCode = (error: unknown, ...codes: string[]) =>
+  error instanceof ApiError && codes.includes(error.code);
+
+/** Returns a sentence for people. A leading path keeps its spelling. */
+export function messageOf(error: unknown): string {
+  if (error instanceof TypeError) return "The server can't be reached. Check your connection.";
+  const text = error instanceof Error ? error.message : String(error);
+  return text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/[.]?$/, '.');
+}

@@ -1,0 +1,16 @@
+import { recall, remember } from './storage';
+
+export const preferences = $state({
+  theme: 'system' as 'system' | 'light' | 'dark',
+  density: 'auto' as 'auto' | 'comfortable' | 'compact' | 'touch',
+  view: 'list' as 'list' | 'grid',
+  ...recall('preferences', {}),
+});
+
+export function applyPreferences() {
+  const { dataset } = document.documentElement;
+  dataset.theme = preferences.theme;
+  if (preferences.density === 'auto') delete dataset.density;
+  else dataset.density = preferences.density;
+  remember('preferences', preferences);
+}

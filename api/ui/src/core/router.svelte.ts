@@ -1,0 +1,54 @@
+import { encodePath } from './api';
+
+/** The addresses that the server answers itself. */
+const SERVED = /^\/(a|n|dav|web|public|login|user|oidc|oauth2|metrics|openapi\.json)(\/|$)/;
+
+class Route {
+  path = $state(location.pathname);
+  search = $state(location.search);
+  parts = $derived(this.path.split('/').filter(Boolean).map(decoded));
+  query = $derived(new URLSearchParams(this.search));
+}
+
+export const route = new Route();
+
+function decoded(part: string) {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
+function update() {
+  route.path = location.pathname;
+  route.search = location.search;
+}
+
+addEventListener('popstate', update);
+
+export function navigate(url: string, { replace = false } = {}) {
+  history[replace ? 'replaceState' : 'pushState'](null, '', url);
+  update();
+}
+
+/** Follows a plain click on a link without loading the page again. */
+export function followLink(event: MouseEvent) {
+  const link = (event.target as Element).closest('a');
+  const isPlain = !(event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey);
+  if (!link || !isPlain || link.target || link.download || link.hash) return;
+  if (link.origin !== location.origin || SERVED.test(link.pathname)) return;
+  event.preventDefault();
+  navigate(link.href, { replace: link.href === location.href });
+}
+
+export const folderUrl = (path: string, at = '') =>
+  `/f/${encodePath(path)}${at && `?at=${encodeURIComponent(at)}`}`;
+
+/** Returns the address of an item's folder, with the item selected. */
+export function itemUrl(path: string, at = '') {
+  const cut = path.lastIndexOf('/');
+  if (cut < 0) return folderUrl(path, at);
+  const name = encodeURIComponent(path.slice(cut + 1));
+  return `${folderUrl(path.slice(0, cut), at)}${at ? '&' : '?'}item=${name}`;
+}

@@ -1,0 +1,89 @@
+// The signed-in person. The access token lives only in memory, and is renewed with the cookie.
+
+import { ApiError } from './errors';
+import { currentNode, leaveNode } from './nodes.svelte';
+import { report } from './overlays.svelte';
+
+export interface Workspace {
+  id: string;
+  slug: string;
+  label: string;
+  description: string;
+  isCell: boolean;
+  isPersonal: boolean;
+  canEdit: boolean;
+  skipRecycle: boolean;
+}
+
+const RETRY_MS = 5000;
+const WAIT_MS = 10_000;
+
+// The token is not reactive, so that renewing it does not reload every screen.
+let token = '';
+let renewal: Promise<void> | undefined;
+let timer: number;
+
+export const tokenListeners = new Set<() => void>();
+
+class Session {
+  user = $state({ id: '', login: '', name: '', admin: false, quotaBytes: 0 });
+  workspaces = $state.raw<Workspace[]>([]);
+  /** True while the only node that receives the cookie is offline. */
+  cannotRenew = $state(false);
+
+  get token() {
+    return token;
+  }
+
+  signOut = () =>
+    report("You're still signed in", async () => {
+      const send = (origin: string) =>
+        call(origin, { Logout: true }, { authorization: `Bearer ${token}` });
+      await renewToken().catch(() => leaveNode(location.origin));
+      const origin = this.cannotRenew ? currentNode() : location.origin;
+      const response = await send(origin);
+      if (!response.ok) throw await ApiError.of(response);
+      location.assign(`${origin}/login`);
+    });
+}
+
+export const session = new Session();
+
+export const workspaceOf = (path: string) =>
+  session.workspaces.find(({ slug }) => slug === path.split('/', 1)[0]);
+
+export const renewToken = () => (renewal ??= renew().finally(() => (renewal = undefined)));
+
+async function renew() {
+  let nextMs = RETRY_MS;
+  try {
+    const response = await call('', { AuthInfo: { type: 'refresh' } });
+    if (response.status === 401) {
+      location.replace(`/login?next=${encodeURIComponent(location.pathname + location.search)}`);
+      await new Promise((resolve) => setTimeout(resolve, WAIT_MS));
+    }
+    if (!response.ok) throw await ApiError.of(response);
+    const { JWT, ExpiresIn, Login } = await response.json();
+    // Somebody else has signed in from another tab.
+    if (session.user.login && Login !== session.user.login) return location.reload();
+    token = JWT;
+    nextMs = ExpiresIn * 500;
+    session.cannotRenew = false;
+    tokenListeners.forEach((listener) => listener());
+  } catch (error) {
+    session.cannotRenew = true;
+    throw error;
+  } finally {
+    clearTimeout(timer);
+    timer = window.setTimeout(() => renewToken().catch(() => {}), nextMs);
+  }
+}
+
+function call(origin: string, body: unknown, headers = {}) {
+  return fetch(`${origin}/a/frontend/session`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...headers },
+    body: JSON.stringify(body),
+    signal: AbortSignal.timeout(WAIT_MS),
+  });
+}

@@ -1,0 +1,30 @@
+import { get } from './api';
+import { setNodes } from './nodes.svelte';
+import type { Schema } from './schema';
+import { session } from './session.svelte';
+
+/** Reads the person, their workspaces and the cluster's nodes again. */
+export async function refreshWorkspaces() {
+  const start = await get<Schema<'skepStart'>>('/a/skep/start');
+  setNodes(start.Nodes);
+  Object.assign(session.user, {
+    id: start.Uuid,
+    login: start.Login,
+    name: start.DisplayName || start.Login,
+    admin: start.IsAdmin,
+    quotaBytes: Number(start.QuotaBytes),
+  });
+  const workspaces = start.Workspaces.map((sent) => ({
+    id: sent.Uuid,
+    slug: sent.Slug,
+    label: sent.Label || sent.Slug,
+    description: sent.Description,
+    isCell: sent.IsCell,
+    isPersonal: sent.IsPersonal,
+    canEdit: sent.CanEdit,
+    skipRecycle: sent.SkipRecycle,
+  })).sort((a, b) => a.label.localeCompare(b.label));
+  // An unchanged workspace keeps its identity, so that screens that depend on it do not reload.
+  const known = new Map(session.workspaces.map((old) => [JSON.stringify(old), old]));
+  session.workspaces = workspaces.map((fresh) => known.get(JSON.stringify(fresh)) ?? fresh);
+}

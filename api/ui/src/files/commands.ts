@@ -1,0 +1,251 @@
+// The one table of commands behind the menu, the selection bar and the keyboard.
+
+import { del, encodePath } from '../core/api';
+import { confirm, copyText, openDialog, toast, type MenuEntry } from '../core/overlays.svelte';
+import { itemUrl, navigate } from '../core/router.svelte';
+import { session, workspaceOf } from '../core/session.svelte';
+import LinkDialog from '../sharing/LinkDialog.svelte';
+import ShareDialog from '../sharing/ShareDialog.svelte';
+import { download } from './content';
+import MoveDialog from './dialogs/MoveDialog.svelte';
+import NameDialog from './dialogs/NameDialog.svelte';
+import {
+  deletedFrom,
+  describe,
+  isFavourite,
+  isWithin,
+  lockedBy,
+  parentOf,
+  RECYCLE_BIN,
+  type Item,
+} from './item';
+import type { Listing } from './listing';
+import * as operations from './operations';
+import RestoreDialog from './time/RestoreDialog.svelte';
+
+export interface Command extends MenuEntry {
+  when: unknown;
+  /** The label in the selection bar, if the command appears there. */
+  short?: string;
+}
+
+interface CommandContext {
+  /** The folder that is shown. Search results and favourites have none. */
+  listing?: Listing;
+  open(item: Item): void;
+  showPanel(tab: string): void;
+}
+
+export const isInBin = (listing?: Listing) =>
+  !!listing && isWithin(listing.folder.path, `${listing.root}/${RECYCLE_BIN}`);
+
+/** Returns the commands that apply to the items, in the groups of the menu. */
+export function commandsFor(items: Item[], context: CommandContext): Command[][] {
+  if (items.length === 0) return [];
+  const { listing } = context;
+  const groups = items[0].at
+    ? [pastCommands(items)]
+    : isInBin(listing)
+      ? [binCommands(items, listing!)]
+      : [
+          shareCommands(items),
+          changeCommands(items, listing),
+          panelCommands(items, context),
+          [deleteCommand(items, listing)],
+        ];
+  return [lookCommands(items, context), ...groups].map((group) => group.filter(({ when }) => when));
+}
+
+function lookCommands(items: Item[], { listing, open }: CommandContext): Command[] {
+  const [item, isOne] = [items[0], items.length === 1];
+  const isEverything = !isOne && items.length === listing?.items.length;
+  return [
+    { label: 'Open', icon: 'folder', when: isOne && item.isFolder, run: () => open(item) },
+    {
+      label: 'Preview',
+      icon: 'eye',
+      keys: 'Space',
+      when: isOne && !item.isFolder,
+      run: () => open(item),
+    },
+    {
+      label: 'Show in folder',
+      short: 'Show in folder',
+      icon: 'folder',
+      when: isOne && !listing,
+      run: () => navigate(itemUrl(item.path)),
+    },
+    {
+      label: 'Download',
+      short: 'Download',
+      icon: 'download',
+      when: isOne || listing,
+      run: () => download(isEverything ? [listing.folder] : items),
+    },
+  ];
+}
+
+function shareCommands(items: Item[]): Command[] {
+  const [item, isOne] = [items[0], items.length === 1];
+  const canShare = !workspaceOf(item.path)?.isCell;
+  return [
+    {
+      label: 'Share…',
+      short: 'Share',
+      icon: 'share',
+      when: canShare,
+      run: () => openDialog(ShareDialog, { items }),
+    },
+    {
+      label: 'Public link…',
+      icon: 'globe',
+      when: canShare && isOne,
+      run: () => openDialog(LinkDialog, { item }),
+    },
+    {
+      label: 'Copy link',
+      icon: 'link',
+      when: isOne,
+      run: () => copyText(location.origin + itemUrl(item.path)),
+    },
+  ];
+}
+
+function changeCommands(items: Item[], listing?: Listing): Command[] {
+  const [item] = items;
+  const canEditOne = items.length === 1 && workspaceOf(item.path)?.canEdit;
+  const [areFavourites, holder] = [items.every(isFavourite), lockedBy(item)];
+  const save = (name: string) => operations.rename(item, name);
+  return [
+    {
+      label: 'Rename',
+      icon: 'edit',
+      keys: 'F2',
+      when: canEditOne && listing?.canEdit,
+      run: () => openDialog(NameDialog, { title: 'Rename', action: 'Rename', item, save }),
+    },
+    {
+      label: 'Move…',
+      short: 'Move',
+      icon: 'move',
+      when: listing?.canEdit,
+      run: () => chooseTarget('Move', items),
+    },
+    { label: 'Copy…', icon: 'copy', when: true, run: () => chooseTarget('Copy', items) },
+    {
+      label: areFavourites ? 'Remove from favourites' : 'Add to favourites',
+      icon: 'star',
+      when: true,
+      run: () => operations.setNote(items, 'bookmark', !areFavourites),
+    },
+    {
+      label: 'Lock',
+      icon: 'lock',
+      when: canEditOne && !item.isFolder && !holder,
+      run: () => operations.setNote(items, 'content_lock', session.user.login),
+    },
+    {
+      label: 'Unlock',
+      icon: 'lock',
+      when: canEditOne && holder && (holder === session.user.login || session.user.admin),
+      run: () => unlock(item),
+    },
+  ];
+}
+
+function panelCommands(items: Item[], { showPanel }: CommandContext): Command[] {
+  const isOne = items.length === 1;
+  return [
+    {
+      label: 'Versions',
+      icon: 'versions',
+      when: isOne && !items[0].isFolder,
+      run: () => showPanel('versions'),
+    },
+    {
+      label: 'Details and tags',
+      icon: 'info',
+      keys: 'I',
+      when: isOne,
+      run: () => showPanel('details'),
+    },
+  ];
+}
+
+function deleteCommand(items: Item[], listing?: Listing): Command {
+  const isFinal = isInBin(listing) || workspaceOf(items[0].path)?.skipRecycle;
+  const label = isFinal ? 'Delete permanently' : 'Delete';
+  const run = () => (isFinal ? confirmDeletion(items) : operations.recycle(items, listing!.root!));
+  return {
+    label,
+    short: label,
+    icon: 'bin',
+    keys: 'Del',
+    danger: true,
+    when: listing?.canEdit,
+    run,
+  };
+}
+
+const binCommands = (items: Item[], listing: Listing): Command[] => [
+  {
+    label: 'Restore',
+    short: 'Restore',
+    icon: 'undo',
+    when: listing.canEdit && items.every(deletedFrom),
+    run: () => operations.restoreRecycled(items),
+  },
+  {
+    label: 'Restore to…',
+    icon: 'move',
+    when: listing.canEdit,
+    run: () => chooseTarget('Move', items, listing.root!),
+  },
+  deleteCommand(items, listing),
+];
+
+const pastCommands = (items: Item[]): Command[] => [
+  { label: 'Copy…', icon: 'copy', when: true, run: () => chooseTarget('Copy', items) },
+  {
+    label: 'Restore…',
+    short: 'Restore',
+    icon: 'undo',
+    when: workspaceOf(items[0].path)?.canEdit,
+    run: () => openDialog(RestoreDialog, { items }),
+  },
+];
+
+const chooseTarget = (verb: 'Move' | 'Copy', items: Item[], start = parentOf(items[0].path)) =>
+  openDialog(MoveDialog, { verb, items, start });
+
+export async function confirmDeletion(items: Item[]) {
+  const question = {
+    title: `Delete ${describe(items)} permanently?`,
+    text: "You won't be able to restore this from the recycle bin.",
+    action: 'Delete permanently',
+    danger: true,
+  };
+  if (await confirm(question)) await operations.deletePermanently(items);
+}
+
+async function unlock(item: Item) {
+  if (lockedBy(item) === session.user.login) return operations.setNote([item], 'content_lock', '');
+  const text = `${lockedBy(item)} locked it and may still be working on it.`;
+  if (await confirm({ title: `Unlock ${item.name}?`, text, action: 'Unlock' })) {
+    await del(`/a/skep/locks/${encodePath(item.path)}`);
+  }
+}
+
+let clipboard: { items: Item[]; verb: 'copy' | 'move' } | undefined;
+
+export function putOnClipboard(items: Item[], verb: 'copy' | 'move') {
+  clipboard = { items, verb };
+  toast(`Open a folder and press Ctrl+V to ${verb} ${describe(items)} there`);
+}
+
+export async function paste(folder: string) {
+  if (!clipboard) return;
+  const { items, verb } = clipboard;
+  await operations[verb](items, folder);
+  if (verb === 'move') clipboard = undefined;
+}

@@ -1,0 +1,69 @@
+// Dropping the page's own items, or files from the computer, on a folder.
+
+import { openMenu, report } from '../core/overlays.svelte';
+import { workspaceOf } from '../core/session.svelte';
+import { uploadDropped } from '../upload/choose';
+import { isWithin, labelOf, parentOf, type Item } from './item';
+import { copy, move } from './operations';
+
+const ITEMS = 'application/x-skep-items';
+const LINGER_MS = 600;
+let dragged: Item[] = [];
+
+export function startDrag(event: DragEvent, items: Item[]) {
+  dragged = items;
+  event.dataTransfer!.setData(ITEMS, String(items.length));
+  event.dataTransfer!.effectAllowed = 'copyMove';
+  addEventListener('dragend', () => (dragged = []), { once: true });
+}
+
+function accepts({ dataTransfer }: DragEvent, folder: string) {
+  if (!workspaceOf(folder)?.canEdit) return false;
+  if (!dataTransfer!.types.includes(ITEMS)) return dataTransfer!.types.includes('Files');
+  return (
+    dragged.length > 0 &&
+    dragged.every(({ path, at }) => at || !(isWithin(folder, path) || parentOf(path) === folder))
+  );
+}
+
+function drop(event: DragEvent, folder: string) {
+  const items = dragged;
+  if (!event.dataTransfer!.types.includes(ITEMS)) return uploadDropped(event.dataTransfer!, folder);
+  if (event.ctrlKey || event.altKey || items[0].at) return copy(items, folder);
+  if (workspaceOf(items[0].path) === workspaceOf(folder)) return move(items, folder);
+  openMenu(event, labelOf(folder), [
+    [
+      { label: 'Copy here', icon: 'copy', run: () => copy(items, folder) },
+      { label: 'Move here', icon: 'move', run: () => move(items, folder) },
+    ],
+  ]);
+}
+
+/** Makes an element stand for a folder. `onLinger` runs when something is held over it. */
+export const dropTarget =
+  (folder: string | undefined, onLinger?: () => void) => (element: HTMLElement) => {
+    if (!folder) return;
+    let timer: number | undefined;
+    function leave() {
+      element.classList.remove('is-drop-target');
+      clearTimeout(timer);
+      timer = undefined;
+    }
+    element.ondragleave = leave;
+    element.ondragover = (event) => {
+      if (event.defaultPrevented || !accepts(event, folder)) return leave();
+      event.preventDefault();
+      element.classList.add('is-drop-target');
+      if (onLinger) timer ??= window.setTimeout(onLinger, LINGER_MS);
+    };
+    element.ondrop = (event) => {
+      leave();
+      if (event.defaultPrevented || !accepts(event, folder)) return;
+      event.preventDefault();
+      void report("The items couldn't be dropped here", () => drop(event, folder));
+    };
+    return () => {
+      leave();
+      element.ondragleave = element.ondragover = element.ondrop = null;
+    };
+  };

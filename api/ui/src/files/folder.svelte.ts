@@ -1,0 +1,61 @@
+import { ApiError } from '../core/api';
+import { watchFolder } from './changes';
+import { list, stat, type Listing } from './listing';
+
+/** Above this size, a folder's ETag is compared before it is listed again just in case. */
+const LARGE_ITEMS = 2000;
+
+/** The root of the folder that was shown last. The left column links to its recycle bin. */
+export const shown = $state({ root: '' });
+
+/** A listing that keeps itself up to date. An outage leaves the last known rows in place. */
+export class LiveFolder {
+  listing = $state.raw<Listing>();
+  error = $state.raw<unknown>();
+  isLoading = $state(true);
+  refresh = async () => {};
+
+  /** Starts showing a folder, and returns the function that stops it. */
+  follow(path: string, at: string) {
+    const stopping = new AbortController();
+    const { signal } = stopping;
+    let running = this.#load(path, at, signal, true);
+    this.refresh = () => (running = running.then(() => this.#load(path, at, signal, false)));
+    const stop = watchFolder(path, async (isCertain) => {
+      await running;
+      if (this.error || (!at && (isCertain || (await this.#mayDiffer(path))))) await this.refresh();
+    });
+    return () => {
+      stop();
+      stopping.abort();
+    };
+  }
+
+  async #mayDiffer(path: string) {
+    if (!this.listing || this.listing.items.length < LARGE_ITEMS) return true;
+    return this.listing.folder.etag !== (await stat(path).catch(() => undefined))?.etag;
+  }
+
+  async #load(path: string, at: string, signal: AbortSignal, isFirst: boolean) {
+    let drawn = 0;
+    // Each drawing sorts all rows, so draw only when their number has multiplied.
+    const onRows = (partial: Listing) => {
+      if (!isFirst || signal.aborted || partial.items.length < drawn * 4) return;
+      drawn = partial.items.length;
+      this.listing = { ...partial, items: [...partial.items] };
+    };
+    if (isFirst) [this.isLoading, this.error] = [true, undefined];
+    try {
+      const listing = await list(path, { at, signal, onRows });
+      signal.throwIfAborted();
+      [this.listing, this.error] = [listing, undefined];
+      if (listing.root) shown.root = listing.root;
+    } catch (error) {
+      if (signal.aborted) return;
+      const isRefused = error instanceof ApiError && [403, 404, 410].includes(error.status);
+      if (isRefused || this.listing?.folder.at !== at) this.listing = undefined;
+      this.error = error;
+    }
+    this.isLoading = false;
+  }
+}

@@ -1,0 +1,15 @@
+<script lang="ts">
+  import Icon from '../../ui/Icon.svelte';
+  import { isFavourite, lockedBy, type Item } from '../item';
+
+  let { item }: { item: Item } = $props();
+  const shares: { Scope: string }[] = $derived(JSON.parse(item.notes?.workspaces_shares ?? '[]'));
+  const isShared = (scope: string) => shares.some(({ Scope }) => Scope === scope);
+</script>
+
+<span class="marks">
+  {#if isFavourite(item)}<Icon small name="star-on" label="Favourite" />{/if}
+  {#if isShared('ROOM')}<Icon small name="cell" label="Shared in a cell" />{/if}
+  {#if isShared('LINK')}<Icon small name="link" label="Has a public link" />{/if}
+  {#if lockedBy(item)}<Icon small name="lock" label="Locked by {lockedBy(item)}" />{/if}
+</span>

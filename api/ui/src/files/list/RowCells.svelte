@@ -1,0 +1,66 @@
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { formatBytes, formatMoment, formatWhen } from '../../core/format';
+  import { folderUrl, itemUrl } from '../../core/router.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import IconButton from '../../ui/IconButton.svelte';
+  import { kindOf, tagsOf, type Item } from '../item';
+  import { pendingText } from '../operations';
+  import FileName from './FileName.svelte';
+  import Marks from './Marks.svelte';
+
+  let { item, isSelected, cell }: { item: Item; isSelected: boolean; cell: Snippet<[Item]> } =
+    $props();
+</script>
+
+<span role="gridcell" class="c-pick">
+  <input
+    class="tick"
+    type="checkbox"
+    tabindex="-1"
+    aria-label="Select {item.name}"
+    checked={isSelected}
+  />
+</span>
+<span role="gridcell" class="name">
+  <Icon name={kindOf(item)} class="kind-{kindOf(item)}" />
+  <a
+    href={(item.isFolder ? folderUrl : itemUrl)(item.path, item.at)}
+    aria-label={item.name}
+    tabindex="-1"
+    draggable="false"
+  >
+    <FileName {item} />
+  </a>
+  <Marks {item} />
+  {#each tagsOf(item).slice(0, 2) as tag (tag)}<span class="chip chip-flat clip only-wide">
+      {tag}
+    </span>{/each}
+</span>
+<!-- The history has no folder sizes. -->
+<span role="gridcell" class="cell c-size">
+  {item.isFolder && !item.size ? '–' : formatBytes(item.size)}
+</span>
+<span role="gridcell" class="cell c-when" title={formatMoment(item.modified)}>
+  {formatWhen(item.modified)}
+</span>
+<span role="gridcell" class="cell line clip c-by">
+  {#if pendingText(item)}{pendingText(item)}{:else}{@render cell(item)}{/if}
+</span>
+<span role="gridcell" class="c-more">
+  <IconButton small class="more" icon="more" tabindex={-1} label="Actions for {item.name}" />
+</span>
+
+<style>
+  .c-pick {
+    align-self: stretch;
+    align-items: center;
+  }
+  .chip {
+    display: block;
+    max-inline-size: 30%;
+  }
+  .c-by:empty::before {
+    content: none;
+  }
+</style>

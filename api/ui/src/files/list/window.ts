@@ -1,0 +1,29 @@
+// The arithmetic of a list that draws only its visible lines. All lengths are in pixels.
+
+/** Browsers cannot scroll much further, so a taller list is scaled down to this height. */
+const HEIGHT_MAX = 8_000_000;
+const SPARE = 320;
+
+export interface Viewport {
+  lines: number;
+  lineHeight: number;
+  height: number;
+  scrollTop: number;
+}
+
+export function windowOf({ lines, lineHeight, height, scrollTop }: Viewport) {
+  const fullHeight = lines * lineHeight;
+  const scrollHeight = Math.min(fullHeight, HEIGHT_MAX);
+  const scale = fullHeight > HEIGHT_MAX ? (fullHeight - height) / (HEIGHT_MAX - height) : 1;
+  const scrolled = Math.max(0, Math.min(scrollTop, scrollHeight - height));
+  const top = scrolled * scale;
+  return {
+    scrollHeight,
+    first: Math.max(0, Math.floor((top - SPARE) / lineHeight)),
+    end: Math.min(lines, Math.ceil((top + height + SPARE) / lineHeight)),
+    offsetOf: (line: number) => Math.round(line * lineHeight - top + scrolled),
+    /** Returns the nearest scroll position at which the whole line is visible. */
+    scrollTopFor: (line: number) =>
+      Math.min(line * lineHeight, Math.max(top, (line + 1) * lineHeight - height)) / scale,
+  };
+}

@@ -1,0 +1,178 @@
+// Changes to files and folders. Each marks its rows while it runs, and throws if it is refused.
+
+import { SvelteSet } from 'svelte/reactivity';
+import { hasCode, pause, post, put, query } from '../core/api';
+import { confirm, toast } from '../core/overlays.svelte';
+import type { Schema } from '../core/schema';
+import { changed } from './changes';
+import {
+  describe,
+  labelOf,
+  nameOf,
+  parentOf,
+  pathInTime,
+  RECYCLE_BIN,
+  splitName,
+  type Item,
+} from './item';
+import { ifMissing, list, stat } from './listing';
+
+const PATHS_PER_REQUEST = 1000;
+const JOB_POLL_MS = 300;
+
+const running = new SvelteSet<{ ids: Set<string>; text: string }>();
+
+/** Returns the text for a change to this item that is still running. */
+export const pendingText = (item: Item) => [...running].find(({ ids }) => ids.has(item.id))?.text;
+
+async function change(items: Item[], text: string, send: (some: Item[]) => Promise<unknown>) {
+  const mark = { ids: new Set(items.map(({ id }) => id)), text };
+  running.add(mark);
+  try {
+    for (let from = 0; from < items.length; from += PATHS_PER_REQUEST) {
+      await send(items.slice(from, from + PATHS_PER_REQUEST));
+    }
+  } finally {
+    running.delete(mark);
+    new Set(items.map(({ path }) => parentOf(path) || path)).forEach(changed);
+  }
+}
+
+const batch = (Operations: object[]) => post('/a/tree/batch', { Operations });
+
+async function runJob(name: string, parameters: object) {
+  const { JobUuid } = await put<{ JobUuid: string }>(`/a/jobs/user/${name}`, {
+    JsonParameters: JSON.stringify(parameters),
+  });
+  for (;;) {
+    await pause(JOB_POLL_MS);
+    const { Jobs } = await query<Schema<'restUserJobsCollection'>>('/a/jobs/user', {
+      JobIDs: [JobUuid],
+    });
+    const task = Jobs[0]?.Tasks[0];
+    if (task?.Status === 'Finished') return;
+    if (!task?.CanStop) throw new Error(task?.StatusMessage || 'The job was stopped');
+  }
+}
+
+export async function createFolder(Path: string, Recursive = false) {
+  await post('/a/tree/create', { Nodes: [{ Path, Type: 'COLLECTION' }], Recursive });
+  changed(Path);
+}
+
+export const rename = (item: Item, name: string) =>
+  change([item], 'Renaming…', () =>
+    batch([{ Type: 'MOVE', Path: item.path, Target: `${parentOf(item.path)}/${name}` }]),
+  );
+
+export async function move(chosen: Item[], target: string) {
+  const items = chosen.filter(({ path }) => parentOf(path) !== target);
+  if (items.length === 0) return;
+  const steps = (some: Item[]) =>
+    some.map(({ path, name }) => ({ Type: 'MOVE', Path: path, Target: `${target}/${name}` }));
+  let [canUndo, isWanted] = [true, true];
+  await change(items, 'Moving…', (some) =>
+    batch(steps(some)).catch(async (error) => {
+      // A batch stays within one datasource. A job does not have to.
+      if (!hasCode(error, 'across-datasources')) throw error;
+      const text = `${labelOf(target)} is stored separately, so only current versions move.`;
+      if (canUndo)
+        isWanted = await confirm({
+          title: `Move ${describe(items)}?`,
+          text,
+          action: 'Move without older versions',
+        });
+      canUndo = false;
+      if (isWanted)
+        await runJob('move', { nodes: some.map(pathInTime), target, targetParent: true });
+    }),
+  );
+  if (!isWanted) return;
+  changed(target);
+  const undo = () =>
+    change(items, 'Moving…', (some) =>
+      batch(steps(some).map((step) => ({ ...step, Path: step.Target, Target: step.Path }))),
+    );
+  toast(`${describe(items)} moved to ${labelOf(target)}`, canUndo ? undo : undefined);
+}
+
+export async function copy(items: Item[], target: string) {
+  await change(items, 'Copying…', (some) =>
+    runJob('copy', { nodes: some.map(pathInTime), target, targetParent: true }),
+  );
+  changed(target);
+  toast(`${describe(items)} copied to ${labelOf(target)}`);
+}
+
+const remove = (items: Item[], RemovePermanently: boolean) =>
+  change(items, 'Deleting…', (some) =>
+    batch(some.map(({ path }) => ({ Type: 'DELETE', Path: path, RemovePermanently }))),
+  );
+
+export async function recycle(items: Item[], root: string) {
+  await remove(items, false);
+  toast(`${describe(items)} moved to the recycle bin`, async () => {
+    // The bin renames items whose names it already has, so find them by id.
+    const ids = new Set(items.map(({ id }) => id));
+    const bin = await list(`${root}/${RECYCLE_BIN}`);
+    await restoreRecycled(bin.items.filter(({ id }) => ids.has(id)));
+    changed(root);
+  });
+}
+
+export async function deletePermanently(items: Item[]) {
+  await remove(items, true);
+  toast(`${describe(items)} deleted permanently`);
+}
+
+export async function restoreRecycled(items: Item[]) {
+  await change(items, 'Restoring…', (some) =>
+    post('/a/tree/restore', { Nodes: some.map(({ path }) => ({ Path: path })) }),
+  );
+  toast(`${describe(items)} restored`);
+}
+
+/** Restores items from their instant, over the present ones or as copies beside them. */
+export async function restorePast(items: Item[], where: 'over' | 'beside') {
+  await change(items, 'Restoring…', async (some) => {
+    for (const item of some) {
+      if (where === 'over') await runJob('restore-instant', { node: item.path, at: item.at });
+      else
+        await runJob('copy', {
+          nodes: [pathInTime(item)],
+          target: await freePath(item.path, item.isFolder),
+        });
+    }
+  });
+  toast(`${describe(items)} restored`);
+}
+
+/** Returns `path`, with a number in its name if it is taken. */
+export async function freePath(path: string, isFolder = false) {
+  const { stem, extension } = splitName({ name: nameOf(path), isFolder });
+  let free = path;
+  for (let number = 2; await stat(free).catch(ifMissing); number++) {
+    free = `${parentOf(path)}/${stem} (${number})${extension}`;
+  }
+  return free;
+}
+
+/** Sets a note, or removes it if `value` is empty or false. */
+export const setNote = (items: Item[], Namespace: string, value: string | boolean) =>
+  change(items, 'Saving…', (some) =>
+    put('/a/user-meta/update', {
+      Operation: value ? 'PUT' : 'DELETE',
+      MetaDatas: some.map(({ id }) => ({
+        NodeUuid: id,
+        Namespace,
+        JsonValue: JSON.stringify(value),
+      })),
+    }),
+  );
+
+export async function restoreVersion(item: Item) {
+  await change([item], 'Restoring…', () =>
+    batch([{ Type: 'REVERT', Path: item.path, VersionId: item.version }]),
+  );
+  toast(`${item.name} restored as a new version`);
+}

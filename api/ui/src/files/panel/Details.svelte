@@ -1,0 +1,93 @@
+<script lang="ts">
+  import { encodePath, get } from '../../core/api';
+  import { formatBytes, formatMoment, plural } from '../../core/format';
+  import { report } from '../../core/overlays.svelte';
+  import { resource } from '../../core/resource.svelte';
+  import type { Schema } from '../../core/schema';
+  import { workspaceOf } from '../../core/session.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import Problem from '../../ui/Problem.svelte';
+  import { noteOf, splitTags, tagsOf, type Item } from '../item';
+  import Thumbnail from '../list/Thumbnail.svelte';
+  import { stat } from '../listing';
+  import { setNote } from '../operations';
+
+  let { item }: { item: Item } = $props();
+
+  const full = resource((signal) => stat(item.path, signal));
+  const locks = resource((signal) =>
+    get<Schema<'skepLocks'>>(`/a/skep/locks/${encodePath(item.path)}`, { signal }),
+  );
+  const note = (namespace: string) => noteOf(full.value ?? item, namespace);
+  const canEdit = $derived(workspaceOf(item.path)?.canEdit);
+  let typed = $state('');
+  let saving = Promise.resolve();
+
+  /** Changes the tags as they are on the server, one edit after the other. */
+  function editTags(edit: (tags: string[]) => string[]) {
+    const { path } = item;
+    async function save() {
+      const current = await stat(path);
+      await setNote([current], 'usermeta-tags', [...new Set(edit(tagsOf(current)))].join(','));
+      await full.refresh();
+    }
+    saving = saving.then(() => report("The tags weren't saved", save));
+  }
+
+  function onsubmit(event: SubmitEvent) {
+    event.preventDefault();
+    const added = splitTags(typed);
+    if (added.length > 0) editTags((tags) => [...tags, ...added]);
+    typed = '';
+  }
+</script>
+
+<Thumbnail {item} />
+<Problem error={full.error} retry={full.refresh} />
+<dl class="facts">
+  <dt>Size</dt>
+  <dd title={plural(item.size, 'byte')}>{formatBytes(item.size)}</dd>
+  <dt>Changed</dt>
+  <dd>{formatMoment(item.modified)}</dd>
+  {#if !item.isFolder}
+    <dt>Type</dt>
+    <dd class="clip">{note('mime')}</dd>
+    <dt>BLAKE3</dt>
+    <dd class="mono clip">{note('skep:blake3')}</dd>
+  {:else if full.value?.notes?.['skep:files']}
+    <dt>Contains</dt>
+    <dd>
+      {plural(Number(note('skep:files')), 'file')}, {plural(Number(note('skep:folders')), 'folder')}
+    </dd>
+  {/if}
+</dl>
+{#each locks.value?.Locks ?? [] as lock (lock)}
+  <p class="note">
+    <Icon name="lock" />Locked by {lock.Owner} since {formatMoment(Number(lock.TakenAt))}
+  </p>
+{/each}
+<form class="line wrap" {onsubmit}>
+  {#each tagsOf(full.value ?? item) as tag (tag)}
+    <span class="chip">
+      <a href="/search?q={encodeURIComponent(tag)}">{tag}</a>
+      {#if canEdit}
+        <button
+          type="button"
+          aria-label="Remove tag {tag}"
+          onclick={() => editTags((tags) => tags.filter((other) => other !== tag))}
+        >
+          <Icon small name="close" />
+        </button>
+      {/if}
+    </span>
+  {/each}
+  {#if canEdit}
+    <label class="search">
+      <Icon small name="tag" /><input
+        aria-label="Add a tag"
+        placeholder="Add a tag"
+        bind:value={typed}
+      />
+    </label>
+  {/if}
+</form>

@@ -1,0 +1,102 @@
+<script lang="ts">
+  import { query } from '../../core/api';
+  import { formatBytes, formatMoment, plural } from '../../core/format';
+  import { openDialog, report } from '../../core/overlays.svelte';
+  import { resource } from '../../core/resource.svelte';
+  import type { Schema } from '../../core/schema';
+  import { workspaceOf } from '../../core/session.svelte';
+  import Avatar from '../../ui/Avatar.svelte';
+  import IconButton from '../../ui/IconButton.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import { download } from '../content';
+  import type { Item } from '../item';
+  import { restoreVersion } from '../operations';
+  import Compare from '../preview/Compare.svelte';
+  import Preview from '../preview/Preview.svelte';
+
+  let { item }: { item: Item } = $props();
+
+  const PAGE = 50;
+  let limit = $state(PAGE);
+  let chosen = $state<string>();
+  const versions = resource((signal) =>
+    query<Schema<'restNodeVersions'>>(`/n/node/${item.id}/versions`, { Limit: limit }, { signal }),
+  );
+</script>
+
+<Loaded resource={versions}>
+  {#snippet children({ Versions })}
+    <ol class="times">
+      {#each Versions as version, index (version.VersionId)}
+        {const old = $derived({
+          ...item,
+          version: version.VersionId,
+          size: Number(version.Size),
+          modified: Number(version.CreatedAt),
+        })}
+        {const isOpen = $derived(chosen ? chosen === old.version : index === 1)}
+        {const removed = $derived(Number(version.Number) - Number(Versions[index + 1]?.Number) - 1)}
+        <li class={{ 'is-now': version.IsHead, 'is-open': isOpen }}>
+          {#if version.IsHead}
+            <b class="strong">Current version</b>
+          {:else}
+            <button
+              class="linkish strong"
+              aria-expanded={isOpen}
+              onclick={() => (chosen = old.version)}
+            >
+              Version {version.Number}
+            </button>
+          {/if}
+          <div class="meta">
+            <Avatar name={version.OwnerName} />
+            {version.OwnerName} · {formatMoment(old.modified)} · {formatBytes(old.size)}
+          </div>
+          {#if version.Description}<p class="verdict">{version.Description}</p>{/if}
+          {#if isOpen}
+            <div class="do">
+              <button class="btn btn-s" onclick={() => openDialog(Compare, { old, current: item })}>
+                Compare
+              </button>
+              {#if workspaceOf(item.path)?.canEdit}
+                <button
+                  class="btn btn-s"
+                  onclick={() => report("The version wasn't restored", () => restoreVersion(old))}
+                >
+                  Restore
+                </button>
+              {/if}
+              <IconButton
+                small
+                icon="eye"
+                label="Preview this version"
+                onclick={() => openDialog(Preview, { item: old })}
+              />
+              <IconButton
+                small
+                icon="download"
+                label="Download this version"
+                onclick={() => report("The download didn't start", () => download([old]))}
+              />
+            </div>
+          {/if}
+        </li>
+        {#if removed > 0}<li class="is-gap">{plural(removed, 'version')} removed</li>{/if}
+      {/each}
+    </ol>
+    {#if Versions.length === limit}<button class="btn" onclick={() => (limit += PAGE)}>
+        Show older versions
+      </button>{/if}
+  {/snippet}
+</Loaded>
+
+<style>
+  [aria-expanded='false']::after {
+    content: '';
+    position: absolute;
+    inset: 0;
+  }
+  [aria-expanded='false']:hover {
+    text-decoration: underline;
+  }
+</style>

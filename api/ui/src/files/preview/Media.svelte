@@ -1,0 +1,80 @@
+<script lang="ts">
+  import { resource } from '../../core/resource.svelte';
+  import Empty from '../../ui/Empty.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import { contentUrl } from '../content';
+  import { kindOf, type Item } from '../item';
+
+  let { item }: { item: Item } = $props();
+
+  const url = resource(() => contentUrl(item));
+  const kind = $derived(kindOf(item));
+  let isZoomed = $state(false);
+  let hasFailed = $state(false);
+  let resumeAt = 0;
+
+  /** Continues with a new address, because the old one may have expired or its node failed. */
+  function onerror({ target }: Event) {
+    const reached = target instanceof HTMLMediaElement ? target.currentTime : 0;
+    hasFailed = reached === 0 || Math.abs(reached - resumeAt) < 1;
+    resumeAt = reached;
+    if (!hasFailed) void url.refresh();
+  }
+
+  function onloadedmetadata({ target }: Event) {
+    (target as HTMLMediaElement).currentTime = resumeAt;
+  }
+</script>
+
+<Loaded resource={url}>
+  {#snippet children(src)}
+    {#if hasFailed}
+      <Empty
+        icon={kind}
+        title="Your browser couldn't show this file"
+        text="Download it to open it."
+      />
+    {:else if kind === 'image'}
+      <button
+        type="button"
+        class="linkish"
+        title="Zoom"
+        aria-pressed={isZoomed}
+        onclick={() => (isZoomed = !isZoomed)}
+      >
+        <img {src} alt={item.name} {onerror} />
+      </button>
+    {:else}
+      <svelte:element
+        this={kind as 'video' | 'audio'}
+        class="player"
+        {src}
+        controls
+        autoplay
+        {onerror}
+        {onloadedmetadata}
+      />
+    {/if}
+  {/snippet}
+</Loaded>
+
+<style>
+  .player {
+    margin: auto;
+    max-inline-size: 100%;
+    max-block-size: 100%;
+  }
+  button {
+    margin: auto;
+    cursor: zoom-out;
+  }
+  [aria-pressed='false'],
+  [aria-pressed='false'] img {
+    display: block;
+    inline-size: 100%;
+    block-size: 100%;
+    min-block-size: 0;
+    object-fit: scale-down;
+    cursor: zoom-in;
+  }
+</style>

@@ -1,0 +1,90 @@
+<script lang="ts">
+  import { formatBytes, formatMoment } from '../../core/format';
+  import { report } from '../../core/overlays.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import IconButton from '../../ui/IconButton.svelte';
+  import { modal } from '../../ui/modal';
+  import { download } from '../content';
+  import { extensionOf, kindOf, type Item } from '../item';
+  import FileName from '../list/FileName.svelte';
+  import Media from './Media.svelte';
+  import Pdf from './Pdf.svelte';
+  import Text from './Text.svelte';
+
+  interface Props {
+    item: Item;
+    onstep?: (step: number) => void;
+    onclose: () => void;
+  }
+  let { item, onstep, onclose }: Props = $props();
+
+  const kind = $derived(kindOf(item));
+  let stage: HTMLElement;
+
+  $effect(() => {
+    if (item) stage.focus();
+  });
+
+  function onkeydown(event: KeyboardEvent) {
+    if (event.target instanceof HTMLMediaElement) return;
+    const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
+    if (step) onstep?.(step);
+    else if (event.key === ' ' && event.target === stage) onclose();
+    else return;
+    event.preventDefault();
+  }
+</script>
+
+<dialog class="dialog" aria-label="Preview of {item.name}" {onclose} {onkeydown} {@attach modal}>
+  <header>
+    <Icon name={kind} class="kind-{kind} only-wide" />
+    <div class="grow">
+      <h2><FileName {item} /></h2>
+      <p class="small soft clip">{formatBytes(item.size)} · {formatMoment(item.modified)}</p>
+    </div>
+    {#if onstep}
+      <IconButton icon="left" label="Previous file" onclick={() => onstep(-1)} />
+      <IconButton icon="right" label="Next file" onclick={() => onstep(1)} />
+    {/if}
+    <IconButton
+      icon="download"
+      label="Download"
+      onclick={() => report("The download didn't start", () => download([item]))}
+    />
+    <IconButton icon="close" label="Close" onclick={onclose} />
+  </header>
+  <!-- svelte-ignore a11y_no_noninteractive_tabindex (it scrolls) -->
+  <div class="stage" tabindex="0" bind:this={stage}>
+    {#key item}
+      {#if ['image', 'video', 'audio'].includes(kind)}<Media {item} />
+      {:else if kind === 'pdf'}<Pdf {item} />
+      {:else}<Text {item} extension={extensionOf(item)} />{/if}
+    {/key}
+  </div>
+</dialog>
+
+<style>
+  dialog {
+    block-size: 100dvh;
+  }
+  header {
+    gap: var(--s2);
+    padding-block: var(--s3);
+    border-block-end: 1px solid var(--line-edge);
+  }
+  .stage {
+    display: flex;
+    flex-direction: column;
+    gap: var(--s4);
+    padding: var(--s4);
+    overflow: auto;
+    background: var(--well);
+    border-radius: 0;
+    box-shadow: none;
+  }
+  @media (width >= 640px) {
+    dialog {
+      inline-size: min(1200px, 100vw - 48px);
+    }
+  }
+</style>

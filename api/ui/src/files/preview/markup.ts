@@ -1,0 +1,60 @@
+// Turns a user's text into elements. This is the only place where the page parses HTML.
+//
+// Invariant: the result runs no script, loads nothing, and cannot imitate the page's own controls.
+
+import purify from 'dompurify';
+import highlighter from 'highlight.js/lib/core';
+import bash from 'highlight.js/lib/languages/bash';
+import go from 'highlight.js/lib/languages/go';
+import ini from 'highlight.js/lib/languages/ini';
+import json from 'highlight.js/lib/languages/json';
+import python from 'highlight.js/lib/languages/python';
+import rust from 'highlight.js/lib/languages/rust';
+import typescript from 'highlight.js/lib/languages/typescript';
+import xml from 'highlight.js/lib/languages/xml';
+import yaml from 'highlight.js/lib/languages/yaml';
+
+/** Longer texts are shown as they are, because parsing them would block the page. */
+const PARSED_LENGTH_MAX = 200_000;
+const TAGS =
+  'a blockquote br code del em h1 h2 h3 h4 h5 h6 hr li ol p pre strong ' +
+  'table tbody td th thead tr ul';
+
+for (const [name, language] of Object.entries({
+  bash,
+  go,
+  ini,
+  json,
+  python,
+  rust,
+  js: typescript,
+  xml,
+  yaml,
+})) {
+  highlighter.registerLanguage(name, language);
+}
+
+function sanitized(html: string, tags: string, attribute: string) {
+  return (
+    purify.sanitize(html, {
+      ALLOWED_TAGS: tags.split(' '),
+      ALLOWED_ATTR: [attribute],
+      RETURN_DOM_FRAGMENT: true,
+    }) ?? ''
+  );
+}
+
+export async function render(text: string, extension: string): Promise<HTMLElement> {
+  const language = text.length > PARSED_LENGTH_MAX ? '' : extension;
+  const isMarkdown = ['md', 'markdown'].includes(language);
+  const element = document.createElement(isMarkdown ? 'div' : 'pre');
+  if (isMarkdown) {
+    const { markdown } = await import('./markdown');
+    element.append(sanitized(markdown.parse(text, { async: false }), TAGS, 'href'));
+    for (const link of element.querySelectorAll('a'))
+      Object.assign(link, { target: '_blank', rel: 'noreferrer' });
+  } else if (highlighter.getLanguage(language)) {
+    element.append(sanitized(highlighter.highlight(text, { language }).value, 'span', 'class'));
+  } else element.append(text);
+  return element;
+}

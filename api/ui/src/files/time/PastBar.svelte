@@ -1,0 +1,65 @@
+<script lang="ts">
+  import { formatDate, formatExactTime, formatList, formatNumber } from '../../core/format';
+  import { copyText, openDialog } from '../../core/overlays.svelte';
+  import { folderUrl } from '../../core/router.svelte';
+  import { workspaceOf } from '../../core/session.svelte';
+  import Icon from '../../ui/Icon.svelte';
+  import type { Listing } from '../listing';
+  import { SECOND, stampOf, type FolderHistory } from './history.svelte';
+  import RestoreDialog from './RestoreDialog.svelte';
+
+  interface Props {
+    path: string;
+    at: string;
+    listing?: Listing;
+    history: FolderHistory;
+    onlyChanges: boolean;
+  }
+  let { path, at, listing, history, onlyChanges = $bindable() }: Props = $props();
+
+  const seconds = $derived(stampOf(at) / SECOND);
+  const summary = $derived.by(() => {
+    if (!listing || !history.isCompared) return '';
+    const counts = { deleted: 0, changed: 0, moved: 0, added: history.countAdded(listing.items) };
+    for (const since of listing.items.map(history.since)) if (since) counts[since.kind]++;
+    return formatList(
+      Object.entries(counts).flatMap(([kind, count]) =>
+        count ? `${formatNumber(count)} ${kind}` : [],
+      ),
+    );
+  });
+</script>
+
+<div class="past">
+  <Icon name="travel" />
+  <h1 class="grow">
+    {formatDate(seconds)}, {formatExactTime(seconds)} <span class="nobreak">Read-only</span>
+  </h1>
+  <button class="btn" onclick={() => copyText(location.href)}>
+    <Icon small name="link" /><span class="label-wide">Copy link to this moment</span>
+  </button>
+  <a class="btn" href={folderUrl(path)}>Back to now</a>
+</div>
+<div class="bar" role="toolbar" aria-label="Folder in the past">
+  <p class="grow small soft clip" role="status">
+    {#if summary}<b class="strong">{summary}</b> since then.{/if}
+  </p>
+  <label class="choice small">
+    <input class="tick" type="checkbox" bind:checked={onlyChanges} />Only show changes
+  </label>
+  {#if listing?.root && workspaceOf(path)?.canEdit}
+    <button
+      class="btn"
+      onclick={() =>
+        openDialog(RestoreDialog, { items: [listing.folder], isRoot: listing.root === path })}
+    >
+      <Icon name="undo" />Restore folder…
+    </button>
+  {/if}
+</div>
+
+<style>
+  .bar {
+    justify-content: space-between;
+  }
+</style>

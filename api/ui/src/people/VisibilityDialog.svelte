@@ -1,0 +1,105 @@
+<!-- Edits who can see and edit a person, team, cell or public link. -->
+<script lang="ts">
+  import { changed } from '../core/changes.svelte';
+  import Dialog from '../ui/Dialog.svelte';
+  import Icon from '../ui/Icon.svelte';
+  import Outcome from '../ui/Outcome.svelte';
+  import { subjectOf, type VisibilityRow } from './contacts';
+  import PartyPicker from './PartyPicker.svelte';
+  import SubjectName from './SubjectName.svelte';
+
+  const COLLEAGUES = 'profile:standard';
+  const VERBS = { READ: 'see', WRITE: 'edit' };
+
+  interface Props {
+    name: string;
+    /** Completes the sentence "These people can see …". */
+    seen: string;
+    of: { Policies?: VisibilityRow[] | null; PoliciesContextEditable: boolean };
+    save: (rows: VisibilityRow[]) => Promise<unknown>;
+    onclose: () => void;
+  }
+  let { name, seen, of, save, onclose }: Props = $props();
+
+  const id = $props.id();
+  const isEditable = of.PoliciesContextEditable;
+  let rows = $state(of.Policies ?? []);
+  let subjects = $state([...new Set([...rows.map((row) => row.Subject), COLLEAGUES])]);
+
+  const rowsFor = (subject: string, action: string) =>
+    rows.filter((row) => row.Subject === subject && [action, 'OWNER', 'ANY'].includes(row.Action));
+
+  function allow(Subject: string, Action: string, isAllowed: boolean) {
+    rows = rows.filter((row) => row.Subject !== Subject || row.Action !== Action);
+    if (isAllowed) rows.push({ Subject, Action, Effect: 'allow' } as VisibilityRow);
+    if (!subjects.includes(Subject)) subjects.push(Subject);
+  }
+
+  async function onsubmit() {
+    await save(rows);
+    changed();
+  }
+</script>
+
+<Dialog
+  title="Visibility of {name}"
+  action={isEditable ? 'Save visibility' : undefined}
+  {onsubmit}
+  {onclose}
+>
+  <table class="rules">
+    <thead>
+      <tr>
+        <th>Who</th>{#each Object.values(VERBS) as verb}<th class="mid" id="{id}-{verb}">
+            Can {verb}
+          </th>{/each}
+      </tr>
+    </thead>
+    <tbody>
+      {#each subjects as subject, index (subject)}
+        <tr>
+          <td id="{id}-{index}"><SubjectName {subject} /></td>
+          {#each Object.entries(VERBS) as [action, verb] (action)}
+            {const found = $derived(rowsFor(subject, action))}
+            <td class="mid">
+              {#if found.some((row) => row.Effect === 'deny')}<span class="is-bad">blocked</span>
+              {:else if found.some((row) => row.Locked || row.Action !== action)}<span
+                  class="faint"
+                >
+                  <Icon name="lock" small /> always
+                </span>
+              {:else}<input
+                  class="tick"
+                  type="checkbox"
+                  aria-labelledby="{id}-{index} {id}-{verb}"
+                  disabled={!isEditable}
+                  bind:checked={() => found.length > 0, (on) => allow(subject, action, on)}
+                />{/if}
+            </td>
+          {/each}
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+  {#if isEditable}<PartyPicker
+      except={subjects.map((subject) => subject.split(':')[1])}
+      onpick={(party) => allow(subjectOf(party), 'READ', true)}
+    />{/if}
+  <Outcome icon="eye">
+    <b class="strong">
+      {rowsFor(COLLEAGUES, 'READ').some((row) => row.Effect === 'allow')
+        ? 'All colleagues'
+        : 'The people chosen here'} can see {seen}.
+    </b>
+    This doesn’t give anyone access to files.
+  </Outcome>
+</Dialog>
+
+<style>
+  td :global(bdi) {
+    display: block;
+  }
+  td :global(bdi::first-letter) {
+    text-transform: uppercase;
+  }
+</style>

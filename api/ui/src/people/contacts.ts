@@ -1,0 +1,45 @@
+import { query } from '../core/api';
+import type { Schema } from '../core/schema';
+
+export type Contact = Schema<'Contact'>;
+/** The same message describes groups, which have no login. */
+export type User = Schema<'idmUser'> & { Login: string };
+export type UserPage = { Users: User[]; Total: number };
+export type Role = Schema<'idmRole'>;
+export type VisibilityRow = Schema<'serviceResourcePolicy'>;
+
+/** Anybody who can be given access: a person, team, group or role. */
+export type Party = Pick<Contact, 'Uuid' | 'Label' | 'Kind'> & { Login?: string };
+
+export const PROFILES: Record<string, string> = {
+  standard: 'Standard',
+  shared: 'External',
+  admin: 'Administrator',
+};
+
+export const isPerson = ({ Kind }: Party) => Kind === 'person' || Kind === 'external';
+export const subjectOf = (party: Party) => `${isPerson(party) ? 'user' : 'role'}:${party.Uuid}`;
+export const userPath = (login: string) => `/a/user/${encodeURIComponent(login)}`;
+
+export const partyOf = ({ Uuid, Login, Attributes }: User): Party => ({
+  Uuid,
+  Login,
+  Label: Attributes.displayName || Login,
+  Kind: Attributes.profile === 'shared' ? 'external' : 'person',
+});
+
+/** Returns the roles that administrators manage, without teams. */
+export async function listRoles(signal: AbortSignal) {
+  return (
+    await query<{ Roles: Role[] }>(
+      '/a/role',
+      { Queries: [{ IsTeam: true, not: true }] },
+      { signal },
+    )
+  ).Roles;
+}
+
+export async function membersOf(role: string, signal?: AbortSignal) {
+  const found = await query<UserPage>('/a/user', { Queries: [{ HasRole: role }] }, { signal });
+  return found.Users.map(partyOf);
+}

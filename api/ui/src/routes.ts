@@ -1,0 +1,26 @@
+import type { Component } from 'svelte';
+import Favourites from './files/Favourites.svelte';
+import Files from './files/Files.svelte';
+import Search from './files/Search.svelte';
+
+/** The screens by first path segment. `SCREENS` in `api/src/page.rs` must list them too. */
+export const screens: Record<string, () => Promise<{ default: Component }>> = {
+  f: async () => ({ default: Files }),
+  favourites: async () => ({ default: Favourites }),
+  search: async () => ({ default: Search }),
+  links: () => import('./sharing/Links.svelte'),
+  contacts: () => import('./people/Contacts.svelte'),
+  activity: () => import('./activity/Activity.svelte'),
+  me: () => import('./settings/Settings.svelte'),
+  admin: () => import('./admin/Admin.svelte'),
+};
+
+/** Loads the other screens ahead, because scripts can only come from a node that may fail later. */
+export function preloadScreens(isAdmin: boolean) {
+  const wanted = Object.keys(screens).filter((name) => isAdmin || name !== 'admin');
+  void Promise.allSettled([
+    ...wanted.map((name) => screens[name]()),
+    import('./files/preview/markup'),
+    import('./files/preview/markdown'),
+  ]);
+}

@@ -1,0 +1,73 @@
+<script lang="ts">
+  import { encodePath, post } from '../core/api';
+  import { changed } from '../core/changes.svelte';
+  import { nowSeconds } from '../core/forms';
+  import { idAt } from '../core/item-id';
+  import type { Schema } from '../core/schema';
+  import { session } from '../core/session.svelte';
+  import AmountField from '../ui/AmountField.svelte';
+  import Checkbox from '../ui/Checkbox.svelte';
+  import CopyBox from '../ui/CopyBox.svelte';
+  import Dialog from '../ui/Dialog.svelte';
+  import Outcome from '../ui/Outcome.svelte';
+  import PathField from '../ui/PathField.svelte';
+  import SelectField from '../ui/SelectField.svelte';
+  import TextField from '../ui/TextField.svelte';
+
+  const ACCESS = { all: 'Everything you can do', r: 'View one folder', rw: 'Edit one folder' };
+  let { onclose }: { onclose: () => void } = $props();
+
+  const form = $state({ label: '', access: 'all', path: '', lifetime: 90 * 86_400, slides: false });
+  let secret = $state('');
+
+  async function onsubmit() {
+    if (secret) return true;
+    const Scopes = form.access === 'all' ? [] : [`node:${await idAt(form.path)}:${form.access}`];
+    const expiry = form.slides
+      ? { AutoRefresh: form.lifetime }
+      : { ExpiresAt: form.lifetime && nowSeconds() + form.lifetime };
+    secret = (
+      await post<Schema<'PersonalTokenResponse'>>('/a/auth/token/personal', {
+        Label: form.label,
+        Scopes,
+        ...expiry,
+      })
+    ).AccessToken;
+    changed();
+    return false;
+  }
+</script>
+
+<Dialog
+  title="New token"
+  action={secret ? 'Done' : 'Create token'}
+  finished={!!secret}
+  {onsubmit}
+  {onclose}
+>
+  {#if secret}
+    <CopyBox label="Token" text={secret} />
+    <p>
+      For WebDAV, use it as the password of <b class="strong">{session.user.login}</b> at this address:
+    </p>
+    <CopyBox
+      label="WebDAV address"
+      text="{location.origin}/dav/{form.access === 'all' ? '' : encodePath(form.path)}"
+    />
+    <p>For scripts, send it in this header:</p>
+    <CopyBox label="Header" text="Authorization: Bearer {secret}" />
+    <Outcome icon="key"><b class="strong">Copy the token now.</b> It can’t be shown again.</Outcome>
+  {:else}
+    <TextField label="Label" placeholder="Laptop backup" required bind:value={form.label} />
+    <div class="two">
+      <SelectField label="Access" options={ACCESS} bind:value={form.access} /><AmountField
+        label="Expires after"
+        unit="days"
+        placeholder="Never"
+        bind:value={form.lifetime}
+      />
+    </div>
+    {#if form.access !== 'all'}<PathField label="Folder" required bind:value={form.path} />{/if}
+    <Checkbox label="Count the days from its last use" bind:checked={form.slides} />
+  {/if}
+</Dialog>

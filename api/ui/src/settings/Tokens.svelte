@@ -1,0 +1,64 @@
+<script lang="ts">
+  import { del, query } from '../core/api';
+  import { liveResource } from '../core/changes.svelte';
+  import { formatDate, formatDuration, formatWhen, plural } from '../core/format';
+  import { openDialog } from '../core/overlays.svelte';
+  import type { Schema } from '../core/schema';
+  import Confirm from '../ui/Confirm.svelte';
+  import Icon from '../ui/Icon.svelte';
+  import Loaded from '../ui/Loaded.svelte';
+  import Table from '../ui/Table.svelte';
+  import TokenDialog from './TokenDialog.svelte';
+
+  type Token = Schema<'TokenMessage'>;
+  const tokens = liveResource((signal) =>
+    query<Schema<'TokensResponse'>>('/a/auth/tokens', {}, { signal }),
+  );
+
+  const accessOf = ({ Scopes }: Token) =>
+    !Scopes.length
+      ? 'Everything you can do'
+      : `Can ${Scopes.some((scope) => scope.endsWith(':rw')) ? 'edit' : 'view'} ${plural(Scopes.length, 'item')}`;
+
+  function revoke({ Uuid, Label }: Token) {
+    openDialog(Confirm, {
+      title: `Revoke “${Label}”?`,
+      text: 'Apps that use this token lose access at once.',
+      action: 'Revoke token',
+      danger: true,
+      onsubmit: () => del(`/a/auth/tokens/${Uuid}`).then(tokens.refresh),
+    });
+  }
+</script>
+
+<div class="line">
+  <p class="grow soft">A token lets an app or script use your files without your password.</p>
+  <button class="btn btn-main" onclick={() => openDialog(TokenDialog, {})}>
+    <Icon name="plus" />New token
+  </button>
+</div>
+<Loaded resource={tokens}>
+  {#snippet children({ Tokens })}
+    <Table
+      label="Tokens"
+      columns={['Label', 'Access', 'Created', 'Expires']}
+      rows={Tokens}
+      empty="You have no tokens."
+      menu={(token) => ({
+        name: token.Label,
+        entries: [{ label: 'Revoke', icon: 'close', danger: true, run: () => revoke(token) }],
+      })}
+    >
+      {#snippet cells(token)}
+        <td class="strong">{token.Label}</td><td>{accessOf(token)}</td><td>
+          {formatWhen(Number(token.CreatedAt))}
+        </td>
+        <td>
+          {#if token.AutoRefreshWindow}After {formatDuration(token.AutoRefreshWindow)} without use{:else if Number(token.ExpiresAt)}{formatDate(
+              Number(token.ExpiresAt),
+            )}{:else}Never{/if}
+        </td>
+      {/snippet}
+    </Table>
+  {/snippet}
+</Loaded>

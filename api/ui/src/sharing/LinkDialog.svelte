@@ -1,0 +1,159 @@
+<!-- Creates a public link to an item, or edits one. It stays open to show the new address. -->
+<script lang="ts">
+  import { get, messageOf, put } from '../core/api';
+  import { changed } from '../core/changes.svelte';
+  import { formatDate, formatList } from '../core/format';
+  import { dayOf, endOfDay, nowSeconds, randomPassword, startOfDay } from '../core/forms';
+  import { resource } from '../core/resource.svelte';
+  import type { Schema } from '../core/schema';
+  import type { Item } from '../files/item';
+  import Checkbox from '../ui/Checkbox.svelte';
+  import Checkboxes from '../ui/Checkboxes.svelte';
+  import Dialog from '../ui/Dialog.svelte';
+  import Fold from '../ui/Fold.svelte';
+  import Outcome from '../ui/Outcome.svelte';
+  import TextField from '../ui/TextField.svelte';
+  import LinkAddress from './LinkAddress.svelte';
+  import { downloadsOf, type Link } from './shares';
+
+  const DAY_SECONDS = 86_400;
+  let { item, link: stored, onclose }: { item?: Item; link?: Link; onclose: () => void } = $props();
+
+  const isFolder = item?.isFolder ?? stored?.RootNodes[0]?.Type === 'COLLECTION';
+  const VERBS: Record<string, string> = {
+    Preview: 'View',
+    Download: 'Download',
+    ...(isFolder && { Upload: 'Upload' }),
+  };
+
+  const formOf = (link?: Link) => ({
+    label: link?.Label ?? '',
+    permissions: link?.Permissions ?? ['Preview', 'Download'],
+    hasPassword: link?.PasswordRequired ?? false,
+    starts: dayOf(link?.AccessStart),
+    expires: dayOf(link?.AccessEnd),
+    downloadsMax: Number(link?.MaxDownloads) || null,
+    address: '',
+  });
+
+  let link = $state.raw(stored);
+  let form = $state(formOf(stored));
+  let password = $state('');
+  let savedPassword = $state('');
+
+  const rules = resource(async (signal) => {
+    const rules = await get<Schema<'skepSharingRules'>>('/a/skep/share/rules', { signal });
+    const days = rules.LinkDaysDefault || rules.LinkDaysMax;
+    if (!link && days) form.expires ||= lastDay(days);
+    if (rules.ForcePassword) requirePassword(true);
+    return rules;
+  });
+  const isSaved = $derived(
+    link && password === savedPassword && JSON.stringify(form) === JSON.stringify(formOf(link)),
+  );
+  const verbs = $derived(
+    Object.keys(VERBS)
+      .filter((key) => form.permissions.includes(key))
+      .map((key) => VERBS[key].toLowerCase()),
+  );
+  const lastDay = (days: number) => dayOf(nowSeconds() + (days - 1) * DAY_SECONDS);
+
+  function requirePassword(isRequired: boolean) {
+    form.hasPassword = isRequired;
+    password = isRequired && !link?.PasswordRequired ? randomPassword() : '';
+  }
+
+  async function onsubmit() {
+    if (isSaved) return true;
+    link = await put<Link>('/a/share/link', {
+      ShareLink: {
+        ...(link ?? { RootNodes: [{ Uuid: item!.id, Path: item!.path }] }),
+        Label: form.label,
+        Permissions: form.permissions,
+        AccessStart: startOfDay(form.starts, link?.AccessStart),
+        AccessEnd: endOfDay(form.expires, link?.AccessEnd),
+        MaxDownloads: form.downloadsMax ?? 0,
+      },
+      PasswordEnabled: form.hasPassword,
+      UpdatePassword: password === savedPassword ? '' : password,
+      UpdateCustomHash: form.address,
+    });
+    [form, savedPassword] = [formOf(link), password];
+    changed();
+    return false;
+  }
+</script>
+
+<Dialog
+  title="Public link to {item?.name ?? link?.Label}"
+  action={isSaved ? 'Done' : link ? 'Save link' : 'Create link'}
+  disabled={!verbs.length}
+  finished={!!isSaved}
+  {onsubmit}
+  {onclose}
+>
+  {#if link}{#key link.LinkUrl}<LinkAddress {link} {isFolder} />{/key}{/if}
+  {#if rules.value?.NoLinks}<p class="note is-warn">
+      An administrator has turned off new public links.
+    </p>{/if}
+  {#each link?.BrokenRules ?? [] as rule}<p class="note is-warn">{messageOf(rule)}</p>{/each}
+  <Checkboxes label="Anyone with the link can" options={VERBS} bind:value={form.permissions} />
+  <div class="two">
+    <TextField
+      label="Expires"
+      type="date"
+      max={rules.value?.LinkDaysMax ? lastDay(rules.value.LinkDaysMax + 1) : undefined}
+      bind:value={form.expires}
+    />
+    <TextField
+      label="Max. downloads"
+      type="number"
+      min="1"
+      placeholder="No limit"
+      bind:value={form.downloadsMax}
+    />
+  </div>
+  <Checkbox
+    label="Ask for a password"
+    disabled={rules.value?.ForcePassword}
+    hint={rules.value?.ForcePassword ? 'An administrator requires this.' : ''}
+    bind:checked={() => form.hasPassword, requirePassword}
+  />
+  {#if form.hasPassword}<TextField
+      label="Password"
+      minlength={8}
+      required={!link?.PasswordRequired}
+      placeholder={link?.PasswordRequired ? 'Unchanged' : ''}
+      hint="Copy it now. It can’t be shown again."
+      bind:value={password}
+    />{/if}
+  <Fold label="Label, start, custom address">
+    <div class="two">
+      <TextField label="Label" placeholder={item?.name} bind:value={form.label} /><TextField
+        label="Starts"
+        type="date"
+        bind:value={form.starts}
+      />
+    </div>
+    <TextField
+      label="Custom address"
+      minlength={12}
+      hint="At least 12 characters. Use a password if the address is easy to guess."
+      bind:value={form.address}
+    />
+  </Fold>
+  <Outcome icon="globe">
+    {#if verbs.length}
+      <b class="strong">
+        Anyone with the link {form.hasPassword ? 'and the password' : ''} can {formatList(verbs)}
+        {isFolder ? 'files in this folder' : 'this file'}
+      </b>
+      {form.starts && `from ${formatDate(startOfDay(form.starts))}`} until {form.expires
+        ? formatDate(endOfDay(form.expires))
+        : 'you turn it off'}.
+      {#if verbs[0] === 'upload'}People who upload can’t see each other’s files.{:else if link}{downloadsOf(
+          link,
+        )} so far.{/if}
+    {:else}Choose what people can do with the link.{/if}
+  </Outcome>
+</Dialog>

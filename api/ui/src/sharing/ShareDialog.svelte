@@ -1,0 +1,194 @@
+<!-- Creates a cell from items, from a contact or from nothing, or edits an existing one. -->
+<script lang="ts">
+  import { messageOf, patch, put } from '../core/api';
+  import { changed } from '../core/changes.svelte';
+  import { formatDate, formatList, plural } from '../core/format';
+  import { dayOf, debounced, endOfDay, toggled } from '../core/forms';
+  import { report } from '../core/overlays.svelte';
+  import { resource } from '../core/resource.svelte';
+  import { folderUrl, navigate } from '../core/router.svelte';
+  import type { Schema } from '../core/schema';
+  import { session } from '../core/session.svelte';
+  import { refreshWorkspaces } from '../core/workspaces';
+  import type { Item } from '../files/item';
+  import type { Party } from '../people/contacts';
+  import PartyName from '../people/PartyName.svelte';
+  import PartyPicker from '../people/PartyPicker.svelte';
+  import Checkbox from '../ui/Checkbox.svelte';
+  import Chip from '../ui/Chip.svelte';
+  import Dialog from '../ui/Dialog.svelte';
+  import Fold from '../ui/Fold.svelte';
+  import IconButton from '../ui/IconButton.svelte';
+  import Outcome from '../ui/Outcome.svelte';
+  import PathField from '../ui/PathField.svelte';
+  import Problem from '../ui/Problem.svelte';
+  import TextField from '../ui/TextField.svelte';
+  import { grantOf, lastName, membersOf, type Cell, type Member } from './shares';
+
+  interface Props {
+    items: Item[];
+    cell?: Cell;
+    invited?: Party;
+    onclose: () => void;
+  }
+  let { items, cell, invited, onclose }: Props = $props();
+
+  const owner = cell?.Owner ?? { Uuid: session.user.id, Label: session.user.name };
+  const canManage = cell?.CanManage ?? true;
+  const canEdit = cell?.CanEdit ?? true;
+  const storedMembers = cell ? membersOf(cell).filter(({ Uuid }) => Uuid !== owner.Uuid) : [];
+  const firstRoots: { Uuid?: string; Path: string }[] = cell
+    ? cell.RootNodes.map(({ Uuid, Path }) => ({ Uuid, Path }))
+    : items.map(({ id, path }) => ({ Uuid: id, Path: path }));
+
+  let name = $state(
+    cell?.Label ?? (invited ? `${owner.Label}, ${invited.Label}` : (items[0]?.name ?? '')),
+  );
+  let description = $state(cell?.Description ?? '');
+  let expires = $state(dayOf(cell?.AccessEnd));
+  let hasChat = $state(cell?.Chat ?? true);
+  let roots = $state.raw(firstRoots);
+  let members = $state<Member[]>(
+    invited ? [{ ...invited, canEdit: true }] : structuredClone(storedMembers),
+  );
+  let newPath = $state('');
+
+  const ACLs = $derived(
+    Object.fromEntries(members.map((member) => [member.Uuid, grantOf(member)])),
+  );
+  const editors = $derived(members.filter((member) => member.canEdit).map(({ Label }) => Label));
+  const body = $derived({
+    Room: {
+      Uuid: cell?.Uuid,
+      Label: name.trim() || 'New cell',
+      Description: description,
+      RootNodes: cell && roots === firstRoots ? undefined : roots,
+      AccessEnd: endOfDay(expires, cell?.AccessEnd),
+    },
+    CreateEmptyRoot: !cell && !roots.length,
+    Chat: hasChat,
+  });
+  const withMembers = $derived({ ...body, Room: { ...body.Room, ACLs } });
+  const preview = resource(async (signal) =>
+    canManage
+      ? debounced<Schema<'skepCellPreview'>>('/a/skep/share/try', withMembers, signal)
+      : undefined,
+  );
+
+  function addItem() {
+    roots = [...roots, { Path: newPath }];
+    newPath = '';
+  }
+
+  async function create() {
+    const created = await put<Cell>('/a/share/cell', withMembers);
+    await report('The new cell couldn’t be opened', () => refreshWorkspaces());
+    navigate(folderUrl(created.Slug));
+  }
+
+  /** Sends only the members that changed, so that a stale dialog brings nobody back. */
+  async function update() {
+    const isStored = (member: Member) =>
+      storedMembers.some(({ Uuid, canEdit }) => Uuid === member.Uuid && canEdit === member.canEdit);
+    const Add = members.filter((member) => !isStored(member)).map(grantOf);
+    const Remove = storedMembers.map(({ Uuid }) => Uuid).filter((id) => !ACLs[id]);
+    if (Add.length || Remove.length)
+      await patch(`/a/skep/share/cell/${cell!.Uuid}/members`, { Add, Remove });
+    await put('/a/share/cell', body);
+    changed();
+  }
+</script>
+
+<Dialog
+  title={cell?.Label ?? 'New cell'}
+  action={!cell ? 'Create cell' : canEdit ? 'Save cell' : undefined}
+  onsubmit={cell ? update : create}
+  {onclose}
+>
+  {#if canEdit}<TextField label="Name" required bind:value={name} />{/if}
+  {#if roots.length}
+    <div class="field">
+      <span class="label">Files</span>
+      <div class="line wrap">
+        {#each roots as root (root)}<Chip
+            label={lastName(root.Path)}
+            onremove={canManage && roots.length > 1
+              ? () => (roots = toggled(roots, root))
+              : undefined}
+          />{/each}
+      </div>
+    </div>
+  {/if}
+  <div class="field">
+    <span class="label">Members</span>
+    {#if canManage}<PartyPicker
+        except={[owner.Uuid, ...Object.keys(ACLs)]}
+        onpick={(party) => members.push({ ...party, canEdit: false })}
+      />{/if}
+    <ul class="people">
+      <li>
+        <PartyName party={{ ...owner, Kind: 'person' }} /><span class="small soft">Owner</span>
+      </li>
+      {#each members as member, index (member.Uuid)}
+        <li>
+          <PartyName party={member} />
+          {#if canManage}
+            <select
+              class="select select-quiet"
+              aria-label="Access of {member.Label}"
+              bind:value={member.canEdit}
+            >
+              <option value={false}>Can view</option><option value={true}>Can edit</option>
+            </select>
+            <IconButton
+              icon="close"
+              small
+              label="Remove {member.Label}"
+              onclick={() => members.splice(index, 1)}
+            />
+          {:else}<span class="small soft">Can {member.canEdit ? 'edit' : 'view'}</span>{/if}
+        </li>
+      {/each}
+    </ul>
+    {#each cell?.Excluded ?? [] as { Label, Left }}<p class="small soft">
+        {Label}
+        {Left ? 'left' : 'was removed from'} this cell.
+      </p>{/each}
+    {#each preview.value?.Refused ?? [] as { Label, Reason }}<p class="note is-warn" role="alert">
+        {Label} can’t be added. {messageOf(Reason)}
+      </p>{/each}
+  </div>
+  {#if canEdit}
+    <Fold label={canManage ? 'Description, expiry, chat, more files' : 'Description'}>
+      <TextField label="Description" bind:value={description} />
+      {#if canManage}
+        <TextField
+          label="Expires"
+          type="date"
+          hint="Choosing a later date gives the members their access back."
+          bind:value={expires}
+        />
+        <Checkbox label="Chat" bind:checked={hasChat} />
+        <PathField label="Another file or folder" bind:value={newPath} />
+        <div>
+          <button class="btn btn-s" type="button" disabled={!newPath} onclick={addItem}>
+            Add to the cell
+          </button>
+        </div>
+      {/if}
+    </Fold>
+  {/if}
+  {#if preview.error}<Problem error={preview.error} />
+  {:else if preview.value}
+    <Outcome icon="eye">
+      <b class="strong">
+        {plural(preview.value.Access, 'person has', 'people have')} access to {body.CreateEmptyRoot
+          ? 'a new folder in your personal files'
+          : plural(preview.value.Items, 'item')}{expires &&
+          ` until ${formatDate(body.Room.AccessEnd)}`}.
+      </b>
+      {#if editors.length}{formatList(editors)} can edit.{/if}
+      {#if roots.length}The files stay where they are.{/if}
+    </Outcome>
+  {/if}
+</Dialog>

@@ -1,0 +1,60 @@
+<script lang="ts">
+  import { liveResource } from '../core/changes.svelte';
+  import { openMenu } from '../core/overlays.svelte';
+  import { session } from '../core/session.svelte';
+  import Icon from '../ui/Icon.svelte';
+  import IconButton from '../ui/IconButton.svelte';
+  import Loaded from '../ui/Loaded.svelte';
+  import Pager from '../ui/Pager.svelte';
+  import { commandsOf, openShare } from './commands';
+  import { isLink, listShares, summaryOf } from './shares';
+
+  const PAGE_SIZE = 50;
+  let { filter, empty }: { filter: object; empty: string } = $props();
+
+  let offset = $state(0);
+  const found = liveResource((signal) =>
+    listShares({ ...filter, Offset: offset, Limit: PAGE_SIZE }, signal),
+  );
+</script>
+
+<Loaded resource={found}>
+  {#snippet children({ shares, total })}
+    <ul class="people">
+      {#each shares as share (share.Uuid)}
+        {const commands = $derived(commandsOf(share))}
+        <li>
+          <Icon
+            name={isLink(share) ? 'link' : 'cell'}
+            label={isLink(share) ? 'Public link' : 'Cell'}
+          />
+          <button class="row-link grow anywhere" onclick={() => openShare(share)}>
+            <bdi>{share.Label}</bdi>
+            <span class="detail">
+              {summaryOf(share)}{share.Owner.Uuid === session.user.id
+                ? ''
+                : ` · by ${share.Owner.Label}`}
+            </span>
+          </button>
+          {#if isLink(share) && share.Ended}<span class="chip chip-flat">expired</span>{/if}
+          {#if commands.length}<IconButton
+              icon="more"
+              label="Actions for {share.Label}"
+              aria-haspopup="menu"
+              onclick={(event) => openMenu(event, share.Label, [commands])}
+            />{/if}
+        </li>
+      {:else}<li><p class="empty grow"><Icon name="share" />{empty}</p></li>{/each}
+    </ul>
+    <Pager bind:offset size={PAGE_SIZE} {total} />
+  {/snippet}
+</Loaded>
+
+<style>
+  li {
+    padding-block: var(--s2);
+  }
+  .empty {
+    margin: 0;
+  }
+</style>

@@ -1,0 +1,33 @@
+<script lang="ts">
+  import { openDialog } from '../core/overlays.svelte';
+  import { session } from '../core/session.svelte';
+  import type { Item } from '../files/item';
+  import Icon from '../ui/Icon.svelte';
+  import LinkDialog from './LinkDialog.svelte';
+  import ShareDialog from './ShareDialog.svelte';
+  import ShareList from './ShareList.svelte';
+
+  let { item }: { item: Item } = $props();
+  const id = $derived(item.id);
+  const cell = $derived(
+    session.workspaces.find(({ slug, isCell }) => isCell && slug === item.path.split('/')[0]),
+  );
+</script>
+
+<div class="section">
+  {#if cell}<p class="small soft">The members of {cell.label} have access to this item.</p>
+  {:else}
+    <div class="line">
+      <button class="btn btn-s" onclick={() => openDialog(ShareDialog, { items: [item] })}>
+        <Icon name="cell" small />New cell
+      </button>
+      <button class="btn btn-s" onclick={() => openDialog(LinkDialog, { item })}>
+        <Icon name="link" small />Public link
+      </button>
+    </div>
+  {/if}
+  {#key id}<ShareList
+      filter={{ NodeUuid: id }}
+      empty="You can see no cell or public link for this item."
+    />{/key}
+</div>

@@ -1,0 +1,107 @@
+// The actions on a cell or public link, for every menu that offers them.
+
+import { del, post, put } from '../core/api';
+import { changed } from '../core/changes.svelte';
+import type { MenuEntry } from '../core/overlays.svelte';
+import { copyText, openDialog } from '../core/overlays.svelte';
+import { navigate, route } from '../core/router.svelte';
+import { session } from '../core/session.svelte';
+import VisibilityDialog from '../people/VisibilityDialog.svelte';
+import Confirm from '../ui/Confirm.svelte';
+import LinkDialog from './LinkDialog.svelte';
+import ShareDialog from './ShareDialog.svelte';
+import { addressOf, isLink, type Cell, type Link } from './shares';
+
+export function commandsOf(share: Cell | Link): MenuEntry[] {
+  const isMember =
+    share.Owner.Uuid !== session.user.id && session.workspaces.some(({ id }) => id === share.Uuid);
+  const visibility = share.PoliciesContextEditable && {
+    label: 'Visibility',
+    icon: 'eye',
+    run: () => showVisibility(share),
+  };
+  const entries = isLink(share)
+    ? [
+        share.CanManage && {
+          label: 'Copy public link',
+          icon: 'copy',
+          run: () => copyText(addressOf(share)),
+        },
+        share.CanManage && { label: 'Edit link', icon: 'edit', run: () => openShare(share) },
+        visibility,
+        share.CanManage && {
+          label: 'Turn off link',
+          icon: 'close',
+          danger: true,
+          run: () => turnOff(share),
+        },
+      ]
+    : [
+        {
+          label: share.CanEdit ? 'Edit cell' : 'Members',
+          icon: 'people',
+          run: () => openShare(share),
+        },
+        visibility,
+        isMember && { label: 'Leave cell', icon: 'left', danger: true, run: () => leave(share) },
+        share.CanManage && {
+          label: 'Delete cell',
+          icon: 'bin',
+          danger: true,
+          run: () => deleteCell(share),
+        },
+      ];
+  return entries.filter((entry) => entry !== false);
+}
+
+export function openShare(share: Cell | Link) {
+  if (!isLink(share)) openDialog(ShareDialog, { items: [], cell: share });
+  else if (share.CanManage) openDialog(LinkDialog, { link: share });
+  else showVisibility(share);
+}
+
+function showVisibility(share: Cell | Link) {
+  openDialog(VisibilityDialog, {
+    name: share.Label,
+    of: share,
+    seen: isLink(share)
+      ? 'that the link exists, but not its address'
+      : 'the cell’s name and members',
+    save: (Policies) => put('/a/share/policies', { Uuid: share.Uuid, Policies }),
+  });
+}
+
+const turnOff = (link: Link) =>
+  end(
+    link,
+    'Turn off link',
+    'The address stops working at once. The files stay where they are.',
+    () => del(`/a/share/link/${link.Uuid}`),
+  );
+
+const deleteCell = (cell: Cell) =>
+  end(
+    cell,
+    'Delete cell',
+    'Its members lose access and its chat is deleted. The files stay where they are.',
+    () => del(`/a/share/cell/${cell.Uuid}`),
+  );
+
+const leave = (cell: Cell) =>
+  end(cell, 'Leave cell', `You lose access until ${cell.Owner.Label} invites you again.`, () =>
+    post(`/a/skep/share/cell/${cell.Uuid}/leave`, {}),
+  );
+
+function end(share: Cell | Link, action: string, text: string, send: () => Promise<unknown>) {
+  openDialog(Confirm, {
+    title: `${action} “${share.Label}”?`,
+    text,
+    action,
+    danger: true,
+    async onsubmit() {
+      await send();
+      if (route.parts[1] === share.Slug) navigate('/f');
+      changed();
+    },
+  });
+}

@@ -1,0 +1,53 @@
+import { query } from '../core/api';
+import { formatDate, plural } from '../core/format';
+import { nowSeconds } from '../core/forms';
+import type { Schema } from '../core/schema';
+import type { Party } from '../people/contacts';
+
+export type Cell = Schema<'restCell'>;
+export type Link = Schema<'restShareLink'>;
+export type Member = Party & { canEdit: boolean };
+
+export const isLink = (share: Cell | Link): share is Link => 'LinkHash' in share;
+export const addressOf = (link: Link) => new URL(link.LinkUrl, location.origin).href;
+export const lastName = (path: string) => path.split('/').findLast(Boolean) ?? '';
+
+export async function listShares(filter: object, signal: AbortSignal) {
+  const { Resources, Total } = await query<Schema<'restListSharedResourcesResponse'>>(
+    '/a/share/resources',
+    filter,
+    { signal },
+  );
+  return {
+    shares: Resources.flatMap<Cell | Link>((row) => row.Link ?? row.Cells ?? []),
+    total: Total,
+  };
+}
+
+export const membersOf = (cell: Cell): Member[] =>
+  Object.values(cell.ACLs).map((row) => ({
+    Uuid: row.RoleId,
+    Label: row.Label,
+    Kind: row.External ? 'external' : row.IsUserRole ? 'person' : row.Group ? 'group' : 'team',
+    canEdit: row.Actions.some(({ Name }) => Name === 'write'),
+  }));
+
+export const grantOf = ({ Uuid, canEdit }: Member) => ({
+  RoleId: Uuid,
+  Actions: (canEdit ? ['read', 'write'] : ['read']).map((Name) => ({ Name, Value: '1' })),
+});
+
+/** Describes a share in one line. */
+export function summaryOf(share: Cell | Link) {
+  const end = Number(share.AccessEnd);
+  const expiry = end && `${end < nowSeconds() ? 'expired' : 'expires'} ${formatDate(end)}`;
+  const parts = isLink(share)
+    ? [share.PasswordRequired && 'password', downloadsOf(share)]
+    : [share.Description, plural(membersOf(share).length, 'member')];
+  return [...parts, expiry].filter(Boolean).join(' · ');
+}
+
+export const downloadsOf = ({ CurrentDownloads: used, MaxDownloads: most }: Link) =>
+  Number(most)
+    ? `${used} of ${plural(Number(most), 'download')} used`
+    : plural(Number(used), 'download');

@@ -1,0 +1,28 @@
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { formatBytes } from '../core/format';
+  import { resource } from '../core/resource.svelte';
+  import { session, type Workspace } from '../core/session.svelte';
+  import { watchFolder } from '../files/changes';
+  import { stat } from '../files/listing';
+  import Level from '../ui/Level.svelte';
+
+  let { workspace, children }: { workspace?: Workspace; children: Snippet } = $props();
+
+  const root = resource(async (signal) => workspace && stat(workspace.slug, signal));
+  const used = $derived(root.value?.size ?? 0);
+  const quota = $derived(
+    Math.min(
+      Number(root.value?.notes?.ws_quota) || Infinity,
+      (workspace?.isPersonal && session.user.quotaBytes) || Infinity,
+    ),
+  );
+  const text = $derived(
+    `${formatBytes(used)}${quota < Infinity ? ` of ${formatBytes(quota)}` : ''} used`,
+  );
+
+  $effect(() => workspace && watchFolder(workspace.slug, root.refresh, 3000));
+</script>
+
+{#if quota < Infinity}<Level thin value={used / quota} label={text} bad={used >= quota} />{/if}
+<span class="line"><span class="grow">{root.value ? text : ''}</span>{@render children()}</span>

@@ -1,0 +1,32 @@
+<!-- Edits a number of bytes or seconds in a larger unit. An empty field stands for 0. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import TextField from './TextField.svelte';
+
+  const UNITS = { GB: 1e9, days: 86_400, hours: 3600 };
+  interface Props {
+    label: string;
+    unit: keyof typeof UNITS;
+    value: number;
+    placeholder?: string;
+  }
+  let { label, unit, value = $bindable(), placeholder = 'No limit' }: Props = $props();
+
+  let shown = $state(
+    untrack(() => (value > 0 ? Number((value / UNITS[unit]).toPrecision(6)) : null)),
+  );
+
+  function set(typed: number | null) {
+    shown = typed;
+    value = Math.round((typed ?? 0) * UNITS[unit]);
+  }
+</script>
+
+<TextField
+  label="{label} ({unit})"
+  type="number"
+  min="0"
+  step="any"
+  {placeholder}
+  bind:value={() => shown, set}
+/>

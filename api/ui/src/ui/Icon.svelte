@@ -1,0 +1,18 @@
+<script lang="ts">
+  interface Props {
+    name: string;
+    small?: boolean;
+    class?: string;
+    label?: string;
+  }
+  let { name, small, class: extra, label }: Props = $props();
+</script>
+
+<svg
+  class={['icon', small && 'icon-s', extra]}
+  role={label ? 'img' : undefined}
+  aria-hidden={!label}
+>
+  {#if label}<title>{label}</title>{/if}
+  <use href="#i-{name}" />
+</svg>

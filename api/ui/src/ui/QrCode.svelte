@@ -1,0 +1,13 @@
+<script lang="ts">
+  let { svg }: { svg: string } = $props();
+</script>
+
+<img alt="QR code" width="180" height="180" src="data:image/svg+xml,{encodeURIComponent(svg)}" />
+
+<style>
+  img {
+    justify-self: center;
+    border-radius: var(--radius-2);
+    background: white;
+  }
+</style>

@@ -1,0 +1,46 @@
+<script lang="ts">
+  import { messageOf } from '../core/api';
+  import { formatBytes, formatNumber, plural } from '../core/format';
+  import { itemUrl } from '../core/router.svelte';
+  import { isWithin, kindOf, nameOf, parentOf } from '../files/item';
+  import Icon from '../ui/Icon.svelte';
+  import IconButton from '../ui/IconButton.svelte';
+  import { totalsOf, uploads, type Upload } from './queue.svelte';
+
+  let { path, members }: { path: string; members: Upload[] } = $props();
+
+  const FAILURES_SHOWN_MAX = 20;
+  const name = $derived(nameOf(path));
+  const isFolder = $derived(isWithin(parentOf(members[0].transfer.path), path));
+  const kind = $derived(kindOf({ name, isFolder }));
+  const totals = $derived(totalsOf(members));
+  const status = $derived.by(() => {
+    const obstacle = totals.running.find(({ transfer }) => transfer.obstacle)?.transfer.obstacle;
+    if (obstacle) return `${messageOf(obstacle)} Trying again…`;
+    if (isFolder) return `${formatNumber(totals.done)} of ${plural(members.length, 'file')}`;
+    if (totals.active) return `${totals.percent}% of ${formatBytes(totals.bytes)}`;
+    if (totals.conflict.length) return 'Waiting for your decision';
+    return totals.done ? formatBytes(members[0].transfer.file.size) : '';
+  });
+</script>
+
+<li>
+  <Icon name={kind} class="kind-{kind}" />
+  <a class="clip" href={itemUrl(path)}><bdi>{name}</bdi></a>
+  {#if totals.failed.length}
+    <IconButton
+      small
+      icon="retry"
+      label="Retry {name}"
+      onclick={() => uploads.retry(totals.failed)}
+    />
+  {:else if totals.done < members.length}
+    <IconButton small icon="close" label="Cancel {name}" onclick={() => uploads.cancel(members)} />
+  {:else}
+    <Icon small name="check" class="is-good" label="Uploaded" />
+  {/if}
+  <span class="sub">{status}</span>
+  {#each totals.failed.slice(0, FAILURES_SHOWN_MAX) as { transfer, error } (transfer)}
+    <span class="sub is-bad">{isFolder ? `${transfer.file.name}: ` : ''}{messageOf(error)}</span>
+  {/each}
+</li>

@@ -1,0 +1,51 @@
+// Finds the files that a person has chosen or dropped.
+
+import { createFolder } from '../files/operations';
+import { uploads } from './queue.svelte';
+
+export function chooseUploads(folder: string, what: 'files' | 'folder') {
+  const input = document.createElement('input');
+  Object.assign(input, { type: 'file', multiple: true, webkitdirectory: what === 'folder' });
+  input.onchange = () => {
+    for (const file of input.files!)
+      uploads.add(file, folder, file.webkitRelativePath || file.name);
+  };
+  input.click();
+}
+
+export async function uploadDropped({ items }: DataTransfer, folder: string) {
+  const failed: string[] = [];
+
+  async function walk(entry: FileSystemEntry) {
+    try {
+      if (entry.isFile) {
+        const file = await new Promise<File>((...settle) =>
+          (entry as FileSystemFileEntry).file(...settle),
+        );
+        return uploads.add(file, folder, entry.fullPath.slice(1));
+      }
+      const members = await membersOf(entry as FileSystemDirectoryEntry);
+      if (members.length === 0) await createFolder(folder + entry.fullPath, true);
+      for (const member of members) await walk(member);
+    } catch {
+      failed.push(entry.fullPath.slice(1));
+    }
+  }
+
+  // The browser empties `items` at the first await.
+  const dropped = [...items].map((item) => item.webkitGetAsEntry() ?? item.getAsFile());
+  for (const found of dropped) {
+    if (found instanceof File) uploads.add(found, folder, found.name);
+    else if (found) await walk(found);
+  }
+  if (failed.length > 0) throw new Error(`These items were left out: ${failed.join(', ')}`);
+}
+
+async function membersOf(folder: FileSystemDirectoryEntry) {
+  const [reader, members] = [folder.createReader(), [] as FileSystemEntry[]];
+  for (;;) {
+    const page = await new Promise<FileSystemEntry[]>((...settle) => reader.readEntries(...settle));
+    if (page.length === 0) return members;
+    members.push(...page);
+  }
+}

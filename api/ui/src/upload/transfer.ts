@@ -1,0 +1,169 @@
+// Sends one file.
+//
+// Invariants:
+// - Every commit has a precondition, so nothing is replaced unasked and a retry adds no version.
+// - Stored parts are skipped only if their digest matches this file.
+
+import { blake3 } from '@noble/hashes/blake3.js';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex, concatBytes } from '@noble/hashes/utils.js';
+import {
+  ApiError,
+  backoffMs,
+  encodePath,
+  get,
+  hasCode,
+  pause,
+  post,
+  put,
+  type RequestOptions,
+} from '../core/api';
+import type { Schema } from '../core/schema';
+import { noteOf, type Item } from '../files/item';
+import { ifMissing, stat } from '../files/listing';
+import { discard, forget, note, unfinished, uploadUrl } from './unfinished';
+
+type Progress = Schema<'skepUpload'>;
+
+const WHOLE_BYTES_MAX = 1 << 20;
+const PART_BYTES = 8 << 20;
+
+export class Transfer {
+  sentBytes = 0;
+  /** The reason why the transfer is waiting to try again. */
+  obstacle: unknown;
+  /** The ETag of the file that this one may replace. */
+  replaces = '';
+  #id: string | undefined;
+  /** The digest of the file's first parts, by their number. */
+  #digests: Uint8Array[] = [new Uint8Array(32)];
+
+  constructor(
+    readonly file: File,
+    public path: string,
+  ) {}
+
+  /** Sends the file, and waits out failures. Returns the item that is in its way, if any. */
+  async run(signal: AbortSignal): Promise<Item | undefined> {
+    for (let retry = 0; ; retry++) {
+      try {
+        return await this.#attempt({ signal, once: true });
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!isPassing(error)) throw error;
+        if (!this.obstacle) retry = 0;
+        this.obstacle = error;
+        await pause(backoffMs(retry));
+      }
+    }
+  }
+
+  discardParts() {
+    if (this.#id) discard(this.#id, this.path);
+    this.#id = undefined;
+  }
+
+  async #attempt(options: RequestOptions) {
+    // A file that has changed or vanished would otherwise look like a network failure.
+    await this.file.slice(0, 1).arrayBuffer();
+    const headers: Record<string, string> = {
+      [this.replaces ? 'if-match' : 'if-none-match']: this.replaces ? `"${this.replaces}"` : '*',
+      'x-oc-mtime': String(Math.max(0, Math.floor(this.file.lastModified / 1000))),
+    };
+    try {
+      if (this.file.size <= WHOLE_BYTES_MAX) await this.#sendWhole({ ...options, headers });
+      else await this.#sendParts({ ...options, headers });
+    } catch (error) {
+      if (!hasCode(error, 'precondition-failed', 'is-a-folder')) throw error;
+      const existing = await stat(this.path).catch(ifMissing);
+      if (!existing) {
+        this.replaces = '';
+        throw error;
+      }
+      if (!(await this.#isStoredAs(existing))) return existing;
+    }
+    if (this.#id) forget(this.#id);
+  }
+
+  /** Recognises this file after the answer to its commit was lost, or when it is dropped again. */
+  async #isStoredAs(existing: Item) {
+    if (existing.size !== this.file.size) return false;
+    const hash = blake3.create();
+    for (let from = 0; from < this.file.size; from += WHOLE_BYTES_MAX) {
+      hash.update(await bytesOf(this.file.slice(from, from + WHOLE_BYTES_MAX)));
+    }
+    return bytesToHex(hash.digest()) === noteOf(existing, 'skep:blake3');
+  }
+
+  async #sendWhole(options: RequestOptions) {
+    const onProgress = (bytes: number) => (this.sentBytes = bytes);
+    // A slice has no media type, so the server guesses it as it does for larger files.
+    await put(`/a/skep/files/${encodePath(this.path)}`, this.file.slice(), {
+      ...options,
+      onProgress,
+    });
+  }
+
+  async #sendParts(options: RequestOptions) {
+    const progress = (await this.#resume(options)) ?? (await this.#open(options));
+    if (!progress) return this.#sendWhole(options);
+    const [id, parts] = [(this.#id = progress.Id), Math.ceil(this.file.size / PART_BYTES)];
+    for (let part = progress.Parts; part < parts; part++) {
+      note({ id, path: this.path, share: part / parts });
+      const headers = {
+        'x-skep-part': String(part),
+        'x-skep-digest': await this.#digest(part + 1),
+      };
+      const onProgress = (bytes: number) => (this.sentBytes = part * PART_BYTES + bytes);
+      await Promise.all([
+        put(uploadUrl(id, this.path), this.#part(part), { ...options, headers, onProgress }),
+        this.#digest(Math.min(part + 2, parts)),
+      ]);
+      this.obstacle = undefined;
+    }
+    await post(uploadUrl(id, this.path), undefined, options);
+  }
+
+  async #resume(options: RequestOptions) {
+    this.#id ??= unfinished().find(({ path }) => path === this.path)?.id;
+    if (!this.#id) return;
+    const stored = await get<Progress>(uploadUrl(this.#id, this.path), {
+      ...options,
+      headers: {},
+    }).catch(ifMissing);
+    const isAlike = Number(stored?.Size) === this.file.size && stored?.PartBytes === PART_BYTES;
+    if (isAlike && stored.Digest === (await this.#digest(stored.Parts))) return stored;
+    this.discardParts();
+  }
+
+  /** Opens an upload, unless too many are open already. */
+  #open(options: RequestOptions) {
+    const wanted = { Path: this.path, Size: this.file.size, PartBytes: PART_BYTES };
+    return post<Progress>('/a/skep/uploads', wanted, options).catch((error) => {
+      if (!hasCode(error, 'limit-reached')) throw error;
+    });
+  }
+
+  #part(number: number) {
+    return this.file.slice(number * PART_BYTES, (number + 1) * PART_BYTES);
+  }
+
+  async #digest(parts: number) {
+    for (let part = this.#digests.length - 1; part < parts; part++) {
+      const bytes = await bytesOf(this.#part(part));
+      // Browsers offer their own, faster SHA-256 only to secure origins.
+      const hash = crypto.subtle
+        ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))
+        : sha256(bytes);
+      this.#digests[part + 1] = sha256(concatBytes(this.#digests[part], hash));
+    }
+    return btoa(String.fromCharCode(...this.#digests[parts]));
+  }
+}
+
+const bytesOf = async (blob: Blob) => new Uint8Array(await blob.arrayBuffer());
+
+const isPassing = (error: unknown) =>
+  error instanceof TypeError ||
+  hasCode(error, 'conflict') ||
+  (error instanceof ApiError && [401, 408, 429, 502, 503, 504].includes(error.status));

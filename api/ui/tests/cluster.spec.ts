@@ -1,0 +1,96 @@
+import { randomBytes } from 'node:crypto';
+import { checkAccessibility, expect, signIn, test, unique } from './support/fixture';
+import { chooseAction, fill, goTo, press, submit } from './support/steps';
+
+test('the node that serves the page turns red when it is killed, and the page goes on', async ({
+  page,
+  admin,
+  cluster,
+}) => {
+  await admin.put(`common-files/${unique('coded')}`, randomBytes(300_000));
+  await signIn(page, admin, '/admin/overview');
+  const tolerance = page
+    .getByRole('region', { name: 'Can fail without data loss' })
+    .locator('.big');
+  await expect(tolerance).toHaveText('1 node');
+
+  await cluster.kill(0);
+  await expect(page.getByRole('article', { name: 'Node n1, offline' })).toHaveClass(/is-dead/);
+  await expect(page.getByRole('heading', { level: 1 })).toContainText(
+    'Node n1 has been offline since',
+  );
+  await expect(tolerance).toHaveText('Nothing');
+  await checkAccessibility(page);
+
+  await goTo(page, 'Groups and roles');
+  const role = unique('Night shift');
+  await press(page, 'New role');
+  await submit(page, 'Create role', { Name: role });
+  await expect(page.getByRole('table', { name: 'Roles' })).toContainText(role);
+
+  // A node that returns while the dialog is open must not be given up.
+  await goTo(page, 'Nodes');
+  await chooseAction(page, 'node n1', 'Declare lost');
+  await page.getByText('As a command').click();
+  await expect(page.getByRole('dialog')).toContainText('skep node lost n1 --yes');
+  await fill(page, { 'Type n1 to confirm': 'n1' });
+  await cluster.start(0);
+  await expect(page.locator('main')).not.toContainText('offline since');
+  await press(page, 'Declare lost');
+  await expect(page.getByRole('dialog')).toContainText('still answers');
+  await press(page, 'Cancel');
+  await goTo(page, 'Overview');
+  await expect(page.getByRole('article', { name: 'Node n1, online' })).toBeVisible();
+});
+
+test('the overview says so when the quorum is lost, and recovers @long', async ({
+  page,
+  admin,
+  cluster,
+}) => {
+  await signIn(page, admin, '/admin/overview');
+  const headline = page.locator('.headline');
+  await expect(headline).toContainText('3 of 3 nodes are online');
+  await cluster.kill(1);
+  await cluster.kill(2);
+  await expect(headline).toContainText('The cluster doesn’t respond');
+  await cluster.start(1, 2);
+  await expect(headline).toContainText('3 of 3 nodes are online');
+});
+
+test('a versioning policy removes as many versions as its preview says @long', async ({
+  page,
+  admin,
+}) => {
+  const name = unique('archive');
+  await signIn(page, admin, '/admin/datasources');
+  await press(page, 'New datasource');
+  await submit(page, 'Create datasource', { Name: name });
+  await expect(page.getByRole('row', { name })).toContainText('0 B in');
+  await admin.call('PUT', `/a/workspace/${name}`, {
+    RootUUIDs: [`DATASOURCE:${name}`],
+    Attributes: '{"DEFAULT_RIGHTS":"rw"}',
+  });
+  for (const text of ['one', 'two', 'three']) await admin.put(`${name}/a.txt`, text);
+  const KeepPeriods = [{ IntervalStart: '0', MaxNumber: 0 }];
+  await admin.call('POST', `/a/config/versioning/${name}`, {
+    Name: name,
+    KeepPeriods,
+    KeepAllSeconds: 1,
+  });
+  await expect
+    .poll(() => admin.call('POST', `/a/config/versioning/${name}/preview`, { Datasource: name }))
+    .toMatchObject({ Versions: '2' });
+
+  await goTo(page, 'Versioning');
+  await chooseAction(page, name, 'Edit');
+  await submit(page, 'Save policy', { Name: `Strict ${name}` });
+  await goTo(page, 'Datasources');
+  await chooseAction(page, name, 'Edit');
+  await page.getByLabel('Versioning policy').selectOption(`Strict ${name}`);
+  await expect(page.getByRole('dialog')).toContainText('This would remove 2 versions (6 B)');
+  await submit(page, 'Save datasource');
+  await expect
+    .poll(async () => (await admin.call('GET', '/a/skep/status')).datasources)
+    .toContainEqual(expect.objectContaining({ name, versions: 1 }));
+});

@@ -1,0 +1,62 @@
+import { button, choose, folderWith, names, row } from './support/files';
+import { checkAccessibility, expect, signIn, test } from './support/fixture';
+
+test('an old version is compared, and restored as a new one', async ({ page, admin }) => {
+  const folder = await folderWith(admin, { 'plan.txt': 'one\ntwo\nthree' });
+  await admin.put(`${folder}/plan.txt`, 'one\nthree\nfour');
+  await signIn(page, admin, `/f/${folder}`);
+  await choose(page, 'plan.txt', 'Versions');
+  await button(page, 'Compare').click();
+  await expect(page.getByRole('deletion')).toHaveText(['two']);
+  await expect(page.getByRole('insertion')).toHaveText(['four']);
+  await button(page, 'Restore the older version').click();
+  await expect(page.getByRole('tabpanel').getByRole('listitem')).toHaveCount(3);
+  expect(String(await admin.get(`${folder}/plan.txt`))).toBe('one\ntwo\nthree');
+  await checkAccessibility(page);
+});
+
+test('time travel shows a folder as it was, and restores from it', async ({ page, admin }) => {
+  const folder = await folderWith(admin, { 'In/x': '', edited: 'then', lost: 'found', moved: '' });
+  await admin.call('POST', '/a/tree/batch', {
+    Operations: [
+      { Type: 'PUT_FILE', Path: `${folder}/edited`, Contents: 'now' },
+      { Type: 'PUT_FILE', Path: `${folder}/added` },
+      { Type: 'DELETE', Path: `${folder}/lost` },
+      { Type: 'MOVE', Path: `${folder}/moved`, Target: `${folder}/In/moved` },
+    ],
+  });
+  await signIn(page, admin, `/f/${folder}`);
+  await button(page, 'Previous change').click();
+  await expect(names(page)).toHaveText(['In', 'edited', 'lost', 'moved']);
+  await expect(row(page, 'lost')).toContainText('Deleted by admin');
+  await expect(row(page, 'moved')).toContainText('Moved to In');
+  await expect(page.getByText('1 deleted, 2 changed, 1 moved and 1 added')).toBeVisible();
+  await checkAccessibility(page);
+  const dialog = page.getByRole('dialog');
+  await choose(page, 'edited', 'Preview');
+  await expect(dialog.locator('pre')).toHaveText('then');
+  await page.keyboard.press('Escape');
+
+  for (const [name, where] of [
+    ['lost', 'In the original place'],
+    ['edited', 'As a copy'],
+  ]) {
+    await choose(page, name, 'Restore…');
+    await dialog.getByLabel(where).check();
+    await button(dialog, 'Restore').click();
+    await expect(dialog).toBeHidden();
+  }
+  for (const [name, text] of Object.entries({
+    lost: 'found',
+    edited: 'now',
+    'edited (2)': 'then',
+  })) {
+    expect(String(await admin.get(`${folder}/${name}`))).toBe(text);
+  }
+  await button(page, 'Restore folder…').click();
+  await button(dialog, 'Restore').click();
+  await page.getByRole('link', { name: 'Back to now' }).click();
+  await expect(page.getByRole('main')).toHaveAttribute('aria-busy', 'false');
+  await expect(names(page)).toHaveText(['In', 'edited', 'lost', 'moved']);
+  expect(String(await admin.get(`${folder}/edited`))).toBe('then');
+});

@@ -1,0 +1,30 @@
+// Shortcuts for the tests of the file screens.
+import type { Page } from '@playwright/test';
+import { unique, type Client } from './fixture';
+
+/** Creates a folder with small files, given by their paths below it, and returns its path. */
+export async function folderWith(client: Client, files: Record<string, string> = {}) {
+  const folder = `common-files/${unique('Folder')}`;
+  await client.mkdir(folder);
+  const steps = Object.entries(files).map(([name, Contents]) => ({
+    Type: 'PUT_FILE',
+    Path: `${folder}/${name}`,
+    Contents,
+    Recursive: name.includes('/'),
+  }));
+  while (steps.length > 0)
+    await client.call('POST', '/a/tree/batch', { Operations: steps.splice(0, 500) });
+  return folder;
+}
+
+export const names = (page: Page) => page.getByRole('grid').locator('.file');
+export const row = (page: Page, name: string) =>
+  page.getByRole('row').filter({ has: page.getByTitle(name, { exact: true }) });
+export const button = (within: Pick<Page, 'getByRole'>, name: string) =>
+  within.getByRole('button', { name, exact: true });
+
+/** Runs a command from the context menu of a row. */
+export async function choose(page: Page, name: string, command: string) {
+  await row(page, name).click({ button: 'right' });
+  await page.getByRole('menuitem', { name: command, exact: true }).click();
+}

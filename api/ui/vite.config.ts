@@ -1,0 +1,37 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { brotliCompressSync, gzipSync } from 'node:zlib';
+import { svelte } from '@sveltejs/vite-plugin-svelte';
+import { defineConfig, type Plugin } from 'vite';
+
+/** Puts the icons into the page itself, so that they still appear when its node has failed. */
+const inlineIcons: Plugin = {
+  name: 'inline-icons',
+  transformIndexHtml: (html) =>
+    html.replace('<!-- icons -->', readFileSync('src/ui/icons.svg', 'utf8')),
+};
+
+/** Stores compressed variants, so that the server never compresses at run time. */
+const compress: Plugin = {
+  name: 'compress',
+  apply: (_, { mode }) => mode === 'production',
+  writeBundle({ dir }, bundle) {
+    for (const name of Object.keys(bundle).filter((name) => /\.(m?js|css)$/.test(name))) {
+      const bytes = readFileSync(`${dir}/${name}`);
+      writeFileSync(`${dir}/${name}.br`, brotliCompressSync(bytes));
+      writeFileSync(`${dir}/${name}.gz`, gzipSync(bytes, { level: 9 }));
+    }
+  },
+};
+
+export default defineConfig(({ mode }) => ({
+  plugins: [svelte(), inlineIcons, compress],
+  build: {
+    assetsDir: '_/a',
+    manifest: true,
+    // `--mode quick` skips the compression, and keeps old files for pages that are still open.
+    emptyOutDir: mode === 'production',
+    reportCompressedSize: false,
+    // These are the first releases with popovers and light-dark().
+    target: ['chrome123', 'firefox125', 'safari17.5'],
+  },
+}));

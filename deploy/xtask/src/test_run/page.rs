@@ -1,0 +1,47 @@
+//! The steps that build and test the web page. They are skipped if Node or Chromium is missing and
+//! cannot be installed.
+
+use super::counts::TestCounts;
+use super::{StepStatus, steps};
+use crate::cli::TestOptions;
+use crate::fault::Fault;
+use crate::packages;
+use crate::web::Npm;
+
+/// A step that needs Node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum PageStep {
+    /// Builds the page, and checks its sizes and types.
+    Build,
+    /// Runs Playwright against the binary that an earlier step has built.
+    Browser,
+}
+
+pub(super) fn run(
+    step: PageStep,
+    options: &TestOptions,
+    counts: &mut TestCounts,
+) -> Result<StepStatus, Fault> {
+    let Some(npm) = Npm::find()? else { return Ok(skip("Node and npm are missing", counts)) };
+    match step {
+        PageStep::Build => {
+            npm.build()?;
+            npm.run(&["run", "check"])?;
+            Ok(StepStatus::Passed)
+        }
+        PageStep::Browser => {
+            packages::ensure_if_possible(&packages::TO_TEST_PAGE);
+            let Some(chromium) = packages::chromium() else {
+                return Ok(skip("Chromium is missing", counts));
+            };
+            let mut command = npm.command(&["run", "e2e"]);
+            command.env("SKEP_CHROMIUM", chromium);
+            steps::count_tests(command, options, counts).map(StepStatus::of)
+        }
+    }
+}
+
+fn skip(why: &str, counts: &mut TestCounts) -> StepStatus {
+    counts.skipped += 1;
+    StepStatus::Skipped(why.to_owned())
+}
