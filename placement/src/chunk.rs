@@ -4,12 +4,16 @@
 //! Invariant: the mapping is the same on every node and in every release, because it determines
 //! where shards are stored.
 
+mod one_pass;
+
 use std::fmt;
 
 use blake3::hazmat::{HasherExt, Mode, merge_subtrees_non_root, merge_subtrees_root};
 
 use crate::ids::{ChunkId, PgId, PoolId};
 use crate::limits::{PLACEMENT_GROUPS_PER_POOL, PLACEMENT_GROUPS_PER_POOL_MAX};
+
+pub use one_pass::{ChunkChecksum, ChunkedHasher};
 
 /// Returns the BLAKE3 hash of `bytes`. It verifies a chunk's integrity and plays no part in
 /// placement.
@@ -101,6 +105,11 @@ impl PartHasher {
             None => self.hasher.finalize(),
         }
         .into()
+    }
+
+    /// Returns the plain hash of the first part, or the subtree hash of any other.
+    fn checksum(&self) -> [u8; 32] {
+        if self.part == 0 { self.hasher.finalize().into() } else { self.hasher.finalize_non_root() }
     }
 
     fn merged_with(&self, subtrees: &[[u8; 32]]) -> [u8; 32] {

@@ -134,10 +134,12 @@ pub fn reconstruct_shards(
     if !absent.is_empty() {
         rebuild(code, &mut shards, absent.iter().any(|index| *index >= code.data()));
     }
-    Ok(wanted
-        .iter()
-        .map(|index| shards.get(usize::from(*index)).cloned().flatten().unwrap_or_default())
-        .collect())
+    let rebuilt = wanted.iter().enumerate().map(|(place, index)| {
+        let shard = shards.get_mut(usize::from(*index))?;
+        let is_wanted_again = wanted.iter().skip(place + 1).any(|later| later == index);
+        if is_wanted_again { shard.clone() } else { shard.take() }
+    });
+    Ok(rebuilt.map(Option::unwrap_or_default).collect())
 }
 
 /// A range of one shard.

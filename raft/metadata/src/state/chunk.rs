@@ -10,6 +10,7 @@
 //!   replaced record is put on the delete list.
 //! - A chunk is in the repair queue exactly as long as it needs repair.
 
+use skep_placement::chunk::ChunkChecksum;
 use skep_placement::ids::{ChunkId, InstanceId};
 use skep_placement::profile::Code;
 
@@ -45,8 +46,11 @@ pub(crate) fn validate(stored: &StoredChunk, place: usize) -> Result<ValidatedIn
         )));
     }
     instance_id(stored.instance.as_ref(), "instance id", place)?;
-    if stored.blake3.len() != 32 {
-        return Err(fault(format!("the chunk's BLAKE3 has {} bytes, not 32", stored.blake3.len())));
+    if ChunkChecksum::from_bytes(&stored.blake3).is_none() {
+        return Err(fault(format!(
+            "the chunk's BLAKE3 has {} bytes, not 32 or 36",
+            stored.blake3.len()
+        )));
     }
     if !matches!(stored.nonce.len(), 0 | NONCE_LENGTH_BYTES) {
         return Err(fault(format!(
