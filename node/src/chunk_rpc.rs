@@ -36,6 +36,16 @@ pub trait ShardTransport: Send + Sync + fmt::Debug {
         key: ShardKey,
         blocks: Range<u32>,
     ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>>;
+    /// Reads like [`Self::read`], but may skip the check on arrival. The caller must verify the
+    /// whole chunk instead.
+    fn read_unchecked(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        blocks: Range<u32>,
+    ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
+        self.read(device, key, blocks)
+    }
     /// Returns a shard's header without reading its payload.
     fn stat(
         &self,

@@ -8,6 +8,7 @@
 //! bytes or an error.** Shards are never overwritten, and only [`DeviceStore::delete`] deletes
 //! them.
 
+mod aligned;
 mod allocation;
 mod appender;
 mod batch;

@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 
 use bytes::Bytes;
+use rustix::buffer::spare_capacity;
+use rustix::io::pread;
 use tokio::sync::oneshot;
 
 /// The size at which a batch is closed.
@@ -89,8 +91,10 @@ impl BatchAppender {
     pub(super) async fn read(&self, offset: u64, length: usize) -> io::Result<Bytes> {
         let file = Arc::clone(&self.file);
         let read = tokio::task::spawn_blocking(move || {
-            let mut bytes = vec![0; length];
-            file.read_exact_at(&mut bytes, offset)?;
+            let mut bytes = Vec::with_capacity(length);
+            if pread(&file, spare_capacity(&mut bytes), offset)? != length {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
             Ok(Bytes::from(bytes))
         });
         read.await.map_err(io::Error::other)?

@@ -1,5 +1,5 @@
 //! Chunk storage for the limit program. Chunks are hashed, encoded and spread over as many nodes as
-//! in Skep. Reads use parity only if a node is dead.
+//! in Skep. Reads prefer local shards, and verify a chunk once, with the cheapest checksum.
 
 use std::io;
 use std::ops::Range;
@@ -8,7 +8,9 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::future::try_join_all;
 use skep_placement::chunk::hash;
-use skep_placement::erasure::{data_shard, decode, encode_parity, shard_length, shard_ranges};
+use skep_placement::erasure::{
+    data_shard, encode_parity, reconstruct_shards, shard_length, shard_ranges,
+};
 use skep_placement::limits::WHOLE_COPY_LENGTH_BYTES_MAX;
 use skep_placement::profile::Code;
 
@@ -57,7 +59,8 @@ pub(super) async fn store(node: Arc<LimitNode>, bytes: Bytes) -> io::Result<Limi
     let alive = node.alive();
     let code = code(bytes.len(), node.count(), alive.len())?;
     let length = bytes.len();
-    let (hash, shards) = heavy(length, move || (hash(&bytes), shards(code, &bytes))).await?;
+    let (hash, checksum, shards) =
+        heavy(length, move || (hash(&bytes), crc32c::crc32c(&bytes), shards(code, &bytes))).await?;
     if alive.len() < shards.len() {
         return Err(io::Error::other("too few nodes"));
     }
@@ -76,7 +79,7 @@ pub(super) async fn store(node: Arc<LimitNode>, bytes: Bytes) -> io::Result<Limi
     });
     let shards = try_join_all(puts).await?;
     let length = u32::try_from(length).map_err(io::Error::other)?;
-    Ok(LimitChunk { length, hash, data: code.data(), parity: code.parity(), shards })
+    Ok(LimitChunk { length, hash, checksum, data: code.data(), parity: code.parity(), shards })
 }
 
 /// Encodes a chunk. Data shards are slices of the chunk unless they need padding.
@@ -105,7 +108,7 @@ async fn shard(node: &LimitNode, home: u8, place: u64, length: usize) -> io::Res
     peer.call(PeerCallKind::GetShard, &asked.freeze()).await
 }
 
-/// Reads a range of a chunk as pieces; a whole chunk is checked against its hash.
+/// Reads a range of a chunk as pieces. A whole chunk is verified.
 pub(super) async fn read(
     node: Arc<LimitNode>,
     chunk: LimitChunk,
@@ -113,46 +116,48 @@ pub(super) async fn read(
 ) -> io::Result<Vec<Bytes>> {
     let code = code_of(&chunk)?;
     let length = usize::try_from(chunk.length).map_err(io::Error::other)?;
-    let ranges = shard_ranges(code, length, range.clone());
+    if range.len() == length {
+        return match read_whole(&node, &chunk, code).await {
+            Err(_a_node_has_just_died) => read_whole(&node, &chunk, code).await,
+            read => read,
+        };
+    }
+    let ranges = shard_ranges(code, length, range);
     let wanted = ranges.iter().map(|part| {
         let (home, place) = chunk.shards[usize::from(part.index)];
         let begin = u64::try_from(part.range.start).unwrap_or(u64::MAX);
         shard(&node, home, place.saturating_add(begin), part.range.len())
     });
-    let pieces = match try_join_all(wanted).await {
-        Ok(pieces) => pieces,
-        Err(_a_node_is_dead) => {
-            return Ok(vec![from_parity(&node, &chunk, code).await?.slice(range)]);
-        }
-    };
-    if range.len() < length {
+    if let Ok(pieces) = try_join_all(wanted).await {
         return Ok(pieces);
     }
-    let checked = heavy(length, move || {
-        let mut hasher = skep_placement::chunk::FileHasher::new();
-        pieces.iter().for_each(|piece| hasher.update(piece));
-        (hasher.hash() == chunk.hash).then_some(pieces)
-    });
-    checked.await?.ok_or_else(|| io::Error::other("a chunk does not match its hash"))
+    let whole = read_whole(&node, &chunk, code).await?;
+    Ok(ranges.into_iter().map(|part| whole[usize::from(part.index)].slice(part.range)).collect())
 }
 
-/// Reconstructs the whole chunk from any k surviving shards.
-async fn from_parity(node: &LimitNode, chunk: &LimitChunk, code: Code) -> io::Result<Bytes> {
+/// Reads the k cheapest shards and returns the chunk as one piece per data shard.
+async fn read_whole(node: &LimitNode, chunk: &LimitChunk, code: Code) -> io::Result<Vec<Bytes>> {
     let length = usize::try_from(chunk.length).map_err(io::Error::other)?;
     let each = shard_length(code, length);
-    let mut found = Vec::with_capacity(chunk.shards.len());
-    let mut count = 0;
-    for (home, place) in &chunk.shards {
-        let bytes =
-            if count < code.data() { shard(node, *home, *place, each).await.ok() } else { None };
-        count += u8::from(bytes.is_some());
-        found.push(bytes.map(|bytes| bytes.to_vec()));
+    let mut chosen: Vec<_> = chunk.shards.iter().enumerate().collect();
+    // The local shard sorts first, and those of dead nodes last.
+    chosen.sort_by_key(|(_, (home, _))| node.peer(usize::from(*home)).map(|peer| !peer.is_alive()));
+    chosen.truncate(code.data().into());
+    let reads: Vec<_> =
+        chosen.iter().map(|(_, (home, place))| shard(node, *home, *place, each)).collect();
+    let fetched = try_join_all(reads).await?;
+    let mut shards = vec![None; chunk.shards.len()];
+    for ((index, _), bytes) in chosen.iter().zip(fetched) {
+        shards[*index] = Some(Vec::from(bytes));
     }
-    let hash_expected = chunk.hash;
-    let whole = heavy(length, move || {
-        decode(code, length, found).ok().filter(|bytes| hash(bytes) == hash_expected)
-    });
-    whole.await?.map(Bytes::from).ok_or_else(|| io::Error::other("too few shards are left"))
+    let wanted: Vec<u8> = (0..code.data()).collect();
+    let data = reconstruct_shards(code, &wanted, shards).map_err(io::Error::other)?;
+    let parts = data.into_iter().zip(shard_ranges(code, length, 0..length));
+    let pieces: Vec<_> = parts.map(|(bytes, part)| Bytes::from(bytes).slice(part.range)).collect();
+    if pieces.iter().fold(0, |sum, piece| crc32c::crc32c_append(sum, piece)) != chunk.checksum {
+        return Err(io::Error::other("a chunk does not match its checksum"));
+    }
+    Ok(pieces)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::appender::BatchAppender;
 use super::leader::Leader;
-use super::peer::{Peer, PeerCallKind, read_call, write_answer};
+use super::peer::{Peer, PeerCallKind, buffered, read_call, write_answer};
 use super::record::{FileRecord, decode, encode};
 use super::{http_server, tls};
 use crate::fault::Fault;
@@ -288,7 +288,7 @@ impl LimitNode {
 
     async fn answer_peer(&self, stream: TcpStream, acceptor: TlsAcceptor) -> io::Result<()> {
         stream.set_nodelay(true)?;
-        let mut stream = acceptor.accept(stream).await?;
+        let mut stream = acceptor.accept(buffered(stream)).await?;
         while let Some((kind, payload)) = read_call(&mut stream).await? {
             let answer = self.answer(kind, payload).await?;
             write_answer(&mut stream, &answer).await?;

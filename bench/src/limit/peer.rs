@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use bytes::{Bytes, BytesMut};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -50,7 +50,7 @@ const FRAME_BYTES_MAX: usize = 64 << 20;
 pub(super) struct Peer {
     address: SocketAddr,
     connector: TlsConnector,
-    idle: Mutex<Vec<TlsStream<TcpStream>>>,
+    idle: Mutex<Vec<TlsStream<BufReader<TcpStream>>>>,
     dead: AtomicBool,
 }
 
@@ -98,11 +98,16 @@ impl Peer {
         Ok(answer)
     }
 
-    async fn dial(&self) -> io::Result<TlsStream<TcpStream>> {
+    async fn dial(&self) -> io::Result<TlsStream<BufReader<TcpStream>>> {
         let stream = TcpStream::connect(self.address).await?;
         stream.set_nodelay(true)?;
-        self.connector.connect(server_name(), stream).await
+        self.connector.connect(server_name(), buffered(stream)).await
     }
+}
+
+/// Adds a read buffer, because rustls would otherwise make one system call per record.
+pub(super) fn buffered(stream: TcpStream) -> BufReader<TcpStream> {
+    BufReader::with_capacity(128 << 10, stream)
 }
 
 /// Reads the next request, or returns `None` if the peer has disconnected.

@@ -9,6 +9,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 pub(super) struct LimitChunk {
     pub(super) length: u32,
     pub(super) hash: [u8; 32],
+    /// The CRC32C of the plaintext, which readers verify.
+    pub(super) checksum: u32,
     pub(super) data: u8,
     pub(super) parity: u8,
     /// The node and offset of each shard.
@@ -39,6 +41,7 @@ pub(super) fn encode(name: &str, file: Option<&FileRecord>) -> Bytes {
             for chunk in chunks {
                 out.put_u32(chunk.length);
                 out.put_slice(&chunk.hash);
+                out.put_u32(chunk.checksum);
                 out.put_u8(chunk.data);
                 out.put_u8(chunk.parity);
                 for (node, place) in &chunk.shards {
@@ -84,12 +87,13 @@ fn decode_chunk(entry: &mut Bytes) -> Result<LimitChunk, bytes::TryGetError> {
     let length = entry.try_get_u32()?;
     let mut hash = [0; 32];
     entry.try_copy_to_slice(&mut hash)?;
+    let checksum = entry.try_get_u32()?;
     let (data, parity) = (entry.try_get_u8()?, entry.try_get_u8()?);
     let mut shards = Vec::with_capacity(usize::from(data) + usize::from(parity));
     for _ in 0..usize::from(data) + usize::from(parity) {
         shards.push((entry.try_get_u8()?, entry.try_get_u64()?));
     }
-    Ok(LimitChunk { length, hash, data, parity, shards })
+    Ok(LimitChunk { length, hash, checksum, data, parity, shards })
 }
 
 #[cfg(test)]
@@ -103,6 +107,7 @@ mod tests {
         let chunk = LimitChunk {
             length: 9,
             hash: [3; 32],
+            checksum: 5,
             data: 2,
             parity: 1,
             shards: vec![(0, 1), (1, 2), (2, 1 << 40)],

@@ -5,8 +5,8 @@
 //!
 //! Invariants that keep corrupt bytes from being returned:
 //! - Only shards of the instance in the chunk record are combined.
-//! - Every block is verified against its checksum on arrival.
-//! - A whole chunk is also verified against its BLAKE3 hash. On a mismatch, other combinations of
+//! - The device verifies every block. For part of a chunk, the reader verifies it again.
+//! - A whole chunk is verified against its BLAKE3 hash. On a mismatch, other combinations of
 //!   shards are tried ([`shard_search`]).
 
 use std::ops::Range;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::chunk::hash;
+use skep_placement::chunk::ChunkChecksum;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Epoch, GroupId, InstanceId, PoolId};
 use skep_placement::placement_map::preference_list;
 use skep_placement::profile::Code;
@@ -72,7 +72,7 @@ pub struct ChunkSource {
     /// The plaintext length in bytes.
     pub length: usize,
     /// The hash of the plaintext.
-    pub blake3: [u8; 32],
+    pub blake3: ChunkChecksum,
     /// A bit mask of the shards that are not durable according to the record.
     pub missing: u32,
     /// The devices to try for each shard, most likely first.
@@ -90,8 +90,7 @@ impl ChunkSource {
         let malformed = || ChunkReadError::Record(chunk);
         let code = record.code.as_ref().and_then(code).ok_or_else(malformed)?;
         let instance = instance_id(record.instance.as_ref().ok_or_else(malformed)?);
-        let blake3 =
-            <[u8; 32]>::try_from(&record.blake3[..]).map_err(|_wrong_length| malformed())?;
+        let blake3 = ChunkChecksum::from_bytes(&record.blake3).ok_or_else(malformed)?;
         let map = shared.maps.current();
         let own: Vec<DeviceId> = record.devices.iter().copied().map(DeviceId).collect();
         let order = match map.place(PoolId(record.pool), &chunk) {
@@ -121,7 +120,7 @@ impl ChunkSource {
     }
 }
 
-/// Reads `range`, which must be within the chunk.
+/// Reads `range`, which must be within the chunk, as one piece per data shard.
 ///
 /// If too few shards are found, refetches the record and retries if the instance was replaced.
 pub(super) async fn read_range(
@@ -130,11 +129,11 @@ pub(super) async fn read_range(
     chunk: ChunkId,
     record: &meta::ChunkRecord,
     range: Range<usize>,
-) -> Result<Bytes, ChunkReadError> {
+) -> Result<Vec<Bytes>, ChunkReadError> {
     wait_for_placement(shared, chunk, record).await;
     let mut source = ChunkSource::of_record(shared, datasource, chunk, record)?;
     for _ in 0..REFETCHES_MAX {
-        let missed = match read_source(shared, &source, range.clone()).await {
+        let missed = match read_pieces(shared, &source, range.clone()).await {
             Err(error @ ChunkReadError::TooFewShards { .. }) => error,
             other => return other,
         };
@@ -199,20 +198,27 @@ pub(super) async fn fetch_record(
     }
 }
 
-/// Reads a range from one instance.
+/// Reads a range from one instance into one buffer.
 pub(super) async fn read_source(
     shared: &Arc<ChunkIoContext>,
     source: &ChunkSource,
     range: Range<usize>,
 ) -> Result<Bytes, ChunkReadError> {
-    let whole = range == (0..source.length);
-    let read = RangeRead::new(shared, source, range.clone()).run().await?;
-    if !whole {
-        return Ok(read);
+    Ok(read_pieces(shared, source, range).await?.concat().into())
+}
+
+async fn read_pieces(
+    shared: &Arc<ChunkIoContext>,
+    source: &ChunkSource,
+    range: Range<usize>,
+) -> Result<Vec<Bytes>, ChunkReadError> {
+    let read = RangeRead::new(shared, source, range);
+    if !read.is_whole_chunk() {
+        return read.run().await;
     }
-    let (plaintext, expected) = (read.clone(), source.blake3);
-    match run_cpu_bound(read.len(), move || hash(&plaintext) == expected).await {
-        true => Ok(read),
-        false => shard_search::read_whole(shared, source).await,
+    let (pieces, expected) = (read.run().await?, source.blake3);
+    match run_cpu_bound(source.length, move || expected.matches(&pieces).then_some(pieces)).await {
+        Some(pieces) => Ok(pieces),
+        None => Ok(vec![shard_search::read_whole(shared, source).await?]),
     }
 }

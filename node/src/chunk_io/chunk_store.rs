@@ -17,7 +17,7 @@ use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::choose::{
     DeviceFailure, Event, Placed, PlacementRequest, WriteDecision, WritePlan,
 };
-use skep_placement::chunk::hash;
+use skep_placement::chunk::ChunkChecksum;
 use skep_placement::ids::{
     ChunkId, DatasourceId, DeviceId, Epoch, InstanceId, PgId, PoolId, Stamp,
 };
@@ -25,7 +25,7 @@ use skep_placement::placement_map::preference_list;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::encoded::{Encoded, InstanceHeader, run_cpu_bound};
+use super::encoded::{Encoded, InstanceHeader};
 use super::instance_ids::{NotRegistered, Registered};
 use super::limits::{LINGER, MAP_WAIT_MAX};
 use super::metrics::{CHUNK_BYTES_STORED, CHUNKS_SHRUNK, CHUNKS_STORED};
@@ -56,14 +56,7 @@ pub enum StoreError {
 #[derive(Clone, Debug)]
 pub(super) struct Plaintext {
     pub(super) bytes: Bytes,
-    pub(super) blake3: [u8; 32],
-}
-
-impl Plaintext {
-    /// Computes the checksum of a chunk.
-    pub(super) async fn new(bytes: Bytes) -> Self {
-        run_cpu_bound(bytes.len(), move || Self { blake3: hash(&bytes), bytes }).await
-    }
+    pub(super) blake3: ChunkChecksum,
 }
 
 /// A durable chunk and the owner of its instance.
@@ -411,7 +404,7 @@ impl ChunkWrite {
             },
             missing: missing.iter().fold(0, |mask, index| mask | 1 << index),
             key_version: 0,
-            blake3: self.plaintext.blake3.to_vec().into(),
+            blake3: self.plaintext.blake3.to_bytes().into(),
             below_profile,
             nonce: Bytes::new(),
         };

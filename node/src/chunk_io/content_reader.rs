@@ -29,8 +29,8 @@ use super::{ChunkIoContext, instance_id};
 /// A task that is aborted on drop.
 struct AbortOnDropTask<T>(JoinHandle<T>);
 
-impl AbortOnDropTask<Result<Bytes, BodyError>> {
-    async fn result(mut self) -> Result<Bytes, BodyError> {
+impl AbortOnDropTask<Result<Vec<Bytes>, BodyError>> {
+    async fn result(mut self) -> Result<Vec<Bytes>, BodyError> {
         (&mut self.0).await.unwrap_or_else(|error| {
             Err(BodyError::Unreadable(format!("the fetch ended early: {error}")))
         })
@@ -49,7 +49,7 @@ struct ChunkFetch {
     /// The chunk's offset in the file.
     chunk_offset: u64,
     memory: BudgetPermit<User>,
-    bytes: BoxFuture<'static, Result<Bytes, BodyError>>,
+    bytes: BoxFuture<'static, Result<Vec<Bytes>, BodyError>>,
 }
 
 struct ContentRead {
@@ -188,15 +188,18 @@ impl ContentRead {
                 self.length
             )));
         };
-        let mut rest = (&mut fetch.bytes).await?;
-        while !rest.is_empty() {
+        let mut rest = VecDeque::from((&mut fetch.bytes).await?);
+        while let Some(next) = rest.front_mut() {
             if timeout(self.shared.times.unread_max, wants.notified()).await.is_err() {
                 drop(rest);
                 self.discard_fetched(fetch);
                 self.is_slow = true;
                 return Ok(());
             }
-            let piece = self.shared.memory.piece_of(&self.reader, &mut rest, &mut fetch.memory);
+            let piece = self.shared.memory.piece_of(&self.reader, next, &mut fetch.memory);
+            if next.is_empty() {
+                rest.pop_front();
+            }
             self.given += u64::try_from(piece.len()).expect("usize fits u64");
             self.given_at = Instant::now();
             let _gone = client.send(Ok(piece)).await;

@@ -103,7 +103,7 @@ impl ContentWrite {
             let cut = self.next_cut(&mut body).await?;
             self.size += u64::try_from(cut.bytes.len()).expect("usize fits u64");
             self.check_length(cut.last)?;
-            self.hashes.update(&cut.bytes).await;
+            let blake3 = self.hashes.update(&cut.bytes).await;
             if cut.last && !self.request.is_part && self.is_inline() {
                 let nothing = OwnedInstances::new(&self.shared);
                 // Copy the bytes so that the metadata does not hold on to the request's memory.
@@ -117,7 +117,7 @@ impl ContentWrite {
             }
             let last = cut.last;
             if !cut.bytes.is_empty() {
-                self.begin_chunk(cut);
+                self.begin_chunk(Plaintext { bytes: cut.bytes, blake3 });
             }
             while self.in_flight.len() >= if last { 1 } else { CHUNKS_IN_FLIGHT_MAX } {
                 self.finish_chunk().await?;
@@ -217,21 +217,11 @@ impl ContentWrite {
         }
     }
 
-    fn begin_chunk(&mut self, cut: BodyChunk) {
-        // After the first chunk the file hash equals the chunk hash, so reuse it.
-        let is_first = u64::try_from(cut.bytes.len()) == Ok(self.size);
-        let blake3 = is_first.then(|| self.hashes.blake3());
-        let bytes = cut.bytes;
+    fn begin_chunk(&mut self, plaintext: Plaintext) {
         let (shared, datasource) = (Arc::clone(&self.shared), self.request.datasource);
         // Store in a separate task while the next chunk is read. If the write is cancelled, the
         // task drops the chunk's owner, which deletes the shards.
-        let stored = self.shared.spawn(async move {
-            let plaintext = match blake3 {
-                Some(blake3) => Plaintext { bytes, blake3 },
-                None => Plaintext::new(bytes).await,
-            };
-            store(shared, datasource, plaintext).await
-        });
+        let stored = self.shared.spawn(store(shared, datasource, plaintext));
         self.in_flight.push_back(Box::pin(async move {
             stored.await.unwrap_or_else(|_ended| {
                 Err(StoreError::Unavailable("the storage task stopped unexpectedly".to_owned()))

@@ -5,39 +5,41 @@
 
 use bytes::Bytes;
 use md5::{Digest, Md5};
-use skep_placement::chunk::FileHasher;
+use skep_placement::chunk::{ChunkChecksum, ChunkedHasher};
 
 use super::encoded::run_cpu_bound;
 
 /// The running hashes of a file.
 #[derive(Clone, Debug)]
 pub(super) struct FileHashes {
-    blake3: FileHasher,
+    blake3: ChunkedHasher,
     md5: Option<Md5>,
 }
 
 impl FileHashes {
     /// Creates the hashers for an empty file.
     pub(super) fn new(want_md5: bool) -> Self {
-        Self { blake3: FileHasher::new(), md5: want_md5.then(Md5::new) }
+        Self { blake3: ChunkedHasher::default(), md5: want_md5.then(Md5::new) }
     }
 
-    /// Hashes the next bytes without blocking the runtime.
-    pub(super) async fn update(&mut self, bytes: &Bytes) {
+    /// Hashes the next chunk without blocking the runtime, and returns its checksum.
+    pub(super) async fn update(&mut self, bytes: &Bytes) -> ChunkChecksum {
         let (mut hashes, bytes) = (self.clone(), bytes.clone());
-        *self = run_cpu_bound(bytes.len(), move || {
-            hashes.blake3.update(&bytes);
+        let (hashes, checksum) = run_cpu_bound(bytes.len(), move || {
+            let checksum = hashes.blake3.push(&bytes);
             if let Some(md5) = &mut hashes.md5 {
                 md5.update(&bytes);
             }
-            hashes
+            (hashes, checksum)
         })
         .await;
+        *self = hashes;
+        checksum
     }
 
     /// Returns the BLAKE3 hash of the bytes so far.
     pub(super) fn blake3(&self) -> [u8; 32] {
-        self.blake3.hash()
+        self.blake3.file_hash()
     }
 
     /// Returns the MD5 hash of the bytes so far, if it was requested.

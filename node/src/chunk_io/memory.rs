@@ -57,7 +57,10 @@ impl Memory {
         memory: &mut BudgetPermit<User>,
     ) -> Bytes {
         match self.lent.try_take(user, chunk.len()) {
-            Some(lent) => charged(std::mem::take(chunk), (memory.split(usize::MAX), lent)),
+            Some(lent) => {
+                let share = memory.split(chunk.len());
+                charged(std::mem::take(chunk), (share, lent))
+            }
             None => {
                 let piece = chunk.split_to(chunk.len().min(COPIED_PIECE_BYTES));
                 charged(Bytes::copy_from_slice(&piece), memory.split(piece.len()))

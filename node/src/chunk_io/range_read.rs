@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -59,6 +59,8 @@ pub(super) struct RangeRead<'a> {
     /// another device has them.
     not_found: u32,
     degraded: bool,
+    /// True while parity is read only to save a call to another node.
+    is_parity_by_choice: bool,
     /// The metric label for the next request: [`FIRST`] until the initial requests are sent.
     asking: &'static str,
     last_error: String,
@@ -100,14 +102,25 @@ impl<'a> RangeRead<'a> {
             damaged: 0,
             not_found: 0,
             degraded: false,
+            is_parity_by_choice: false,
             asking: FIRST,
             last_error: "no device is known to have it".into(),
         }
     }
 
-    pub(super) async fn run(mut self) -> Result<Bytes, ChunkReadError> {
+    /// Returns whether the range is the whole chunk. The caller must then verify the result.
+    pub(super) fn is_whole_chunk(&self) -> bool {
+        self.range == (0..self.source.length)
+    }
+
+    pub(super) async fn run(mut self) -> Result<Vec<Bytes>, ChunkReadError> {
         if self.source.code.data() == 1 {
             self.begin_copies();
+        } else if let Some(shards) = self.shards_with_local_parity() {
+            (self.degraded, self.is_parity_by_choice) = (true, true);
+            for shard in shards {
+                self.request(shard);
+            }
         } else {
             self.begin_data_shards();
         }
@@ -136,26 +149,42 @@ impl<'a> RangeRead<'a> {
 
     /// Starts reading a replicated chunk (k = 1). Any one copy suffices; a local one is preferred.
     fn begin_copies(&mut self) {
-        let map = self.shared.maps.current();
-        let node = self.shared.node;
-        let is_local = |shard: &u8| {
-            let device =
-                self.source.order.get(usize::from(*shard)).and_then(|devices| devices.first());
-            device
-                .and_then(|device| map.view.device(*device))
-                .is_some_and(|device| device.node == node)
-        };
-        let answers = |shard: &u8| {
-            let device =
-                self.source.order.get(usize::from(*shard)).and_then(|devices| devices.first());
-            device.is_some_and(|device| self.shared.health.answers(*device))
-                && self.source.missing & (1 << shard) == 0
-        };
         let mut shards: Vec<u8> = (0..self.source.code.total()).collect();
-        shards.sort_by_key(|shard| (!answers(shard), !is_local(shard)));
+        shards.sort_by_key(|shard| (!self.is_at_home(*shard), !self.is_local(*shard)));
         if let Some(first) = shards.first().copied() {
             self.request(first);
         }
+    }
+
+    /// Returns the data shards, with a remote one replaced by a parity shard on this node.
+    /// Decoding it costs less than fetching it over TLS.
+    fn shards_with_local_parity(&self) -> Option<Vec<u8>> {
+        let code = self.source.code;
+        let data = 0..code.data();
+        if !self.is_whole_chunk() || !data.clone().all(|shard| self.is_at_home(shard)) {
+            return None;
+        }
+        let parity = (code.data()..code.total())
+            .find(|shard| self.is_local(*shard) && self.is_at_home(*shard))?;
+        let remote = data.clone().rfind(|shard| !self.is_local(*shard))?;
+        Some(data.filter(|shard| *shard != remote).chain([parity]).collect())
+    }
+
+    /// Returns the device that most likely has the shard.
+    fn home(&self, shard: u8) -> Option<DeviceId> {
+        self.source.order.get(usize::from(shard))?.first().copied()
+    }
+
+    /// Returns whether the shard is believed to be readable on its most likely device.
+    fn is_at_home(&self, shard: u8) -> bool {
+        self.home(shard).is_some_and(|device| self.shared.health.answers(device))
+            && self.source.missing & (1 << shard) == 0
+    }
+
+    fn is_local(&self, shard: u8) -> bool {
+        let map = self.shared.maps.current();
+        let device = self.home(shard).and_then(|device| map.view.device(device));
+        device.is_some_and(|device| device.node == self.shared.node)
     }
 
     fn begin_data_shards(&mut self) {
@@ -262,8 +291,12 @@ impl<'a> RangeRead<'a> {
         self.in_flight.push((shard, bytes.clone()));
         let transport = Arc::clone(&self.shared.transport);
         let key = ShardKey { instance: self.source.instance, shard };
+        let is_whole_chunk = self.is_whole_chunk();
         self.asked.push(Box::pin(async move {
-            let result = transport.read(device, key, blocks).await;
+            let result = match is_whole_chunk {
+                true => transport.read_unchecked(device, key, blocks).await,
+                false => transport.read(device, key, blocks).await,
+            };
             ShardReadResult { shard, device, bytes, result }
         }));
         true
@@ -272,6 +305,7 @@ impl<'a> RangeRead<'a> {
     /// Requests additional shards after a slow or failed read. Returns `false` if there is nothing
     /// left to try.
     fn request_another(&mut self) -> bool {
+        self.is_parity_by_choice = false;
         let before = self.asked.len();
         if self.source.code.data() == 1 {
             let next = (0..self.source.code.total()).find(|shard| {
@@ -325,11 +359,9 @@ impl<'a> RangeRead<'a> {
             Err(error) => {
                 self.shared.health.note(device, &error);
                 self.last_error = error.to_string();
-                let home =
-                    self.source.order.get(usize::from(shard)).and_then(|devices| devices.first());
                 match error {
                     TransportError::Corrupt { .. } => self.damaged |= 1 << shard,
-                    TransportError::NotFound(_) if home == Some(&device) => {
+                    TransportError::NotFound(_) if self.home(shard) == Some(device) => {
                         self.not_found |= 1 << shard;
                     }
                     _elsewhere_or_unreachable => {}
@@ -350,10 +382,10 @@ impl<'a> RangeRead<'a> {
     }
 
     /// Returns the requested range, or `None` if the received shards are not yet enough.
-    async fn assemble(&mut self) -> Option<Bytes> {
+    async fn assemble(&mut self) -> Option<Vec<Bytes>> {
         if self.source.code.data() == 1 {
             let (begin, bytes) = self.received.values().next()?;
-            return Some(bytes.slice(self.range.start - begin..self.range.end - begin));
+            return Some(vec![bytes.slice(self.range.start - begin..self.range.end - begin)]);
         }
         let part = |(shard, range): (&u8, &Range<usize>)| {
             let (begin, bytes) = self.received.get(shard)?;
@@ -361,19 +393,23 @@ impl<'a> RangeRead<'a> {
                 .then(|| bytes.slice(range.start - begin..range.end - begin))
         };
         if let Some(parts) = self.wanted.iter().map(part).collect::<Option<Vec<Bytes>>>() {
-            return Some(concatenated(parts));
+            return Some(parts);
         }
         let complete: Vec<u8> = self.complete().collect();
         if complete.len() < usize::from(self.source.code.data()) {
             return None;
         }
-        metrics::counter!(DEGRADED_READS).increment(1);
+        if !self.is_parity_by_choice {
+            metrics::counter!(DEGRADED_READS).increment(1);
+        }
         let (code, common, wanted) = (self.source.code, self.common.clone(), self.wanted.clone());
         let shards: Vec<Option<Vec<u8>>> = (0..code.total())
             .map(|shard| {
                 let (begin, bytes) =
-                    self.received.get(&shard).filter(|_| complete.contains(&shard))?;
-                Some(bytes.slice(common.start - begin..common.end - begin).to_vec())
+                    self.received.get_mut(&shard).filter(|_| complete.contains(&shard))?;
+                // The last reference to a buffer converts without a copy.
+                let part = std::mem::take(bytes).slice(common.start - *begin..common.end - *begin);
+                Some(Vec::from(part))
             })
             .collect();
         let rebuilt = run_cpu_bound(self.range.len(), move || {
@@ -382,7 +418,7 @@ impl<'a> RangeRead<'a> {
             let parts = rebuilt.into_iter().zip(wanted.values()).map(|(bytes, range)| {
                 Bytes::from(bytes).slice(range.start - common.start..range.end - common.start)
             });
-            Some(concatenated(parts.collect()))
+            Some(parts.collect())
         });
         rebuilt.await
     }
@@ -415,13 +451,4 @@ impl<'a> RangeRead<'a> {
             why: self.last_error.clone(),
         }
     }
-}
-
-fn concatenated(mut parts: Vec<Bytes>) -> Bytes {
-    if parts.len() == 1 {
-        return parts.pop().unwrap_or_default();
-    }
-    let mut whole = BytesMut::with_capacity(parts.iter().map(Bytes::len).sum());
-    parts.iter().for_each(|part| whole.extend_from_slice(part));
-    whole.freeze()
 }

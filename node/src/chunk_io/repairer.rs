@@ -13,7 +13,7 @@ use futures_util::future::{join_all, try_join_all};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::checksum::{block_checksums, block_count};
 use skep_placement::choose::PlacementRequest;
-use skep_placement::chunk::hash;
+use skep_placement::chunk::ChunkChecksum;
 use skep_placement::erasure::{decode, encode, shard_length};
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Epoch, GroupId, PgId, Stamp};
 use skep_placement::placement_map::preference_list;
@@ -316,7 +316,7 @@ impl<'a> ChunkRepair<'a> {
         let (code, expected) = (self.seen.code, self.record.blake3.clone());
         let decoded = run_cpu_bound(length, move || {
             let plaintext = decode(code, length, shards).ok()?;
-            let is_right = hash(&plaintext)[..] == expected[..];
+            let is_right = ChunkChecksum::from_bytes(&expected)?.matches(&[&plaintext]);
             Some((Bytes::from(plaintext), is_right))
         });
         match decoded.await.ok_or(RepairError::Shards(self.chunk))? {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use skep_placement::checksum::block_count;
-use skep_placement::chunk::hash;
+use skep_placement::chunk::ChunkChecksum;
 use skep_placement::erasure::{decode, encode, shard_length};
 use skep_placement::ids::DeviceId;
 use skep_placement::profile::Code;
@@ -84,7 +84,7 @@ async fn read_all(shared: &ChunkIoContext, source: &ChunkSource) -> Vec<FetchedS
 fn search(
     code: Code,
     length: usize,
-    expected: [u8; 32],
+    expected: ChunkChecksum,
     fetched: Vec<FetchedShard>,
 ) -> Option<(Bytes, Vec<(u8, DeviceId)>)> {
     let plaintext = combinations(fetched.len(), usize::from(code.data()))
@@ -94,7 +94,7 @@ fn search(
             for one in chosen.iter().filter_map(|place| fetched.get(*place)) {
                 *shards.get_mut(usize::from(one.shard))? = Some(one.bytes.to_vec());
             }
-            decode(code, length, shards).ok().filter(|plaintext| hash(plaintext) == expected)
+            decode(code, length, shards).ok().filter(|plaintext| expected.matches(&[plaintext]))
         })?;
     let right = encode(code, &plaintext);
     let is_wrong = |one: &FetchedShard| {
@@ -204,7 +204,8 @@ mod tests {
             for shard in &wrong {
                 fetched[usize::from(*shard)].bytes = vec![9; fetched[0].bytes.len()].into();
             }
-            let (found, told) = search(code, plaintext.len(), hash(&plaintext), fetched).unwrap();
+            let (found, told) =
+                search(code, plaintext.len(), ChunkChecksum::of(&plaintext), fetched).unwrap();
             assert!(found == plaintext, "{text}: the chunk");
             assert_eq!(
                 told.iter().map(|(shard, _)| *shard).collect::<Vec<_>>(),
@@ -222,6 +223,6 @@ mod tests {
         let mut fetched = stored(code, &plaintext);
         fetched[0].bytes = vec![0; fetched[0].bytes.len()].into();
         fetched[2].bytes = vec![0; fetched[0].bytes.len()].into();
-        assert!(search(code, plaintext.len(), hash(&plaintext), fetched).is_none());
+        assert!(search(code, plaintext.len(), ChunkChecksum::of(&plaintext), fetched).is_none());
     }
 }

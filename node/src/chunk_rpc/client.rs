@@ -217,6 +217,22 @@ impl ShardTransport for ShardClient {
         blocks: Range<u32>,
     ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
         Box::pin(async move {
+            let read = self.read_unchecked(device, key, blocks).await?;
+            if self.local.get(device).is_none() {
+                verify_blocks(key.address(), read.first_block, &read.payload, &read.checksums)
+                    .map_err(|error| TransportError::Corrupt { device, why: error.to_string() })?;
+            }
+            Ok(read)
+        })
+    }
+
+    fn read_unchecked(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        blocks: Range<u32>,
+    ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
+        Box::pin(async move {
             if let Some(store) = self.local.get(device) {
                 return store
                     .read(key, blocks)
@@ -235,8 +251,6 @@ impl ShardTransport for ShardClient {
             if header.key() != key || reply.first_block != blocks.start {
                 return Err(malformed(device, "it is for a different shard or block"));
             }
-            verify_blocks(key.address(), reply.first_block, &payload, &reply.checksums)
-                .map_err(|error| TransportError::Corrupt { device, why: error.to_string() })?;
             Ok(ShardBlocks {
                 header,
                 first_block: reply.first_block,

@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use skep_placement::ids::DeviceId;
 
+use super::aligned::AlignedBuffer;
 use super::index::{IndexEntry, IndexedPosition};
-use super::limits::LARGE_BYTES_MIN;
+use super::limits::{LARGE_BYTES_MIN, UNCACHED_CHUNK_BYTES_MIN};
 use super::record::{HEADER_LENGTH, Location, RecordHeader, RecordKind, encode_table};
 use super::segment::{DATA_START, Segment, SegmentClass};
 use super::segment_set::SegmentSet;
@@ -41,6 +42,7 @@ pub(super) struct Appender {
     pub(super) segment_bytes: u64,
     pub(super) large: Option<ActiveSegment>,
     pub(super) small: Option<ActiveSegment>,
+    pub(super) buffer: AlignedBuffer,
     /// The number of fdatasync calls.
     pub(super) syncs: u64,
     /// Record bytes written.
@@ -145,21 +147,24 @@ impl Appender {
         let mut front = vec![0; front_length];
         front[..HEADER_LENGTH].copy_from_slice(&header.encode(active.segment.seed(offset)));
         front[HEADER_LENGTH..HEADER_LENGTH + table.len()].copy_from_slice(table);
-        let file = &active.segment.file;
-        let written = file.write_all_at(&front, offset).and_then(|()| {
-            if payload.is_empty() {
-                Ok(())
-            } else {
-                file.write_all_at(payload, offset + front.len() as u64)
-            }
-        });
+        let segment = Arc::clone(&active.segment);
+        let file = &segment.file;
+        let is_bulk = header.shard.plaintext_length >= UNCACHED_CHUNK_BYTES_MIN;
+        let written = if is_bulk && class == SegmentClass::Large {
+            file.write_uncached_at(self.buffer.join(&front, payload), offset)
+        } else {
+            file.write_all_at(&front, offset).and_then(|()| match payload {
+                [] => Ok(()),
+                _ => file.write_all_at(payload, offset + front.len() as u64),
+            })
+        };
         if let Err(error) = written {
             // Truncate the partial record, so that no garbage follows the last record.
             file.set_length(offset).map_err(AppendError::Io)?;
             return Err(error.into());
         }
-        active.end += length;
-        let location = Location { segment: active.segment.header.number, offset };
+        self.slot(class).as_mut().expect("the segment was just written").end += length;
+        let location = Location { segment: segment.header.number, offset };
         self.bytes_written += length;
         Ok(location)
     }

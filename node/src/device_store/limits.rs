@@ -7,6 +7,10 @@ pub use skep_frames::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 /// Shards with a payload of at least this length go into the large class.
 pub const LARGE_BYTES_MIN: u32 = 64 * 1024;
 
+/// Shards of chunks with at least this length bypass the page cache when they are written. Smaller
+/// files stay in it, because they are often read again soon.
+pub const UNCACHED_CHUNK_BYTES_MIN: u32 = 4 * 1024 * 1024;
+
 /// The alignment of large records and of their payloads.
 pub const LARGE_ALIGNMENT: u64 = 4096;
 

@@ -10,6 +10,7 @@ mod tail;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::aligned::AlignedBuffer;
 use super::appender::{ActiveSegment, AppendError, Appender};
 use super::errors::{IndexError, OpenError};
 use super::events::{DeviceEvent, Events};
@@ -49,6 +50,7 @@ pub(super) fn recover(
     let (index, is_rebuild) = open_index(options, segments, events)?;
     let positions = index.ledger().positions;
     let mut appender = Appender {
+        buffer: AlignedBuffer::default(),
         segments: Arc::clone(segments),
         device: options.identity.device,
         segment_bytes: options.segment_bytes,

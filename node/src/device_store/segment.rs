@@ -242,10 +242,10 @@ impl Segment {
             (u64::from(end) * u64::from(BLOCK_BYTES)).min(u64::from(header.shard.payload_length));
         let length = usize::try_from(end_byte.saturating_sub(start_byte))
             .expect("a payload is at most 8 MiB");
-        let mut payload = vec![0; length];
         let payload_at = offset + header.payload_at(self.header.class) + start_byte;
-        self.file
-            .read_exact_at(&mut payload, payload_at)
+        let payload = self
+            .file
+            .read_vec_at(length, payload_at)
             .map_err(missing_is(RecordFault::Block(first)))?;
         let checksums = decode_table(&table[4 * first as usize..4 * end as usize]);
         match verify_blocks(header.shard.key().address(), first, &payload, &checksums) {
