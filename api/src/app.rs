@@ -20,6 +20,7 @@ use crate::auth::gate;
 use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::page::peer_assets::PeerAssets;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::refusals::Refusals;
 use crate::request_context::RequestContext;
@@ -28,6 +29,7 @@ use crate::service::{Service, ServiceParts};
 use crate::thumbnails::Thumbnails;
 
 mod caller;
+mod errands;
 mod sign_in;
 
 pub use caller::Caller;
@@ -106,6 +108,7 @@ struct AppState {
     refusals: Refusals,
     search: Search,
     thumbnails: Thumbnails,
+    peer_assets: PeerAssets,
 }
 
 impl App {
@@ -116,6 +119,7 @@ impl App {
         let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
         let service = Service::from_parts(ServiceParts { metadata, chunks, node, clock, random });
         let refusals = Refusals::new(service.clone());
+        let thumbnails = Thumbnails::new(service.clone());
         let inner = AppState {
             service,
             authenticator,
@@ -130,7 +134,8 @@ impl App {
             options,
             refusals,
             search: Search::default(),
-            thumbnails: Thumbnails::default(),
+            thumbnails,
+            peer_assets: PeerAssets::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -214,6 +219,10 @@ impl App {
     #[must_use]
     pub fn search(&self) -> &Search {
         &self.inner.search
+    }
+
+    pub(crate) fn peer_assets(&self) -> &PeerAssets {
+        &self.inner.peer_assets
     }
 
     pub(crate) fn thumbnails(&self) -> &Thumbnails {

@@ -139,7 +139,9 @@ pub const HOMES_REMEMBERED: usize = 10_000;
 /// The maximum number of names tried for a copy in the same folder as its source.
 pub const COPY_NAMES: u32 = 100;
 /// The maximum number of concurrent jobs per node.
-pub const JOBS_AT_ONCE: usize = 2;
+pub const JOBS_AT_ONCE: usize = 8;
+/// The number of running jobs from which a node starts only those of users who have none running.
+pub const JOBS_WITHOUT_SHARING: usize = 2;
 /// The maximum number of unfinished copy, move and restore jobs per user.
 pub const JOBS_PER_USER: usize = 100;
 /// The length at which a job's message is cut off.
@@ -267,8 +269,29 @@ pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 96 << 20;
 /// The time that a request waits for its thumbnail.
 pub(crate) const THUMBNAIL_WAIT: Duration = Duration::from_secs(30);
 
-/// The maximum number of thumbnails that a node keeps in memory.
-pub(crate) const THUMBNAILS_KEPT: usize = 4_096;
+/// The number of thumbnails that a node makes at once, each for another user.
+pub(crate) const THUMBNAILS_AT_ONCE: usize = 2;
+
+/// The number of missing assets for which a node asks its peers at once.
+pub(crate) const PEER_ASSETS_AT_ONCE: usize = 4;
+
+/// The time that a request waits for an asset from a peer.
+pub(crate) const PEER_ASSET_WAIT: Duration = Duration::from_secs(2);
+
+/// The maximum length of an asset's path.
+pub(crate) const ASSET_PATH_BYTES: usize = 128;
+
+/// The maximum total size of the assets from peers that a node keeps in memory.
+pub(crate) const PEER_ASSETS_KEPT_BYTES: usize = 8 << 20;
+
+/// The maximum number of a file's versions for which their removal is forecast.
+pub(crate) const FORECAST_VERSIONS: usize = 100;
+
+/// The maximum number of times that a forecast evaluates the policy.
+pub(crate) const FORECAST_STEPS: usize = 700;
+
+/// The maximum number of values in a cache of thumbnails or assets.
+pub(crate) const CACHED_VALUES: usize = 4_096;
 
 /// The maximum total size of the thumbnails that a node keeps in memory.
 pub(crate) const THUMBNAILS_KEPT_BYTES: usize = 32 << 20;
@@ -415,6 +438,17 @@ pub const SHARE_SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// The number of shares in one such page.
 pub const SHARES_SWEPT: usize = 1_000;
 
-/// The number of a role's denials beyond which restores and moves may add none. It is below the
-/// role's maximum, so that users cannot keep administrators from denying something.
-pub(crate) const CARRIED_DENIALS: usize = 768;
+/// The maximum length of the cookies that security policies see.
+pub(crate) const COOKIES_BYTES: usize = 4_096;
+
+/// The maximum number of notices that one mail lists.
+pub(crate) const NOTICES_PER_MAIL: usize = 20;
+
+/// The age in microseconds beyond which a notice is not mailed.
+pub(crate) const NOTICE_MAIL_AGE_MICROS: u64 = 24 * 3_600 * 1_000_000;
+
+/// The interval at which leaders look for notices to mail and for days to archive.
+pub(crate) const ERRAND_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The time in microseconds after midnight from which no group adds an audit line to the old day.
+pub(crate) const AUDIT_ARCHIVE_DELAY_MICROS: u64 = 600 * 1_000_000;

@@ -15,6 +15,7 @@ const CONNECTIONS: &str = "skep_api_connections";
 const SIGN_INS: &str = "skep_api_sign_ins_total";
 const JOBS_RUNNING: &str = "skep_api_jobs_running";
 const JOBS_ENDED: &str = "skep_api_jobs_ended_total";
+const THUMBNAILS: &str = "skep_api_thumbnails_made_total";
 const REFUSALS: &str = "skep_api_refusals_total";
 const AUDITED_READS: &str = "skep_api_audited_reads_total";
 
@@ -30,6 +31,7 @@ pub fn describe() {
     describe_counter!(BYTES_OUT, Unit::Bytes, "Bytes of file contents sent.");
     describe_gauge!(CONNECTIONS, "Open client connections.");
     describe_counter!(SIGN_INS, "Authentication attempts, by kind and result.");
+    describe_counter!(THUMBNAILS, "Images that this node has tried to scale down.");
     describe_gauge!(JOBS_RUNNING, "Jobs running on this node.");
     describe_counter!(JOBS_ENDED, "Jobs finished on this node, by result.");
     describe_counter!(
@@ -89,6 +91,11 @@ pub(crate) fn request(interface: Interface, status: u16, took: Duration) {
     };
     counter!(REQUESTS, "face" => interface.label(), "status" => class).increment(1);
     histogram!(REQUEST_SECONDS, "face" => interface.label()).record(took.as_secs_f64());
+}
+
+/// Counts an image that was scaled down or found unsuitable.
+pub(crate) fn thumbnail_made() {
+    counter!(THUMBNAILS).increment(1);
 }
 
 /// Counts uploaded content bytes.

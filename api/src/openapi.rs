@@ -102,6 +102,8 @@ use crate::rest;
         rest::security::audit::export_audit,
         rest::security::audit::audit_settings,
         rest::security::audit::put_audit_settings,
+        rest::security::audit::audit_archive,
+        rest::security::audit::put_audit_archive,
         rest::security::chart::chart_audit,
         rest::page::start,
         rest::page::item_path::item_path,
@@ -117,6 +119,7 @@ use crate::rest;
         rest::page::uploads::abort,
         rest::cluster::overview,
         rest::cluster::act,
+        rest::placement::placement,
     ),
     security(("bearer" = [])),
     modifiers(&Security)

@@ -9,16 +9,19 @@ use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
+use bytes::Bytes;
 use http::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_ENCODING};
 use http::{HeaderMap, HeaderName, StatusCode, Uri};
 
 use crate::app::App;
+use crate::rest::wire::Context;
 
+pub(crate) mod peer_assets;
 pub(crate) mod peers;
 
 /// The first path segments that the page's own router handles.
-const SCREENS: [&str; 8] =
-    ["f", "favourites", "search", "links", "contacts", "activity", "me", "admin"];
+const SCREENS: [&str; 9] =
+    ["f", "favourites", "recent", "search", "links", "contacts", "activity", "me", "admin"];
 const INDEX: &str = "index.html";
 /// The folder of the files whose names contain a hash of their content.
 const HASHED: &str = "_/a/";
@@ -40,7 +43,8 @@ pub(crate) fn routes() -> Router<App> {
 }
 
 /// Returns true if this build contains the page.
-pub(crate) fn is_built() -> bool {
+#[must_use]
+pub fn is_built() -> bool {
     BuiltPage::get(INDEX).is_some()
 }
 
@@ -75,9 +79,16 @@ fn security_policy(peers: &[String]) -> String {
     )
 }
 
-async fn asset(uri: Uri, request: HeaderMap) -> Response {
+async fn asset(State(app): State<App>, context: Context, uri: Uri, request: HeaderMap) -> Response {
     let path = uri.path().trim_start_matches('/');
-    let Some((encoding, bytes)) = smallest_accepted(path, &request) else {
+    let found = match smallest_accepted(path, &request) {
+        Some((encoding, bytes)) => Some((encoding, Bytes::from_owner(bytes))),
+        None => {
+            let fetched = app.peer_assets().get(app.service(), path, context.remote).await;
+            fetched.map(|bytes| (None, bytes))
+        }
+    };
+    let Some((encoding, bytes)) = found else {
         return (StatusCode::NOT_FOUND, [("cache-control", "no-store")]).into_response();
     };
     let caching =
@@ -91,6 +102,12 @@ async fn asset(uri: Uri, request: HeaderMap) -> Response {
         ("content-security-policy", "default-src 'self'"),
     ];
     (headers, encoding.map(|encoding| [(CONTENT_ENCODING, encoding)]), bytes).into_response()
+}
+
+/// Returns an uncompressed file of this build, or no bytes if there is none at this path.
+pub(crate) fn own_asset(path: &str) -> Bytes {
+    let found = smallest_accepted(path, &HeaderMap::new());
+    found.map(|(_, bytes)| Bytes::from_owner(bytes)).unwrap_or_default()
 }
 
 /// Returns a stored variant of a file, with its content encoding.
@@ -110,7 +127,7 @@ fn smallest_accepted(
 }
 
 /// Returns true if a header lists the value without a weight, as browsers do.
-fn accepts(request: &HeaderMap, header: HeaderName, wanted: &str) -> bool {
+pub(crate) fn accepts(request: &HeaderMap, header: HeaderName, wanted: &str) -> bool {
     let list = request.get(header).and_then(|list| list.to_str().ok()).unwrap_or_default();
     list.split(',').any(|value| value.trim() == wanted)
 }

@@ -9,7 +9,7 @@ mod anonymous;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use skep_metadata::wire::meta::v1::{Actor, AuditRecord, Origin, RequestFacts};
+use skep_metadata::wire::meta::v1::{Actor, AuditRecord, Origin};
 use skep_placement::ids::GroupId;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::request_facts::for_the_record;
 use crate::service::Service;
 use anonymous::AnonymousRefusals;
 
@@ -42,7 +43,7 @@ impl Refusals {
             return;
         }
         let origin = Origin {
-            facts: Some(RequestFacts::clone(&context.facts)),
+            facts: Some(for_the_record(&context.facts)),
             profile: context.profile().to_owned(),
             node: self.service.metadata().node().0,
             ..Origin::default()

@@ -1,12 +1,12 @@
 //! Collects the circumstances of a request, for security policies, logs and the audit.
 //!
-//! Invariant: the result contains no secret.
+//! Invariant: the result contains no secret of Skep, and no cookie reaches the audit.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
 
 use axum::extract::Request;
-use http::header::{HOST, HeaderName, USER_AGENT};
+use http::header::{CONTENT_TYPE, COOKIE, HOST, HeaderName, USER_AGENT};
 use percent_encoding::percent_decode_str;
 use skep_metadata::wire::meta::v1::RequestFacts;
 
@@ -32,8 +32,28 @@ pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
         path: bounded(&path_without_secrets(&path)),
         user_agent: header(USER_AGENT),
         host: header(HOST),
+        content_type: header(CONTENT_TYPE),
+        cookies: foreign_cookies(request),
         protocol: format!("{:?}", request.version()),
     }
+}
+
+/// Returns the facts without cookies, which may be the secrets of other applications.
+pub(crate) fn for_the_record(facts: &RequestFacts) -> RequestFacts {
+    RequestFacts { cookies: String::new(), ..facts.clone() }
+}
+
+fn foreign_cookies(request: &Request) -> String {
+    let mut text = String::new();
+    for header in request.headers().get_all(COOKIE) {
+        for cookie in String::from_utf8_lossy(header.as_bytes()).split(';').map(str::trim) {
+            let is_own = cookie.split('=').next().is_some_and(|name| name.contains("skep_"));
+            if !is_own && text.len() + cookie.len() < limits::COOKIES_BYTES {
+                text.extend([if text.is_empty() { "" } else { "; " }, cookie]);
+            }
+        }
+    }
+    text
 }
 
 /// Replaces the link hash or reset token in a path or URL with `*`.

@@ -15,6 +15,7 @@ pub(crate) mod bulk;
 pub(crate) mod changes;
 mod charged_response;
 pub(crate) mod cluster;
+mod compressed;
 pub(crate) mod datasources;
 pub(crate) mod frontend;
 pub(crate) mod jobs;
@@ -24,6 +25,7 @@ pub(crate) mod namespaces;
 pub(crate) mod node;
 pub(crate) mod page;
 pub(crate) mod people;
+pub(crate) mod placement;
 pub(crate) mod policies;
 pub(crate) mod rights;
 pub(crate) mod search;
@@ -88,6 +90,7 @@ pub(crate) fn routes() -> Router<App> {
         .merge(people::routes())
         .merge(activity::routes())
         .route("/skep/cluster", get(cluster::overview))
+        .route("/skep/cluster/placement/{pool}", get(placement::placement))
         .route("/skep/cluster/actions", post(cluster::act))
         .merge(page::routes())
         .merge(security::routes())

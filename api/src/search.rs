@@ -10,32 +10,55 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use skep_placement::ids::RecordId;
+use skep_raft::workers::WorkerName;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
-use tokio::time::timeout;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
+use crate::turns::Turns;
 
 mod follower;
 mod index;
 pub(crate) mod limits;
+mod request;
 mod text;
+mod tree_reader;
 
 use follower::FeedFollower;
 use index::SearchIndex;
-pub(crate) use index::{SearchHit, SearchWords, SubtreeKey};
+pub(crate) use index::{SearchHit, SubtreeKey};
+pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms};
 
 /// The handle through which requests use the index. Cheap to clone.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Search {
     /// The number of searches so far. Each one asks the follower to catch up.
     requested: watch::Sender<u64>,
-    /// The value that `requested` had when the last complete catch-up started.
-    caught_up: watch::Sender<u64>,
+    progress: watch::Sender<IndexProgress>,
+    turns: Arc<Turns<RecordId>>,
     /// The index, or `None` until it has been opened. Clearing it makes the follower rebuild it.
     index: watch::Sender<Option<Arc<SearchIndex>>>,
+}
+
+impl Default for Search {
+    fn default() -> Self {
+        let (requested, progress, index) = Default::default();
+        Self { requested, progress, turns: Arc::new(Turns::new(limits::SEARCHES_AT_ONCE)), index }
+    }
+}
+
+/// The result of the latest catch-up, and the start of the current one.
+#[derive(Clone, Copy, Debug, Default)]
+struct IndexProgress {
+    /// The number of searches that had been requested when the latest catch-up started.
+    round: u64,
+    has_all_names: bool,
+    has_all_texts: bool,
+    busy_since: Option<Instant>,
 }
 
 /// A failure to update the index.
@@ -61,12 +84,13 @@ impl Search {
             loop {
                 if let Err(error) = self.follow(&service, &folder).await {
                     tracing::warn!(%error, "the search index is unusable and will be rebuilt");
+                    service.metadata().worker(WorkerName::Search).failed(error);
                 }
                 self.index.send_replace(None);
                 if let Err(error) = tokio::fs::remove_dir_all(&folder).await {
                     tracing::warn!(%error, "cannot delete the old search index");
                 }
-                tokio::time::sleep(pause).await;
+                sleep(pause).await;
                 pause = (pause * 2).min(limits::REBUILD_PAUSE_MAX);
             }
         };
@@ -79,36 +103,82 @@ impl Search {
         let folder = folder.to_owned();
         let index = Arc::new(on_blocking_thread(move || SearchIndex::open(&folder)).await?);
         let mut follower = FeedFollower::new(service.clone(), Arc::clone(&index))?;
-        self.index.send_replace(Some(index));
+        self.index.send_replace(Some(Arc::clone(&index)));
+        let worker = service.metadata().worker(WorkerName::Search);
         let mut requested = self.requested.subscribe();
+        // Texts are read beside the feeds, so that a slow document never delays a name.
+        let (mut reading, mut texts) = (JoinSet::new(), Vec::new());
         while self.index.borrow().is_some() {
             let round = *requested.borrow_and_update();
-            match follower.catch_up().await {
-                Ok(()) => self.caught_up.send_modify(|caught_up| *caught_up = round),
-                Err(IndexingError::Files(error)) => return Err(error),
-                Err(error) => tracing::debug!(%error, "the search index is behind"),
+            self.progress.send_modify(|progress| progress.busy_since = Some(Instant::now()));
+            let added = follower.add_texts(std::mem::take(&mut texts)).await;
+            let (has_all_names, interval) = match (added, follower.catch_up().await) {
+                (Ok(()), Ok(true)) => (true, limits::BUSY_FOLLOW_INTERVAL),
+                (Ok(()), Ok(false)) => (true, limits::FOLLOW_INTERVAL),
+                (Err(IndexingError::Files(error)), _) | (_, Err(IndexingError::Files(error))) => {
+                    return Err(error);
+                }
+                (Err(error), _) | (_, Err(error)) => {
+                    tracing::debug!(%error, "the search index is behind");
+                    worker.failed(error);
+                    (false, limits::FOLLOW_INTERVAL)
+                }
+            };
+            if has_all_names && reading.is_empty() {
+                let (index, now) = (Arc::clone(&index), service.now_micros());
+                let unread = on_blocking_thread(move || index.unread(now)).await?;
+                if !unread.is_empty() {
+                    reading.spawn(tree_reader::fetch_texts(service.clone(), unread));
+                }
             }
-            let _asked_or_elapsed = timeout(limits::FOLLOW_INTERVAL, requested.changed()).await;
+            let has_all_texts = reading.is_empty();
+            self.progress.send_replace(IndexProgress {
+                round,
+                has_all_names,
+                has_all_texts,
+                busy_since: None,
+            });
+            tokio::select! {
+                _asked_or_elapsed = timeout(interval, requested.changed()) => {}
+                Some(Ok(fetched)) = reading.join_next() => texts = fetched,
+            }
         }
         Ok(())
     }
 
-    /// Waits briefly until the index has every acknowledged change. Returns false if it has not.
-    pub(crate) async fn catch_up(&self) -> bool {
+    /// Waits briefly until the index has every acknowledged change. Returns false if it still lacks
+    /// some, or lacks texts that the search needs.
+    pub(crate) async fn catch_up(&self, terms: &SearchTerms) -> bool {
         self.requested.send_modify(|count| *count += 1);
         let round = *self.requested.borrow();
-        let mut caught_up = self.caught_up.subscribe();
-        timeout(limits::CATCH_UP_WAIT, caught_up.wait_for(|done| *done >= round)).await.is_ok()
+        let mut progress = self.progress.subscribe();
+        // Waiting for a catch-up that has already taken long would only slow every search down.
+        let since = progress.borrow().busy_since.unwrap_or_else(Instant::now);
+        let done = progress.wait_for(|done| done.round >= round);
+        let Ok(Ok(done)) = timeout_at(since + limits::CATCH_UP_WAIT, done).await else {
+            return false;
+        };
+        done.has_all_names && (done.has_all_texts || !terms.need_texts())
     }
 
-    /// Returns the best candidates in the given subtrees.
+    /// Returns the best `count` candidates in the given scopes.
     pub(crate) async fn candidates(
         &self,
-        words: SearchWords,
-        within: Vec<SubtreeKey>,
+        user: RecordId,
+        terms: SearchTerms,
+        scopes: Vec<SearchScope>,
+        count: usize,
     ) -> Result<Vec<SearchHit>, Failure> {
         let Some(index) = self.index.borrow().clone() else { return Ok(Vec::new()) };
-        on_blocking_thread(move || index.find(&words, &within)).await.map_err(|error| {
+        let turn = timeout(limits::TURN_WAIT, self.turns.wait(user)).await.map_err(|_elapsed| {
+            Failure::new(ErrorCode::TooBusy, "too many searches are waiting; try again")
+        })?;
+        let finding = on_blocking_thread(move || {
+            // The thread keeps the turn, even if the request is cancelled.
+            let _turn = turn;
+            index.find(&terms, &scopes, count)
+        });
+        finding.await.map_err(|error| {
             tracing::warn!(%error, "the search index cannot be read and will be rebuilt");
             self.index.send_replace(None);
             let why = "this node is rebuilding its search index; try again or use another node";

@@ -1,22 +1,28 @@
-//! Makes thumbnails of images on demand, and keeps the most recent ones in memory.
+//! Makes thumbnails of images on demand, spread over the nodes of the cluster.
 //!
-//! Invariant: a node decodes one image at a time, within fixed limits on bytes and pixels. The
-//! cache is reached only through an open file, so it never bypasses a check of rights.
+//! Each thumbnail belongs to one live node, chosen by rendezvous hashing. That node makes it and
+//! keeps it in memory. If that node fails, the gateway makes the thumbnail itself.
+//!
+//! Invariant: clients reach a thumbnail only through an open file, so the cache never bypasses a
+//! check of rights.
 
-use std::collections::VecDeque;
-use std::io::Cursor;
-use std::sync::{Arc, Mutex};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
-use futures_util::TryStreamExt;
-use image::{DynamicImage, ImageDecoder, ImageFormat, ImageReader, ImageResult};
-use tokio::sync::Semaphore;
+use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::ContentQuery;
+use skep_placement::ids::DatasourceId;
 use tokio::time::timeout;
 
+use crate::byte_cache::ByteCache;
+use crate::convert::Conversion;
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
+use crate::peer_requests::{LiveNodes, PeerRequest};
 use crate::request_context::RequestContext;
+use crate::service::Service;
 use crate::service::content::OpenFile;
+use crate::turns::Turns;
+use crate::{limits, metrics};
 
 /// An encoded thumbnail.
 #[derive(Clone, Debug)]
@@ -25,18 +31,36 @@ pub(crate) struct Thumbnail {
     pub(crate) media_type: &'static str,
 }
 
+/// The order for one thumbnail. Any node can carry it out.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct ThumbnailJob {
+    key: ThumbnailKey,
+    source_bytes: u64,
+    requester: Requester,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
+struct ThumbnailKey {
+    datasource: u64,
+    content: u64,
+    pixels: u32,
+}
+
+/// The party whose turn a thumbnail takes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+enum Requester {
+    User(Vec<u8>),
+    /// The visitors of all links of one user, who gains no turns by creating more links.
+    VisitorsOf(Vec<u8>),
+}
+
 /// The node's thumbnails.
 #[derive(Debug)]
 pub(crate) struct Thumbnails {
-    decoder: Arc<Semaphore>,
-    /// Thumbnails by [`etag`], oldest first.
-    recent: Mutex<VecDeque<(String, Thumbnail)>>,
-}
-
-impl Default for Thumbnails {
-    fn default() -> Self {
-        Self { decoder: Arc::new(Semaphore::new(1)), recent: Mutex::default() }
-    }
+    service: Service,
+    turns: Turns<Requester>,
+    /// The thumbnails that this node has made. An unsuitable file has an empty one.
+    made: ByteCache<ThumbnailKey>,
 }
 
 /// Returns the quoted ETag of a file's thumbnail.
@@ -45,6 +69,11 @@ pub(crate) fn etag(file: &OpenFile, pixels: u32) -> String {
 }
 
 impl Thumbnails {
+    pub(crate) fn new(service: Service) -> Self {
+        let turns = Turns::new(limits::THUMBNAILS_AT_ONCE);
+        Self { service, turns, made: ByteCache::new(limits::THUMBNAILS_KEPT_BYTES) }
+    }
+
     /// Returns the image, scaled down to fit a square of `pixels`.
     pub(crate) async fn of(
         &self,
@@ -52,74 +81,59 @@ impl Thumbnails {
         pixels: u32,
         context: &RequestContext,
     ) -> Result<Thumbnail, Failure> {
-        let (key, size) = (etag(&file, pixels), file.size());
-        if let Some(known) = self.cached(&key) {
-            return Ok(known);
-        }
-        let why = "only JPEG, PNG, GIF and plain WebP images of moderate size have thumbnails";
+        let why = "only JPEG, PNG, GIF and WebP images of moderate size have thumbnails";
         let unsuitable = Failure::new(ErrorCode::BadRequest, why).at(&file.entry.name);
-        if size > limits::THUMBNAIL_SOURCE_BYTES {
+        if !(1..=limits::THUMBNAIL_SOURCE_BYTES).contains(&file.size()) {
             return Err(unsuitable);
         }
-        let making = async {
-            let turn = Arc::clone(&self.decoder).acquire_owned().await;
-            let body = file.read_uncounted(0, size, &context.continued()).await?;
-            let source = body.map_ok(|piece| piece.to_vec()).try_concat().await?;
-            // The WebP decoder ignores memory limits. Only in the plain lossy form does the
-            // picture's size bound what it allocates.
-            if source.starts_with(b"RIFF") && source.get(12..16) != Some(b"VP8 ".as_slice()) {
-                return Err(unsuitable);
-            }
-            let scaling = tokio::task::spawn_blocking(move || {
-                // The thread keeps the turn, even if the request is cancelled.
-                let _turn = turn;
-                scale(&source, pixels).ok()
-            });
-            scaling.await.ok().flatten().ok_or(unsuitable)
+        let (datasource, workspace) = (file.place().datasource().0, file.place().workspace());
+        let job = ThumbnailJob {
+            key: ThumbnailKey { datasource, content: file.version.content, pixels },
+            source_bytes: file.size(),
+            requester: match workspace.link {
+                Some(_) => Requester::VisitorsOf(workspace.owner.to_vec()),
+                None => Requester::User(context.asker().unwrap_or_default().user.to_vec()),
+            },
         };
-        let thumbnail = timeout(limits::THUMBNAIL_WAIT, making).await.map_err(|_elapsed| {
-            Failure::new(ErrorCode::TooBusy, "this node is busy with other thumbnails; try again")
-        })??;
-        self.keep(key, thumbnail.clone());
-        Ok(thumbnail)
+        // The timeout also cancels the call to another node, and with it the work there.
+        let bytes =
+            timeout(limits::THUMBNAIL_WAIT, self.order(&job)).await.map_err(|_elapsed| {
+                Failure::new(ErrorCode::TooBusy, "too many thumbnails are being made; try again")
+            })??;
+        let format = image::guess_format(&bytes).ok().ok_or(unsuitable)?;
+        file.audit_read(context);
+        Ok(Thumbnail { bytes, media_type: format.to_mime_type() })
     }
 
-    fn cached(&self, key: &str) -> Option<Thumbnail> {
-        let recent = self.recent.lock().expect("no holder of this lock panics");
-        recent.iter().find(|(known, _)| known == key).map(|(_, thumbnail)| thumbnail.clone())
-    }
-
-    fn keep(&self, key: String, thumbnail: Thumbnail) {
-        let mut recent = self.recent.lock().expect("no holder of this lock panics");
-        recent.push_back((key, thumbnail));
-        let mut bytes: usize = recent.iter().map(|(_, kept)| kept.bytes.len()).sum();
-        while (bytes > limits::THUMBNAILS_KEPT_BYTES || recent.len() > limits::THUMBNAILS_KEPT)
-            && let Some((_, oldest)) = recent.pop_front()
+    async fn order(&self, job: &ThumbnailJob) -> Result<Bytes, Failure> {
+        let port = self.service.node();
+        let LiveNodes { own, others } = port.live_nodes();
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let nodes = others.into_iter().chain([own]);
+        let maker = nodes.max_by_key(|node| hasher.hash_one((node.0, job.key))).unwrap_or(own);
+        if maker != own
+            && let Some(made) = port.ask_peer(maker, PeerRequest::Thumbnail(job.clone())).await
         {
-            bytes -= oldest.bytes.len();
+            return Ok(made);
         }
+        self.make(job).await
     }
-}
 
-fn scale(source: &[u8], pixels: u32) -> ImageResult<Thumbnail> {
-    let mut allowed = image::Limits::default();
-    allowed.max_alloc = Some(limits::THUMBNAIL_DECODED_BYTES);
-    let mut reader = ImageReader::new(Cursor::new(source)).with_guessed_format()?;
-    reader.limits(allowed.clone());
-    let mut decoder = reader.into_decoder()?;
-    allowed.reserve(decoder.total_bytes())?;
-    let orientation = decoder.orientation()?;
-    let mut picture = DynamicImage::from_decoder(decoder)?;
-    if picture.width().max(picture.height()) > pixels {
-        picture = picture.thumbnail(pixels, pixels);
+    /// Carries out a job on this node. The result is empty if the file is unsuitable.
+    pub(crate) async fn make(&self, job: &ThumbnailJob) -> Result<Bytes, Failure> {
+        if let Some(known) = self.made.get(&job.key) {
+            return Ok(known);
+        }
+        let _turn = self.turns.wait(job.requester.clone()).await;
+        if let Some(made_meanwhile) = self.made.get(&job.key) {
+            return Ok(made_meanwhile);
+        }
+        let ThumbnailKey { datasource, content, pixels } = job.key;
+        let wanted = ContentQuery { content, length: job.source_bytes, ..ContentQuery::default() };
+        let source = self.service.read_as_cluster(DatasourceId(datasource), wanted).await?;
+        let made = self.service.node().convert(Conversion::Thumbnail(pixels), source).await?;
+        metrics::thumbnail_made();
+        self.made.keep(job.key, &made);
+        Ok(made)
     }
-    picture.apply_orientation(orientation);
-    let (picture, format): (DynamicImage, _) = if picture.color().has_alpha() {
-        (picture.into_rgba8().into(), ImageFormat::Png)
-    } else {
-        (picture.into_rgb8().into(), ImageFormat::Jpeg)
-    };
-    let mut encoded = Cursor::new(Vec::new());
-    picture.write_to(&mut encoded, format)?;
-    Ok(Thumbnail { bytes: encoded.into_inner().into(), media_type: format.to_mime_type() })
 }

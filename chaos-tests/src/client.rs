@@ -35,6 +35,7 @@ impl Client {
     /// If the HTTP client cannot be built.
     pub fn new(base: &str, login: &str, password: &str) -> Self {
         let http = reqwest::Client::builder()
+            .no_proxy()
             .timeout(Duration::from_secs(120))
             .connect_timeout(Duration::from_secs(2))
             .build()

@@ -28,7 +28,7 @@ const STOP_LIMIT: Duration = Duration::from_secs(30);
 /// Lines of each log that a failed test shows.
 const LOG_LINES_SHOWN: usize = 40;
 /// Ensures that only one cluster runs at a time.
-pub(crate) static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
+pub static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 /// Password of the admin in all tests.
 pub const PASSWORD: &str = "correct horse battery staple";
 

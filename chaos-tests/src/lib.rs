@@ -8,6 +8,7 @@
 
 #![expect(clippy::missing_panics_doc, reason = "the harness fails tests by panicking")]
 
+pub mod chaos;
 pub mod client;
 pub mod cluster;
 pub mod content;

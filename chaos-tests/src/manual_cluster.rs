@@ -135,16 +135,28 @@ impl ManualCluster {
     /// # Panics
     /// If the node is not ready in time. The message contains the path of its log.
     pub async fn start(&mut self, index: usize) {
+        let mut command = Command::new(skep_binary());
+        command.arg("node").arg("--config").arg(&self.nodes[index].config);
+        self.spawn(index, command);
+        self.wait_ready(index).await;
+    }
+
+    /// Runs a command as a node's process.
+    pub fn spawn(&mut self, index: usize, mut command: Command) {
         let path = self.log_file(index);
         let log = fs::File::options().append(true).create(true).open(&path).expect("a log");
-        let mut command = Command::new(skep_binary());
-        command.arg("node").arg("--config").arg(&self.nodes[index].config).stdin(Stdio::null());
         let child = command
+            .stdin(Stdio::null())
             .stdout(log.try_clone().expect("a handle"))
             .stderr(log)
             .spawn()
             .expect("the binary starts");
         self.nodes[index].process = Some(child);
+    }
+
+    /// Waits until a node is ready.
+    pub async fn wait_ready(&self, index: usize) {
+        let path = self.log_file(index);
         let what = format!("node {} to be ready; its log is {}", index + 1, path.display());
         wait_for(&what, READY_LIMIT, async || {
             let (status, text) = match self.nodes[index].base.starts_with("https") {
@@ -168,6 +180,19 @@ impl ManualCluster {
         }
     }
 
+    /// Kills a node and deletes all its files.
+    pub fn destroy(&mut self, index: usize) {
+        self.kill(index);
+        let folder = self.root().join(format!("n{}", index + 1));
+        fs::remove_dir_all(folder).expect("the node has a folder");
+    }
+
+    /// Returns the folder with a node's `skep.toml`, `master.key`, data folder `node` and device
+    /// `d1`.
+    pub fn folder(&self, index: usize) -> PathBuf {
+        self.root().join(format!("n{}", index + 1))
+    }
+
     /// URL of a node's API.
     pub fn base(&self, index: usize) -> &str {
         &self.nodes[index].base
@@ -186,12 +211,12 @@ impl ManualCluster {
     }
 
     /// The log of a node.
-    fn log_file(&self, index: usize) -> PathBuf {
+    pub fn log_file(&self, index: usize) -> PathBuf {
         self.root().join(format!("n{}.log", index + 1))
     }
 
     /// Returns the folder that contains all of the cluster's files.
-    fn root(&self) -> &Path {
+    pub fn root(&self) -> &Path {
         self.folder.path()
     }
 }

@@ -1,4 +1,4 @@
-//! Simulates power cuts on a loop-mounted ext4 file system.
+//! Simulates power cuts, failing syncs and a lack of space on a loop-mounted ext4 file system.
 //!
 //! `EXT4_IOC_SHUTDOWN` with flag 2 (do not flush the journal) makes the file system reject all
 //! further I/O, so unsynced data never reaches the image. Source: Linux `fs/ext4/ioctl.c`.
@@ -8,6 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use rustix::fs::{FallocateFlags, fallocate};
+
+use crate::processes::run_tool;
 use crate::skipped::skip;
 use crate::wait::INTERVAL;
 
@@ -50,14 +53,7 @@ pub fn is_skipped(test: &str) -> bool {
 }
 
 fn run(command: &mut Command) -> Result<(), String> {
-    let output = command
-        .env("PATH", "/usr/sbin:/sbin:/usr/bin:/bin")
-        .output()
-        .map_err(|error| format!("{command:?}: {error}"))?;
-    match output.status.success() {
-        true => Ok(()),
-        false => Err(format!("{command:?}: {}", String::from_utf8_lossy(&output.stderr).trim())),
-    }
+    run_tool(command).map(drop)
 }
 
 impl Disk {
@@ -121,13 +117,44 @@ impl Disk {
     ///
     /// # Errors
     /// Fails if the ioctl fails.
-    pub fn cut_all(disks: &[Self]) -> Result<(), String> {
+    pub fn cut_all<'a>(disks: impl IntoIterator<Item = &'a Self>) -> Result<(), String> {
         const SHUTDOWN: &str = "import fcntl,os,struct,sys\n\
             disks=[os.open(path, os.O_RDONLY) for path in sys.argv[1:]]\n\
             for disk in disks: fcntl.ioctl(disk, 0x8004587d, struct.pack('I', 2))";
         run(Command::new("python3")
             .args(["-c", SHUTDOWN])
-            .args(disks.iter().map(|disk| &disk.mount)))
+            .args(disks.into_iter().map(|disk| &disk.mount)))
+    }
+
+    /// Makes every sync fail with `EIO` until the next mount, while writes still reach the cache.
+    ///
+    /// It shrinks the loop device under the file system. Source: `LOOP_SET_STATUS64` in loop(4).
+    pub(crate) fn fail_syncs(&self) -> Result<(), String> {
+        const SHRINK: &str = "import fcntl,os,struct,sys\n\
+            device,status=os.open(sys.argv[1], os.O_RDONLY),bytearray(232)\n\
+            fcntl.ioctl(device, 0x4c05, status)\n\
+            struct.pack_into('Q', status, 32, 4096)\n\
+            fcntl.ioctl(device, 0x4c04, status)";
+        let device = run_tool(Command::new("findmnt").args(["-no", "SOURCE"]).arg(&self.mount))?;
+        run(Command::new("python3").args(["-c", SHRINK, device.trim()]))
+    }
+
+    /// Gives all free blocks to a ballast file.
+    pub(crate) fn fill(&self) -> Result<(), String> {
+        let ballast =
+            fs::File::options().append(true).create(true).open(self.mount.join("ballast"));
+        let ballast = ballast.map_err(|error| error.to_string())?;
+        let length = fs::metadata(&self.image).map_err(|error| error.to_string())?.len();
+        // ext4 keeps the blocks that it has allocated when it runs out of them.
+        match fallocate(&ballast, FallocateFlags::empty(), 0, length) {
+            Err(rustix::io::Errno::NOSPC) => Ok(()),
+            other => Err(format!("the disk did not fill up: {other:?}")),
+        }
+    }
+
+    /// Frees the blocks that [`Self::fill`] took.
+    pub(crate) fn remove_ballast(&self) -> Result<(), String> {
+        fs::remove_file(self.mount.join("ballast")).map_err(|error| error.to_string())
     }
 
     /// Unmounts the file system. No process may have files open on it.

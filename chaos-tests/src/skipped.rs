@@ -10,6 +10,11 @@ pub fn is_long_run() -> bool {
     std::env::var_os("SKEP_LONG").is_some()
 }
 
+/// Returns the first number in an ordinary run, and the second under `--long`.
+pub fn short_or_long<T>(short: T, long: T) -> T {
+    if is_long_run() { long } else { short }
+}
+
 /// Returns true, and reports the test as skipped, if this run excludes slow tests.
 pub fn is_short_run(test: &str) -> bool {
     let is_short = !is_long_run();

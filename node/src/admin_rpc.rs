@@ -5,10 +5,11 @@
 //! rules stay in the use cases of `skep_api`.
 
 mod accounts;
+mod backup;
 mod debug_chunk;
 mod debug_files;
-mod lost;
 mod nodes;
+pub(crate) mod peer_requests;
 mod recovery;
 mod rest;
 mod restore;
@@ -26,7 +27,7 @@ use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::NodePort;
 use skep_api::request_context::RequestContext;
 use skep_metadata::system_view::SystemView;
-use skep_placement::ids::{DeviceId, NodeId};
+use skep_placement::ids::NodeId;
 use skep_raft::handle::Metadata;
 use tonic::{Request, Response, Status};
 
@@ -68,8 +69,6 @@ pub struct AdminParts {
     pub maps: ClusterMaps,
     /// Queries devices for their shards.
     pub transport: Arc<dyn ShardTransport>,
-    /// The folders of this node's devices.
-    pub devices: Vec<(DeviceId, PathBuf)>,
     /// The folder of this node's log.
     pub log_folder: PathBuf,
 }
@@ -194,6 +193,31 @@ macro_rules! calls {
                 }
             )*
 
+            // Each status makes this call to each node, so it is not logged.
+            async fn list_workers(
+                &self,
+                _request: Request<wire::ListWorkersRequest>,
+            ) -> Result<Response<wire::ListWorkersReply>, Status> {
+                let workers = serde_json::json!(crate::status::workers::local(&self.metadata));
+                Ok(Response::new(wire::ListWorkersReply { json: workers.to_string() }))
+            }
+
+            async fn ask_peer(
+                &self,
+                request: Request<wire::AskPeerRequest>,
+            ) -> Result<Response<wire::AskPeerReply>, Status> {
+                peer_requests::answer(&self.parts()?.app, request).await.map(Response::new)
+            }
+
+            type ExportGroupStream = backup::Pages;
+
+            async fn export_group(
+                &self,
+                request: Request<wire::ExportGroupRequest>,
+            ) -> Result<Response<backup::Pages>, Status> {
+                backup::export_group(&self.metadata, request).await.map(Response::new)
+            }
+
             async fn survey_group(
                 &self,
                 request: Request<wire::SurveyGroupRequest>,
@@ -214,8 +238,7 @@ macro_rules! calls {
 calls! {
     by_view {
         create_join_token: CreateJoinTokenRequest -> CreateJoinTokenReply;
-        declare_node_lost: DeclareNodeLostRequest -> DeclareLostReply;
-        declare_device_lost: DeclareDeviceLostRequest -> DeclareLostReply;
+        plan_backup: PlanBackupRequest -> PlanBackupReply;
         list_datasources: ListDatasourcesRequest -> ListDatasourcesReply;
         create_datasource: CreateDatasourceRequest -> CreateDatasourceReply;
         change_datasource: ChangeDatasourceRequest -> ChangeDatasourceReply;
@@ -240,7 +263,9 @@ calls! {
     }
     without_quorum {
         status: StatusRequest -> StatusReply;
+        offer_folder: OfferFolderRequest -> OfferFolderReply;
         debug_segment: DebugSegmentRequest -> DebugSegmentReply;
         debug_log: DebugLogRequest -> DebugLogReply;
+        debug_check: DebugCheckRequest -> DebugCheckReply;
     }
 }

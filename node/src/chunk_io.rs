@@ -30,11 +30,13 @@ mod open_upload;
 mod owned_instances;
 mod range_read;
 mod repairer;
+mod scrubber;
 mod shard_search;
 mod tail_check;
 #[cfg(test)]
 mod tests;
 mod unnamed_content;
+mod upload_check;
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -42,7 +44,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use futures_util::future::BoxFuture;
 use skep_api::ports::{ByteStream, ChunkIo, ContentWriteRequest, ReadRequest, WriteError, Written};
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{BootNumber, ChunkId, DatasourceId, InstanceId, NodeId, Stamp};
+use skep_placement::ids::{BootNumber, ChunkId, DatasourceId, DeviceId, InstanceId, NodeId, Stamp};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::task::TaskTracker;
 
@@ -56,6 +58,7 @@ pub use chunk_store::StoreError;
 pub use groups::Groups;
 pub use instance_ids::NotRegistered;
 pub use repairer::{RepairError, Repaired};
+pub(crate) use scrubber::ShardFindings;
 pub use tail_check::{TailCheck, TailReport};
 
 /// A report of damaged or missing shards, for the repair queue.
@@ -69,6 +72,9 @@ pub struct Damage {
     pub instance: InstanceId,
     /// A bit mask in which bit i is set if shard i is damaged or missing.
     pub missing: u32,
+    /// The revision of the record that was used, if any. The report is ignored if shards have
+    /// moved since.
+    pub revision: Option<u64>,
 }
 
 /// The state shared by all reads, writes and repairs.
@@ -88,6 +94,8 @@ struct ChunkIoContext {
     times: Times,
     /// Allows only one search for wrong shards at a time.
     searches: tokio::sync::Mutex<()>,
+    /// Bounds the memory of repairs, with one permit per MiB of a chunk.
+    repairs: tokio::sync::Semaphore,
 }
 
 /// Timeouts for slow clients and devices. Tests shorten them.
@@ -146,7 +154,9 @@ pub const FAILPOINTS: &[&str] = &[
     "content-before-commit",
     "upload-opened",
     "upload-appended",
+    "repair-before-write",
     "repair-before-commit",
+    "repair-committed",
 ];
 
 /// Writes and reads contents.
@@ -194,6 +204,7 @@ impl Chunks {
             damages: options.damages,
             times: options.times,
             searches: tokio::sync::Mutex::default(),
+            repairs: tokio::sync::Semaphore::new(limits::REPAIRS_MIB_MAX),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -206,6 +217,13 @@ impl Chunks {
 }
 
 impl ChunkIoContext {
+    /// Returns the devices that are in service and not believed to be down.
+    fn answering_devices(&self) -> Vec<DeviceId> {
+        let map = self.maps.current();
+        let readable = map.view.devices().filter(|device| device.state.is_readable());
+        readable.map(|device| device.id).filter(|device| self.health.answers(*device)).collect()
+    }
+
     /// Runs `work` in a task that continues if the caller is cancelled. An unclaimed result is
     /// dropped inside the task, so shutdown also waits for any cleanup that the drop starts.
     fn spawn<T: Send + 'static>(
@@ -234,7 +252,8 @@ pub fn instance_record(instance: InstanceId) -> meta::InstanceId {
     meta::InstanceId::from(instance)
 }
 
-fn content_command(what: meta::content_command::What) -> meta::Command {
+/// Wraps a command on contents.
+pub(crate) fn content_command(what: meta::content_command::What) -> meta::Command {
     let what = Some(meta::command::What::Content(meta::ContentCommand { what: Some(what) }));
     meta::Command { what, ..meta::Command::default() }
 }
@@ -246,6 +265,14 @@ impl ChunkIo for Chunks {
         body: ByteStream,
     ) -> BoxFuture<'a, Result<Written, WriteError>> {
         Box::pin(content_writer::write(Arc::clone(&self.shared), request, body))
+    }
+
+    fn check_upload(
+        &self,
+        datasource: DatasourceId,
+        upload: u64,
+    ) -> BoxFuture<'_, Result<(), WriteError>> {
+        Box::pin(upload_check::check(&self.shared, datasource, upload))
     }
 
     fn read(&self, request: ReadRequest) -> ByteStream {

@@ -11,7 +11,7 @@ use std::fmt;
 use std::ops::Range;
 
 use futures_util::future::BoxFuture;
-use skep_placement::ids::{DeviceId, Epoch, InstanceId, NodeId, PgId};
+use skep_placement::ids::{DeviceId, InstanceId, NodeId, Revision};
 
 pub use skep_frames::{frame, messages, wire};
 
@@ -53,18 +53,26 @@ pub trait ShardTransport: Send + Sync + fmt::Debug {
         key: ShardKey,
     ) -> BoxFuture<'_, Result<ShardHeader, TransportError>>;
     /// Deletes a shard durably. Succeeds if the shard does not exist.
-    fn delete(&self, device: DeviceId, key: ShardKey) -> BoxFuture<'_, Result<(), TransportError>>;
+    fn delete(&self, device: DeviceId, key: ShardKey) -> BoxFuture<'_, Result<(), TransportError>> {
+        self.delete_up_to(device, key, Revision::MAX)
+    }
+    /// Like [`Self::delete`], but keeps a copy that was written for a higher revision.
+    fn delete_up_to(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        up_to: Revision,
+    ) -> BoxFuture<'_, Result<(), TransportError>>;
     /// Lists all shards of an instance on a device.
     fn find(
         &self,
         device: DeviceId,
         instance: InstanceId,
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>>;
-    /// Lists the shards of a placement group on a device, in key order.
+    /// Lists the shards on a device, in key order.
     fn list(
         &self,
         device: DeviceId,
-        group: PgId,
         after: Option<ShardKey>,
         limit: u32,
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>>;
@@ -105,12 +113,6 @@ pub enum TransportError {
         device: DeviceId,
         /// A description of the damage.
         why: String,
-    },
-    /// The writer's epoch is stale.
-    #[error("the placement group is at epoch {current}")]
-    StaleEpoch {
-        /// The lowest epoch that the device accepts.
-        current: Epoch,
     },
     /// The device has no free space.
     #[error("device {0} is full")]

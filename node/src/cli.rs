@@ -1,8 +1,11 @@
 //! The command line: `skep node`, `skep init`, `skep status` and so on, one module per command.
 
+mod action;
 mod amount;
+mod backup;
 mod client;
 mod config_file;
+mod convert;
 mod datasource;
 mod debug;
 mod dev;
@@ -12,13 +15,19 @@ mod init;
 mod join;
 mod key;
 mod node;
+mod node_change;
 mod output;
 mod people;
+mod progress;
 mod recover;
 mod restore;
+mod restore_cluster;
+mod scrub;
 mod status;
 mod token;
 mod user;
+mod version;
+mod worker;
 mod workspace;
 
 use std::process::ExitCode;
@@ -67,6 +76,9 @@ enum Command {
     Join(join::JoinArguments),
     JoinToken(join::JoinTokenArguments),
     Status(status::StatusArguments),
+    Progress(progress::ProgressArguments),
+    Worker(worker::WorkerArguments),
+    Scrub(scrub::ScrubArguments),
     Device(device::DeviceArguments),
     Datasource(datasource::DatasourceArguments),
     Workspace(workspace::WorkspaceArguments),
@@ -81,10 +93,14 @@ enum Command {
     Token(token::TokenArguments),
     Restore(restore::RestoreArguments),
     Recover(recover::RecoverArguments),
+    Backup(backup::BackupArguments),
+    RestoreCluster(restore_cluster::RestoreClusterArguments),
     Debug(debug::DebugArguments),
     Key(key::KeyArguments),
     Config(config_file::ConfigArguments),
     Dev(dev::DevArguments),
+    Version(version::VersionArguments),
+    Convert(convert::ConvertArguments),
 }
 
 /// The arguments that select a node's configuration.
@@ -136,6 +152,9 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Join(arguments) => join::run(&arguments),
         Command::JoinToken(arguments) => join::run_token(&arguments),
         Command::Status(arguments) => status::run(&arguments),
+        Command::Progress(arguments) => progress::run(&arguments),
+        Command::Scrub(arguments) => scrub::run(&arguments),
+        Command::Worker(arguments) => worker::run(&arguments),
         Command::Device(arguments) => device::run(&arguments),
         Command::Datasource(arguments) => datasource::run(&arguments),
         Command::Workspace(arguments) => workspace::run(&arguments),
@@ -150,10 +169,14 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Token(arguments) => token::run(&arguments),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
+        Command::Backup(arguments) => backup::run(&arguments),
+        Command::RestoreCluster(arguments) => restore_cluster::run(&arguments),
         Command::Debug(arguments) => debug::run(&arguments),
         Command::Key(arguments) => key::run(&arguments),
         Command::Config(arguments) => config_file::run(&arguments),
         Command::Dev(arguments) => dev::run(&arguments),
+        Command::Version(arguments) => version::run(&arguments),
+        Command::Convert(arguments) => convert::run(&arguments),
     }
 }
 

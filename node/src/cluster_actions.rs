@@ -4,6 +4,11 @@
 //! Invariant: a node or device that responds cannot be declared lost. Its shards would still be
 //! good, and a lost node can never return under the same id.
 
+mod data_checks;
+mod devices;
+mod nodes;
+mod settings;
+
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,23 +16,30 @@ use std::time::Duration;
 use bytes::Bytes;
 use skep_api::auth::secret::Secret;
 use skep_api::error_code::{ErrorCode, Failure};
-use skep_api::ports::{ClusterAction, NewDatasource, PreparedAction};
+use skep_api::ports::{ActionMode, ClusterAction, NewDatasource, PreparedAction};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, cluster_command::What};
-use skep_placement::ids::{ClusterId, NodeId};
+use skep_placement::ids::{ClusterId, GroupId, NodeId};
 use skep_placement::profile::Profile;
-use tokio::time::timeout;
+use skep_raft::handle::Metadata;
+use tokio::time::{Instant, timeout};
 use zeroize::Zeroizing;
 
 use crate::chunk_rpc::ShardTransport;
 use crate::chunk_rpc::wire::DeviceCondition;
 use crate::clock::System;
 use crate::cluster_map::ClusterMaps;
+use crate::device_health::DeviceHealth;
+use crate::disks::Disks;
 use crate::join::JoinToken;
 use crate::join::token::LIFETIME_SECONDS;
+use crate::peers::NodePeers;
 use crate::tls::authority::sha256;
 use crate::workers::placement::profile_record;
+pub(crate) use data_checks::ChunkScope;
 
+/// Deadline of a command or a query.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(4);
 /// The time that a node has to respond to a ping.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of pings in a row that must fail before a node counts as unresponsive.
@@ -45,6 +57,10 @@ pub struct ClusterActions {
     pub(crate) cluster: ClusterId,
     pub(crate) maps: ClusterMaps,
     pub(crate) transport: Arc<dyn ShardTransport>,
+    pub(crate) metadata: Metadata,
+    pub(crate) health: DeviceHealth,
+    pub(crate) peers: NodePeers,
+    pub(crate) disks: Arc<Disks>,
 }
 
 impl fmt::Debug for ClusterActions {
@@ -59,26 +75,64 @@ impl ClusterActions {
         &self,
         view: &SystemView,
         action: ClusterAction,
+        mode: ActionMode,
     ) -> Result<PreparedAction, Failure> {
-        let mut join_token = None;
-        let command = match action {
-            ClusterAction::CreateJoinToken { lifetime_seconds } => {
+        use ClusterAction as Action;
+        let request = ActionRequest { actions: self, view, mode, force: action.is_forced() };
+        let action = match action {
+            Action::CreateJoinToken { lifetime_seconds } => {
                 let (token, put) = self.join_token(view, lifetime_seconds)?;
-                join_token = Some(Secret::new(token.to_text().to_string()));
-                What::PutJoinToken(put)
+                let join_token = Some(Secret::new(token.to_text().to_string()));
+                let put = prepared(What::PutJoinToken(put), "one node may join".to_owned());
+                Ok(PreparedAction { join_token, ..put })
             }
-            ClusterAction::DeclareNodeLost { node } => {
-                let node = self.unresponsive_node(view, &node).await?.id;
-                What::DeclareNodeLost(meta::DeclareNodeLost { node })
+            Action::CreateDatasource(new) => {
+                let message = format!("datasource {} is created", new.name);
+                Ok(prepared(self.create_datasource(new)?, message))
             }
-            ClusterAction::DeclareDeviceLost { device } => {
-                self.unresponsive_device(view, device).await?;
-                let state = meta::DeviceState::Lost.into();
-                What::SetDeviceState(meta::SetDeviceState { device, state })
+            Action::DrainNode { node } => request.drain_node(&node),
+            Action::UndrainNode { node } => request.undrain_node(&node),
+            Action::RemoveNode { node, .. } => request.remove_node(&node).await,
+            Action::DeclareNodeLost { node, .. } => request.declare_node_lost(&node).await,
+            Action::SetZone { node, zone } => request.set_zone(&node, zone),
+            Action::AddDevice { node, path, weight } => {
+                request.add_device(node, path, weight).await
             }
-            ClusterAction::CreateDatasource(new) => self.create_datasource(new)?,
-        };
-        Ok(PreparedAction { command, join_token })
+            Action::DrainDevice { device } => request.drain_device(device),
+            Action::UndrainDevice { device } => request.undrain_device(device),
+            Action::RemoveDevice { device, .. } => request.remove_device(device).await,
+            Action::DeclareDeviceLost { device, .. } => request.declare_device_lost(device).await,
+            Action::ReplaceDevice { device, path, .. } => {
+                request.replace_device(device, path).await
+            }
+            Action::SetWeight { device, weight } => request.set_weight(device, weight),
+            Action::SetProfile { datasource, profile } => {
+                request.set_profile(&datasource, &profile).await
+            }
+            Action::PauseWorker { worker } => {
+                settings::pause(meta::PauseWorker { worker, paused: true })
+            }
+            Action::ResumeWorker { worker } => {
+                settings::pause(meta::PauseWorker { worker, paused: false })
+            }
+            Action::Scrub {} => {
+                let scrub = meta::operator_command::What::Scrub(meta::RequestScrub {});
+                Ok(prepared(scrub, "all shards and replicas are being checked".to_owned()))
+            }
+            Action::ThrottleWorker { worker, per_second } => settings::throttle(worker, per_second),
+        }?;
+        if mode == ActionMode::DryRun {
+            request.check_command(action.command.clone())?;
+        }
+        Ok(action)
+    }
+
+    /// Proposes a command in the cluster's own name.
+    pub(crate) async fn propose(&self, what: What) -> Result<(), Failure> {
+        let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
+        let command = meta::Command { what: Some(what), ..meta::Command::default() };
+        self.metadata.propose(GroupId::SYSTEM, command, Instant::now() + DEADLINE).await?;
+        Ok(())
     }
 
     /// Draws a join token, and returns it with the command that makes it valid.
@@ -113,18 +167,10 @@ impl ClusterActions {
 
     /// Returns the command that creates a datasource. The profile `auto` follows the cluster size.
     pub(crate) fn create_datasource(&self, new: NewDatasource) -> Result<What, Failure> {
-        let automatic = matches!(new.profile.as_str(), "" | "auto");
-        let profile = if automatic {
-            self.maps.current().view.auto_profile()
-        } else {
-            new.profile.parse::<Profile>().map_err(|error| {
-                let why = format!("`{}` is neither auto nor a valid profile: {error}", new.profile);
-                Failure::new(ErrorCode::BadRequest, why)
-            })?
-        };
+        let profile = if new.profile.is_empty() { "auto" } else { &new.profile };
         Ok(What::CreateDatasource(meta::CreateDatasource {
             name: new.name,
-            profile: Some(profile_record(profile, automatic)),
+            profile: Some(self.parse_profile(profile)?),
             encrypted: false,
             quota_bytes: new.quota_bytes,
             bootstrap_node: self.node.0,
@@ -132,46 +178,15 @@ impl ClusterActions {
         }))
     }
 
-    /// Looks up a node by name or id, and fails if it responds.
-    pub(crate) async fn unresponsive_node(
-        &self,
-        view: &SystemView,
-        name: &str,
-    ) -> Result<meta::NodeRecord, Failure> {
-        let mut nodes = view.nodes()?;
-        nodes.retain(|node| node.state() != meta::NodeState::Removed);
-        let node = nodes.into_iter().find(|node| node.name == name || node.id.to_string() == name);
-        let node = node.ok_or_else(|| {
-            let why = format!("there is no node {name}; `skep status` lists all nodes");
-            Failure::new(ErrorCode::NotFound, why)
-        })?;
-        if self.devices_of(NodeId(node.id)).await.is_some() {
-            let why = format!(
-                "node {} still answers, so it is not lost; to remove it, stop it first",
-                node.name
-            );
-            return Err(Failure::new(ErrorCode::Conflict, why));
+    fn parse_profile(&self, text: &str) -> Result<meta::Profile, Failure> {
+        if text == "auto" {
+            return Ok(profile_record(self.maps.current().view.auto_profile(), true));
         }
-        Ok(node)
-    }
-
-    /// Looks up a device, and fails if it responds.
-    pub(crate) async fn unresponsive_device(
-        &self,
-        view: &SystemView,
-        id: u64,
-    ) -> Result<meta::DeviceRecord, Failure> {
-        let mut devices = view.devices()?;
-        devices.retain(|device| device.id == id && device.state() != meta::DeviceState::Lost);
-        let device = devices.pop().ok_or_else(|| {
-            let why = format!("there is no device {id}; `skep status` lists all devices");
-            Failure::new(ErrorCode::NotFound, why)
+        let profile = text.parse::<Profile>().map_err(|error| {
+            let why = format!("`{text}` is neither auto nor a valid profile: {error}");
+            Failure::new(ErrorCode::BadRequest, why)
         })?;
-        if self.devices_of(NodeId(device.node)).await.unwrap_or_default().contains(&id) {
-            let why = format!("device {id} still answers, so it is not lost");
-            return Err(Failure::new(ErrorCode::Conflict, why));
-        }
-        Ok(device)
+        Ok(profile_record(profile, false))
     }
 
     /// Returns the RPC addresses that a joining node should try, starting with this node's.
@@ -197,6 +212,35 @@ impl ClusterActions {
                 .collect(),
         )
     }
+}
+
+/// The circumstances of one action.
+struct ActionRequest<'a> {
+    actions: &'a ClusterActions,
+    view: &'a SystemView,
+    mode: ActionMode,
+    force: bool,
+}
+
+impl ActionRequest<'_> {
+    /// Fails if the system group would refuse a command now. The group decides again when it
+    /// applies the command.
+    fn check_command(&self, what: What) -> Result<(), Failure> {
+        let rejection = skep_metadata::command::dry_run(self.view, what)?;
+        rejection.map_or(Ok(()), |rejection| Err(rejection.into()))
+    }
+}
+
+fn prepared(command: impl Into<What>, message: String) -> PreparedAction {
+    PreparedAction { command: command.into(), message, join_token: None }
+}
+
+fn conflict(why: String) -> Failure {
+    Failure::new(ErrorCode::Conflict, why)
+}
+
+fn size(bytes: u64) -> String {
+    indicatif::HumanBytes(bytes).to_string()
 }
 
 /// Returns the first successful reply to `ping`, or `None` after [`PROBES_MAX`] failures.

@@ -1,8 +1,8 @@
 //! This node's snapshot of the cluster: nodes, devices, pools, placement groups and datasources.
 //!
 //! The map is built from the local replica of the system group, which may lag. That is safe:
-//! devices reject a writer that uses a stale set, and each chunk record stores the epoch it was
-//! written at, so a reader finds the right set whatever the map's age.
+//! each chunk record lists its devices, and a group queues every chunk that was placed for an
+//! outdated topology.
 //!
 //! Invariant: a map is immutable and is only ever replaced by a newer one.
 
@@ -13,11 +13,13 @@ use std::time::Duration;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::assessment::{Assessment, assess};
 use skep_placement::chunk::{InvalidPgCount, PgCount};
-use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
+use skep_placement::cluster_view::ClusterView;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Epoch, NodeId, PgId, PoolId};
 use skep_placement::placement_map::PlacementGroup;
 use skep_placement::profile::{Code, FailureDomain, Profile};
+use skep_placement::repair_plan::ChunkRecord;
 use skep_raft::handle::Metadata;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -26,15 +28,6 @@ use crate::chunk_rpc::client::DeviceDirectory;
 
 /// How long changes to the system group are batched before the map is rebuilt.
 const GATHER: Duration = Duration::from_millis(100);
-
-/// The current and past device sets of one placement group.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PgSets {
-    /// The current sets, which writers use.
-    pub group: PlacementGroup,
-    /// Older sets by epoch, newest first.
-    pub past: Vec<(Epoch, Vec<DeviceId>)>,
-}
 
 /// A pool's profile and placement groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,8 +38,10 @@ pub struct PoolMap {
     pub automatic: bool,
     /// The number of placement groups.
     pub count: PgCount,
+    /// The topology that the sets were computed for.
+    pub topology: u64,
     /// The placement groups, by index.
-    pub groups: Vec<PgSets>,
+    pub groups: Vec<PlacementGroup>,
 }
 
 /// The storage settings of a datasource.
@@ -65,6 +60,8 @@ pub struct DatasourceMap {
 pub struct ClusterMap {
     /// The applied index of the system group when the map was built.
     pub index: u64,
+    /// The version of everything that decides where data belongs.
+    pub topology: u64,
     /// All devices, with the state that the system group records.
     pub view: ClusterView,
     /// All nodes.
@@ -94,10 +91,10 @@ impl ClusterMap {
     pub fn build(system: &SystemView) -> Result<Self, MapError> {
         let nodes: BTreeMap<NodeId, meta::NodeRecord> =
             system.nodes()?.into_iter().map(|node| (NodeId(node.id), node)).collect();
-        let devices = system.devices()?.into_iter().map(|record| device(&record, &nodes));
         let mut map = Self {
             index: system.index()?,
-            view: ClusterView::new(devices),
+            topology: system.cluster()?.map_or(0, |cluster| cluster.topology),
+            view: system.cluster_view()?,
             nodes,
             ..Self::default()
         };
@@ -116,50 +113,38 @@ impl ClusterMap {
         Ok(map)
     }
 
-    /// Returns the placement group of a chunk, with its sets and its pool.
-    pub fn place(&self, pool: PoolId, chunk: &ChunkId) -> Option<(PgId, &PgSets, &PoolMap)> {
+    /// Returns the placement group of a chunk, with its set and its pool.
+    pub fn place(
+        &self,
+        pool: PoolId,
+        chunk: &ChunkId,
+    ) -> Option<(PgId, &PlacementGroup, &PoolMap)> {
         let map = self.pools.get(&pool)?;
         let id = map.count.group_of(pool, chunk);
-        let sets = map.groups.get(usize::try_from(id.index).ok()?)?;
-        Some((id, sets, map))
+        let group = map.groups.get(usize::try_from(id.index).ok()?)?;
+        Some((id, group, map))
     }
 
-    /// Returns the devices of a chunk by shard index, according to its record.
-    pub fn devices_of(&self, chunk: &ChunkId, record: &meta::ChunkRecord) -> Vec<DeviceId> {
-        if !record.devices.is_empty() {
-            return record.devices.iter().copied().map(DeviceId).collect();
-        }
-        let Some((_, sets, _)) = self.place(PoolId(record.pool), chunk) else { return Vec::new() };
-        sets.home_at(Epoch(record.epoch)).to_vec()
+    /// Returns true if the sets of all pools fit the current topology.
+    pub fn is_placed(&self) -> bool {
+        self.pools.values().all(|pool| pool.topology == self.topology)
     }
-}
 
-impl PgSets {
-    /// Returns the device set at `epoch`, or the acting set if that epoch is unknown.
-    pub fn home_at(&self, epoch: Epoch) -> &[DeviceId] {
-        let past =
-            self.past.iter().find(|(at, _)| *at == epoch).map(|(_, devices)| devices.as_slice());
-        past.unwrap_or(&self.group.acting)
+    /// Returns true if the datasource with these totals has queued every chunk that does not fit
+    /// the current topology.
+    pub fn is_scanned(&self, totals: &meta::GroupTotals) -> bool {
+        totals.scanned_topology >= self.topology.max(totals.topology)
     }
-}
 
-fn device(record: &meta::DeviceRecord, nodes: &BTreeMap<NodeId, meta::NodeRecord>) -> Device {
-    let node = nodes.get(&NodeId(record.node));
-    let node_state = node.map(meta::NodeRecord::state).unwrap_or_default();
-    let state = match (record.state(), node_state) {
-        (meta::DeviceState::Lost, _) | (_, meta::NodeState::Removed) => DeviceState::Lost,
-        (meta::DeviceState::Draining, _) | (_, meta::NodeState::Draining) => DeviceState::Draining,
-        (
-            meta::DeviceState::Active | meta::DeviceState::Unspecified,
-            meta::NodeState::Active | meta::NodeState::Unspecified,
-        ) => DeviceState::Up,
-    };
-    Device {
-        id: DeviceId(record.id),
-        node: NodeId(record.node),
-        zone: node.map(|node| node.zone.clone()).unwrap_or_default(),
-        weight: u32::try_from(record.weight).unwrap_or(u32::MAX),
-        state,
+    /// Compares a chunk with its home. Also returns the topology that the result holds for.
+    pub fn assess(
+        &self,
+        datasource: DatasourceId,
+        chunk: ChunkId,
+        record: &ChunkRecord,
+    ) -> Option<(Assessment, u64)> {
+        let (_, group, pool) = self.place(self.datasources.get(&datasource)?.pool, &chunk)?;
+        Some((assess(&self.view, pool.profile, group, record), pool.topology))
     }
 }
 
@@ -167,7 +152,7 @@ fn pool_map(system: &SystemView, pool: &meta::PoolRecord) -> Result<PoolMap, Map
     let wrong = || MapError::Pool(pool.id);
     let record = pool.profile.ok_or_else(wrong)?;
     let count = PgCount::new(pool.placement_groups).map_err(|_invalid: InvalidPgCount| wrong())?;
-    let groups = system.pgs(PoolId(pool.id))?.into_iter().map(sets).collect::<Vec<_>>();
+    let groups = system.pgs(PoolId(pool.id))?.into_iter().map(group).collect::<Vec<_>>();
     if groups.len() != usize::try_from(count.get()).expect("usize has 32 bits at least") {
         return Err(wrong());
     }
@@ -175,24 +160,24 @@ fn pool_map(system: &SystemView, pool: &meta::PoolRecord) -> Result<PoolMap, Map
         profile: profile(&record).ok_or_else(wrong)?,
         automatic: record.automatic,
         count,
+        topology: pool.topology,
         groups,
     })
 }
 
-fn sets(record: meta::PgRecord) -> PgSets {
-    let devices = |ids: Vec<u64>| ids.into_iter().map(DeviceId).collect::<Vec<_>>();
-    let past: Vec<_> =
-        record.past.into_iter().map(|set| (Epoch(set.epoch), devices(set.devices))).collect();
-    let target = (!record.target.is_empty()).then(|| devices(record.target));
-    // The placement crate lists past sets oldest first.
-    let past_sets = past.iter().rev().map(|(_, devices)| devices.clone()).collect();
-    let group = PlacementGroup {
-        epoch: Epoch(record.epoch),
-        acting: devices(record.acting),
-        target,
-        past: past_sets,
-    };
-    PgSets { group, past }
+fn group(record: meta::PgRecord) -> PlacementGroup {
+    let acting = record.acting.into_iter().map(DeviceId).collect();
+    PlacementGroup { epoch: Epoch(record.epoch), acting }
+}
+
+/// Returns the placement fields of a stored chunk record, or `None` if it is invalid.
+pub fn placement_of(record: &meta::ChunkRecord) -> Option<ChunkRecord> {
+    Some(ChunkRecord {
+        code: code(record.code.as_ref()?)?,
+        length: u64::from(record.length),
+        devices: record.device_ids(),
+        missing: record.missing,
+    })
 }
 
 /// Converts a stored profile. Returns `None` if it is invalid.

@@ -43,6 +43,10 @@ pub struct Config {
     pub memory: MemoryConfig,
     /// The timing of garbage collection.
     pub collection: CollectionConfig,
+    /// How long a device may be silent before its shards are rebuilt elsewhere.
+    pub healing_grace: Duration,
+    /// The period in which the scrub reads every stored byte once.
+    pub scrub_period: Duration,
     /// The log level and format.
     pub log: LoggingOptions,
     /// Limits on connections, shutdown time and disk usage.

@@ -59,6 +59,8 @@ pub struct DevOptions {
     /// The grace period of deleted contents, or `None` for the default. Applies only to a new
     /// cluster.
     pub collect_after_seconds: Option<u64>,
+    /// How long a device may be silent before it is rebuilt, or `None` for the default.
+    pub rebuild_after_seconds: Option<u64>,
 }
 
 /// An error that prevents the cluster from running.
@@ -192,6 +194,7 @@ async fn start(
     let Some(first) = plan.nodes.first() else {
         return Err(DevError::Refused("a cluster needs at least one node".to_owned()));
     };
+    let is_growing = plan.nodes.iter().any(is_new);
     if is_new(first) {
         report("creating a new cluster");
         children::init(first, plan).await?;
@@ -212,7 +215,11 @@ async fn start(
         wait_until_ready(node, children).await?;
         report(&format!("{} is ready at {}", node.name, node.api_url()));
     }
-    wait_until_settled(first, plan, report).await?;
+    let first_unsettled = |status: &[u8]| {
+        let unsettled = settled::first_unsettled(status, plan.nodes.len(), first.devices.len());
+        unsettled.or_else(|| settled::unplaced(status).filter(|_what| is_growing))
+    };
+    wait_until_settled(first, first_unsettled, report).await?;
     write_cluster_file(dir, plan, children)?;
     report(&format!(
         "all nodes are ready; admin's password is in {}",
@@ -263,13 +270,13 @@ async fn wait_until_ready(node: &NodePlan, children: &mut Children) -> Result<()
 /// redundancy.
 async fn wait_until_settled(
     first: &NodePlan,
-    plan: &DevPlan,
+    first_unsettled: impl Fn(&[u8]) -> Option<String>,
     report: ProgressFn<'_>,
 ) -> Result<(), DevError> {
     let deadline = tokio::time::Instant::now() + SETTLE_TIMEOUT;
     loop {
         let unsettled = match children::status(first).await {
-            Ok(status) => settled::first_unsettled(&status, plan.nodes.len(), first.devices.len()),
+            Ok(status) => first_unsettled(&status),
             // An election may be in progress.
             Err(error) => Some(error.to_string()),
         };

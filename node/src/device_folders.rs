@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A folder is initialised as a device only once. After that, an empty folder indicates a missing
-//!   disk and is rejected.
+//!   or replaced disk, and can only become a device with a new id.
 //! - A device's nonce is durable before it is registered, so that a retry gets the same id.
 
 use std::path::{Path, PathBuf};
@@ -17,6 +17,8 @@ use crate::durable_file::{self, FileError, MODE_PLAIN};
 const FILE: &str = "devices.json";
 const FORMAT: u32 = 1;
 const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The number of offers that are kept. Older ones were refused or never proposed.
+const OFFERS_MAX: usize = 64;
 const GIB: u64 = 1 << 30;
 
 /// The entry of one device folder.
@@ -31,9 +33,19 @@ pub struct DeviceFolder {
     device: u64,
     /// True once the folder has been initialised as this device.
     pub made: bool,
+    /// True if a command added the folder, so that it is used without being configured.
+    #[serde(default)]
+    pub added: bool,
+    /// The top folder of its file system when it was last opened or offered.
+    pub mount_point: Option<PathBuf>,
 }
 
 impl DeviceFolder {
+    fn new(path: &Path) -> Self {
+        let (path, nonce) = (path.to_owned(), System.new_id());
+        Self { path, nonce, device: 0, made: false, added: false, mount_point: None }
+    }
+
     /// Returns the id that the cluster assigned, if any.
     pub fn device(&self) -> Option<DeviceId> {
         (self.device != 0).then_some(DeviceId(self.device))
@@ -45,6 +57,8 @@ impl DeviceFolder {
 struct DevicesFile {
     format: u32,
     devices: Vec<DeviceFolder>,
+    #[serde(default)]
+    offers: Vec<DeviceFolder>,
 }
 
 /// An error while reading or writing the device list.
@@ -72,6 +86,8 @@ pub enum DeviceFoldersError {
 pub struct DeviceFolders {
     file: PathBuf,
     folders: Vec<DeviceFolder>,
+    /// The folders that become devices if the cluster assigns an id to their nonce.
+    offers: Vec<DeviceFolder>,
 }
 
 impl DeviceFolders {
@@ -82,18 +98,18 @@ impl DeviceFolders {
     pub fn load(data_folder: &Path) -> Result<Self, DeviceFoldersError> {
         let file = data_folder.join(FILE);
         let malformed = |why: String| DeviceFoldersError::Malformed { path: file.clone(), why };
-        let folders = match durable_file::read(&file, FILE_BYTES_MAX)? {
-            None => Vec::new(),
+        let (folders, offers) = match durable_file::read(&file, FILE_BYTES_MAX)? {
+            None => (Vec::new(), Vec::new()),
             Some(text) => {
                 let stored: DevicesFile =
                     serde_json::from_slice(&text).map_err(|error| malformed(error.to_string()))?;
                 if stored.format != FORMAT {
                     return Err(malformed(format!("it has format {}", stored.format)));
                 }
-                stored.devices
+                (stored.devices, stored.offers)
             }
         };
-        Ok(Self { file, folders })
+        Ok(Self { file, folders, offers })
     }
 
     /// Returns the entry of each configured device. New devices first get a durable nonce.
@@ -107,12 +123,8 @@ impl DeviceFolders {
         let known = self.folders.len();
         for device in configured {
             if !self.folders.iter().any(|folder| folder.path == device.path) {
-                self.folders.push(DeviceFolder {
-                    path: device.path.clone(),
-                    nonce: System.new_id(),
-                    device: 0,
-                    made: false,
-                });
+                let entry = self.take_offer(&device.path);
+                self.folders.push(entry);
             }
         }
         if self.folders.len() > known {
@@ -122,6 +134,49 @@ impl DeviceFolders {
             self.folders.iter().find(|folder| folder.path == device.path).cloned()
         };
         Ok(configured.iter().filter_map(entry).collect())
+    }
+
+    /// Returns the folders that are configured or were added by a command.
+    pub fn in_use(&self, configured: &[DeviceConfig]) -> Vec<DeviceFolder> {
+        let is_used = |folder: &&DeviceFolder| {
+            folder.added || configured.iter().any(|device| device.path == folder.path)
+        };
+        self.folders.iter().filter(is_used).cloned().collect()
+    }
+
+    /// Durably offers a folder as a new device. Returns its nonce, which stays the same until the
+    /// offer is accepted, so that two commands for one folder get one id.
+    pub(crate) fn offer(
+        &mut self,
+        path: &Path,
+        mount_point: Option<PathBuf>,
+    ) -> Result<[u8; 16], DeviceFoldersError> {
+        let offer = DeviceFolder { added: true, mount_point, ..self.take_offer(path) };
+        let nonce = offer.nonce;
+        self.offers.insert(0, offer);
+        self.offers.truncate(OFFERS_MAX);
+        self.store().map(|()| nonce)
+    }
+
+    /// Turns each offer that has got an id into the entry of its folder.
+    pub(crate) fn accept_offers(
+        &mut self,
+        id_of: impl Fn([u8; 16]) -> Option<DeviceId>,
+    ) -> Result<(), DeviceFoldersError> {
+        for offer in self.offers.clone() {
+            let Some(DeviceId(device)) = id_of(offer.nonce) else { continue };
+            self.take_offer(&offer.path);
+            self.folders.retain(|folder| folder.path != offer.path);
+            self.folders.push(DeviceFolder { device, ..offer });
+            self.store()?;
+        }
+        Ok(())
+    }
+
+    /// Removes and returns the offer of a folder, or else creates an entry with a new nonce.
+    fn take_offer(&mut self, path: &Path) -> DeviceFolder {
+        let found = self.offers.iter().position(|offer| offer.path == path);
+        found.map_or_else(|| DeviceFolder::new(path), |place| self.offers.remove(place))
     }
 
     /// Records the id that the cluster assigned to a folder.
@@ -136,8 +191,12 @@ impl DeviceFolders {
     ///
     /// # Errors
     /// The list cannot be written.
-    pub fn set_initialised(&mut self, path: &Path) -> Result<(), DeviceFoldersError> {
-        self.change(path, |folder| folder.made = true)
+    pub fn set_initialised(
+        &mut self,
+        path: &Path,
+        mount_point: Option<PathBuf>,
+    ) -> Result<(), DeviceFoldersError> {
+        self.change(path, |folder| (folder.made, folder.mount_point) = (true, mount_point))
     }
 
     fn change(
@@ -152,7 +211,11 @@ impl DeviceFolders {
     }
 
     fn store(&self) -> Result<(), DeviceFoldersError> {
-        let stored = DevicesFile { format: FORMAT, devices: self.folders.clone() };
+        let stored = DevicesFile {
+            format: FORMAT,
+            devices: self.folders.clone(),
+            offers: self.offers.clone(),
+        };
         let text = serde_json::to_vec_pretty(&stored).map_err(|error| {
             DeviceFoldersError::Malformed { path: self.file.clone(), why: error.to_string() }
         })?;
@@ -192,7 +255,7 @@ mod tests {
             [first[1].clone(), first[0].clone()]
         );
         again.set_device(&first[0].path, DeviceId(7)).unwrap();
-        again.set_initialised(&first[0].path).unwrap();
+        again.set_initialised(&first[0].path, None).unwrap();
         let known =
             DeviceFolders::load(data.path()).unwrap().of(&[config("a"), config("c")]).unwrap();
         assert_eq!((known[0].device(), known[0].made), (Some(DeviceId(7)), true));

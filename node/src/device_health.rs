@@ -3,7 +3,7 @@
 //! The view is updated by failed requests and periodic pings, and is never replicated.
 //!
 //! Invariant: the view only makes writers skip a device and readers try it last. It never causes a
-//! device to be declared lost.
+//! device to be declared lost, although a long silence starts a rebuild.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -79,9 +79,7 @@ impl DeviceHealth {
             | TransportError::UnknownDevice(_) => DeviceFailure::Down,
             TransportError::Full(_) => DeviceFailure::Full,
             TransportError::Refused { .. } => return Some(DeviceFailure::Down),
-            TransportError::NotFound(_)
-            | TransportError::Corrupt { .. }
-            | TransportError::StaleEpoch { .. } => return None,
+            TransportError::NotFound(_) | TransportError::Corrupt { .. } => return None,
         };
         self.state().failed.insert(device, failure);
         Some(failure)

@@ -16,7 +16,6 @@ mod compaction;
 mod errors;
 mod events;
 mod failpoints;
-mod fences;
 mod fields;
 mod files;
 mod identity;
@@ -44,28 +43,28 @@ use std::convert::Infallible;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-use skep_placement::ids::{DeviceId, Epoch, InstanceId, PgId};
+use skep_placement::ids::{DeviceId, InstanceId, PgId, Revision};
 use tokio::sync::{mpsc, oneshot};
 
 pub use errors::{ChangeError, IndexError, OpenError, PutError, ReadError};
 pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
+pub(crate) use identity::is_vacant;
 pub use identity::{DeviceIdentity, IDENTITY_FILE, identity_of};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};
 pub use record::{Location, RecordHeader, RecordKind};
+pub(crate) use recovery::needs_rebuild;
 pub use segment::{RecordFault, SegmentClass, SegmentHeader};
 pub use shard::{HeaderFault, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 pub use usage::{DeviceStoreState, DeviceUsage};
 
 use compaction::Compactor;
 use events::Events;
-use fences::{FENCE_FILE, Fences};
 use requests::{ReaderRequest, ReplySender, WriterRequest};
 use reserve::Reserve;
 use segment_set::{SEGMENT_FOLDER, SegmentSet};
@@ -110,14 +109,18 @@ impl DeviceStore {
         }
         options.segment_bytes = options.segment_bytes_on(options.files.space(folder).map_err(io)?);
         let lock = admit(&options)?;
-        let fences = read_fences(folder, options.identity.device)?;
         let files = Arc::clone(&options.files);
         let segments = SegmentSet::list(folder, options.identity, files, options.open_files_max)
             .map_err(io)?;
         let segments = Arc::new(segments);
         let events = Events { device: options.identity.device, sender: options.events.clone() };
         let recovery::RecoveredDevice { index, appender, corrupt } =
-            recovery::recover(&options, &segments, &events)?;
+            recovery::recover(&options, &segments, &events).inspect_err(|error| {
+                // An index can open and still fail on the first key that recovery looks up.
+                if matches!(error, OpenError::Index { .. }) {
+                    let _best_effort = recovery::mark_for_rebuild(folder);
+                }
+            })?;
         let shared = Arc::new(DeviceContext::new(DeviceParts {
             folder: folder.to_owned(),
             identity: options.identity,
@@ -133,7 +136,7 @@ impl DeviceStore {
         }));
         shared.count(&shared.counts.corrupt, metrics::RECORDS_CORRUPT, corrupt);
         shared.measure_allocation().map_err(io)?;
-        let writer = DeviceWriter::new(Arc::clone(&shared), appender, fences, &options);
+        let writer = DeviceWriter::new(Arc::clone(&shared), appender, &options);
         start(shared, writer, &options).map_err(io)
     }
 
@@ -143,7 +146,7 @@ impl DeviceStore {
     }
 
     /// Stores a shard durably. Storing the same shard again succeeds, and replaces the stored copy
-    /// only if that is damaged.
+    /// only if that is damaged or was written for a lower revision.
     ///
     /// # Errors
     /// [`PutError`]. After `Failed`, the shard may or may not be stored.
@@ -169,21 +172,15 @@ impl DeviceStore {
     /// # Cancel safety
     /// If the future is dropped, the shard may or may not be deleted.
     pub async fn delete(&self, key: ShardKey) -> Result<bool, ChangeError> {
-        self.change(|answer| WriterRequest::Delete { key, answer }).await
+        self.delete_up_to(key, Revision::MAX).await
     }
 
-    /// Durably fences a placement group, so that writes with a lower epoch are rejected.
-    ///
-    /// Returns the lowest accepted epoch, which exceeds `epoch` if a higher fence already exists. A
-    /// listing started afterwards includes every write acknowledged before the fence.
+    /// Like [`Self::delete`], but keeps a copy that was written for a higher revision.
     ///
     /// # Errors
-    /// [`ChangeError`]. After `Failed`, the fence may or may not survive a restart.
-    ///
-    /// # Cancel safety
-    /// If the future is dropped, the fence may or may not take effect.
-    pub async fn fence(&self, pg: PgId, epoch: Epoch) -> Result<Epoch, ChangeError> {
-        self.change(|answer| WriterRequest::Fence { pg, epoch, answer }).await
+    /// [`ChangeError`]. After `Failed`, the shard may or may not be deleted.
+    pub async fn delete_up_to(&self, key: ShardKey, up_to: Revision) -> Result<bool, ChangeError> {
+        self.change(|answer| WriterRequest::Delete { key, up_to, answer }).await
     }
 
     /// Reads and verifies blocks of a shard. The end of the range is clamped to the shard's length.
@@ -221,7 +218,22 @@ impl DeviceStore {
         after: Option<ShardKey>,
         limit: usize,
     ) -> Result<Vec<ShardHeader>, ReadError> {
-        self.ask(|answer| ReaderRequest::List { pg, after, limit, answer }).await
+        self.ask(|answer| ReaderRequest::List { pg: Some(pg), after, limit, answer }).await
+    }
+
+    /// Lists the shards of all placement groups, like [`Self::list_pg`].
+    pub(crate) async fn list(
+        &self,
+        after: Option<ShardKey>,
+        limit: usize,
+    ) -> Result<Vec<ShardHeader>, ReadError> {
+        self.ask(|answer| ReaderRequest::List { pg: None, after, limit, answer }).await
+    }
+
+    /// Lists a page of the shards of all placement groups that follow `after`. An empty page marks
+    /// the end. Blocks.
+    pub(crate) fn list_all(&self, after: Option<ShardKey>) -> Result<Vec<ShardHeader>, IndexError> {
+        self.shared.index.list_all(after, limits::LIST_LIMIT_MAX)
     }
 
     /// Returns the device's state and statistics.
@@ -297,7 +309,7 @@ fn admit(options: &DeviceOptions) -> Result<File, OpenError> {
     if !is_device && !options.initialize {
         return Err(OpenError::NotADevice { folder: folder.clone() });
     }
-    if !is_device && !identity::is_vacant(folder).map_err(io)? {
+    if !is_device && !is_vacant(folder).map_err(io)? {
         return Err(OpenError::NotEmpty { folder: folder.clone() });
     }
     if is_device {
@@ -308,22 +320,11 @@ fn admit(options: &DeviceOptions) -> Result<File, OpenError> {
     // Check again under the lock, since another process may have initialized the folder.
     if !identity::exists(folder).map_err(io)? {
         std::fs::create_dir_all(folder.join(SEGMENT_FOLDER)).map_err(io)?;
-        Fences::new(identity.device).write(folder).map_err(io)?;
         // Write the identity last, so that its presence implies a fully initialized device.
         identity::write(folder, *identity)?;
     }
     identity::check(folder, *identity, options.accept_moved)?;
     Ok(lock)
-}
-
-fn read_fences(folder: &Path, device: DeviceId) -> Result<Fences, OpenError> {
-    let path = folder.join(FENCE_FILE);
-    let damaged = || OpenError::FencesDamaged { folder: folder.to_owned() };
-    match std::fs::read(&path) {
-        Ok(bytes) => Fences::decode(&bytes, device).ok_or_else(damaged),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(damaged()),
-        Err(error) => Err(OpenError::io(&path, error)),
-    }
 }
 
 /// Starts the threads.
@@ -353,6 +354,7 @@ fn start(
         shared: Arc::clone(&shared),
         writes: writes.downgrade(),
         open: is_open,
+        worker: options.compaction.clone(),
         interval: options.compaction_interval,
         segment_bytes: options.segment_bytes,
     };

@@ -1,5 +1,5 @@
-//! The node addresses received when joining. They let a new node reach the cluster before it has a
-//! replica of the cluster map.
+//! The last known node addresses. They let a node reach the cluster while it has no usable replica
+//! of the cluster map.
 
 use std::path::Path;
 

@@ -16,6 +16,7 @@
 
 pub mod admin_rpc;
 pub mod allocator;
+mod backup;
 pub mod chunk_io;
 pub mod chunk_rpc;
 pub mod cli;
@@ -23,10 +24,12 @@ pub mod clock;
 pub mod cluster_actions;
 pub mod cluster_map;
 pub mod config;
+mod converter;
 pub mod dev;
 pub mod device_folders;
 pub mod device_health;
 pub mod device_store;
+mod disks;
 pub mod durable_file;
 pub mod failpoints;
 mod folder_format;

@@ -171,6 +171,11 @@ impl skep_raft::options::Peers for NodePeers {
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError> {
         NodePeers::channel(self, node).map_err(|error| PeerError { node, why: error.to_string() })
     }
+
+    fn known(&self) -> Vec<NodeId> {
+        let addresses = self.shared.book.addresses.read().unwrap_or_else(PoisonError::into_inner);
+        addresses.keys().copied().collect()
+    }
 }
 
 impl ShardDialer for NodePeers {

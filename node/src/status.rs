@@ -6,6 +6,8 @@ mod divergence;
 mod overlaps;
 mod quotas;
 mod rows;
+mod scrub;
+pub(crate) mod workers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,16 +76,24 @@ struct BelowProfile {
 impl StatusSource {
     /// Collects the current status of the cluster.
     pub async fn gather(&self) -> ClusterStatus {
-        let map = self.maps.current();
         let system = self.metadata.system_stale();
-        let (replicas, counted, quotas) =
-            tokio::join!(self.replicas(&map), self.counted(&map), self.quotas(&system));
+        let is_mapped = system.index().is_ok_and(|index| index <= self.maps.current().index)
+            || self.maps.refresh(&self.metadata).is_ok();
+        let map = self.maps.current();
+        let (replicas, counted, quotas, workers, is_fresh) = tokio::join!(
+            self.replicas(&map),
+            self.counted(&map),
+            self.quotas(&system),
+            self.workers(&map),
+            self.is_fresh(&system)
+        );
         let mut status = self.local_status(&map, &system, &replicas).unwrap_or_else(|error| {
             let warnings =
                 vec![format!("this node's replica of the system group cannot be read: {error}")];
             ClusterStatus { warnings, ..ClusterStatus::default() }
         });
         quotas.add_to(&mut status);
+        status.warnings.extend(replicas.iter().filter_map(scrub::damage_warning));
         status.warnings.extend(divergence::diverged(&replicas));
         let mut silent_chunks = 0;
         for (id, datasource) in &map.datasources {
@@ -112,16 +122,28 @@ impl StatusSource {
             } else {
                 &format!("{} chunks wait", status.repair_queue)
             };
-            status.warnings.push(format!("{chunks} for repair"));
+            status.warnings.push(format!("{chunks} for repair or a move"));
         }
         if silent_chunks > 0 {
             status.warnings.push(format!(
                 "{silent_chunks} of these have shards on devices that do not answer: if the \
-                 devices are permanently gone, run `skep node lost` or `skep device lost` to \
+                 devices are permanently gone, run `skep node remove` or `skep device remove` to \
                  rebuild the shards"
             ));
         }
+        status.workers = workers;
+        workers::sum_up(&mut status, &map, &counted);
+        // A stale map would call the cluster settled just after an operator has changed it.
+        status.full_redundancy &= is_fresh && is_mapped;
+        status.settled &= status.full_redundancy;
         status
+    }
+
+    /// Returns true if a view has the current nodes, devices and datasources.
+    async fn is_fresh(&self, view: &SystemView) -> bool {
+        let parts = |view: &SystemView| (view.nodes(), view.devices(), view.datasources());
+        let current = self.metadata.system(Instant::now() + RESPONSE_TIMEOUT).await;
+        current.is_ok_and(|current| parts(&current) == parts(view))
     }
 
     fn local_status(
@@ -175,6 +197,7 @@ impl StatusSource {
                     row.id, row.name
                 ));
             }
+            status.scrubs.push(scrub::row(row.id, replicas));
             status.groups.push(row);
         }
         status.pools = map

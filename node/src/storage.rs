@@ -19,12 +19,14 @@ use crate::config::CollectionConfig;
 use crate::device_health::DeviceHealth;
 use crate::device_store::{DeviceEvent, DeviceStore};
 use crate::tasks::Tasks;
+use crate::workers::backlog::{self, Backlog};
 use crate::workers::collect::CollectWorker;
 use crate::workers::damage;
-use crate::workers::exposure::ExposureWorker;
 use crate::workers::placement::PlacementWorker;
-use crate::workers::repair::RepairWorker;
+use crate::workers::repair::{Lane, RepairWorker};
+use crate::workers::scrub::ScrubWorker;
 use crate::workers::sweep::SweepWorker;
+use crate::workers::{exposure, scan};
 
 /// The capacity of the queue of damage reports.
 const DAMAGES_MAX: usize = 1_024;
@@ -50,6 +52,8 @@ pub struct StorageOptions {
     pub budget_bytes: usize,
     /// The timing of garbage collection.
     pub collection: CollectionConfig,
+    /// How long a device may be silent before its shards are rebuilt elsewhere.
+    pub healing_grace: std::time::Duration,
 }
 
 /// The storage of a running node.
@@ -65,8 +69,6 @@ pub struct Storage {
     pub health: DeviceHealth,
     /// Reads and writes contents.
     pub chunks: Chunks,
-    /// The repair worker, for its report.
-    pub repair: RepairWorker,
 }
 
 impl Storage {
@@ -89,12 +91,13 @@ impl Storage {
             dialer,
             budget_bytes,
             collection,
+            healing_grace,
         } = options;
         let maps = ClusterMaps::new(ClusterMap::build(&metadata.system_stale())?);
         tasks.spawn("cluster map", maps.clone().follow(metadata.clone(), tasks.stopping()));
         let local = LocalDevices::new(node, boot, stores).with_failed(failed);
-        let transport: Arc<dyn ShardTransport> =
-            Arc::new(ShardClient::new(local.clone(), Arc::new(maps.clone()), dialer));
+        let client = Arc::new(ShardClient::new(local.clone(), Arc::new(maps.clone()), dialer));
+        let transport = Arc::clone(&client) as Arc<dyn ShardTransport>;
         let health = DeviceHealth::default();
         health.ping_all(&maps, &*transport).await;
         tasks.spawn(
@@ -118,8 +121,6 @@ impl Storage {
             damages,
             times: Times::for_collection(&collection),
         });
-        let repair = RepairWorker::new(metadata.clone(), maps.clone(), chunks.clone());
-        tasks.spawn("repair", repair.clone().run(tasks.stopping()));
         let collect =
             CollectWorker::new(Arc::new(metadata.clone()), maps.clone(), Arc::clone(&transport));
         tasks.spawn("collection", collect.run(metadata.clone(), tasks.stopping()));
@@ -130,13 +131,39 @@ impl Storage {
             collection.orphan_after,
         );
         tasks.spawn("sweep", sweep.run(metadata.clone(), tasks.stopping()));
-        let exposure = ExposureWorker::new(metadata.clone(), maps.clone(), health.clone());
-        tasks.spawn("silent shards", exposure.run(tasks.stopping()));
-        tasks.spawn(
-            "placement",
-            PlacementWorker::new(metadata.clone(), maps.clone()).run(tasks.stopping()),
-        );
-        Ok(Self { local, transport, maps, health, chunks, repair })
+        let placement =
+            PlacementWorker::new(metadata.clone(), maps.clone(), health.clone(), healing_grace);
+        spawn_until_stopped(tasks, "placement", placement.run());
+        let storage = Self { local, transport, maps, health, chunks };
+        storage.spawn_movers(metadata, &client, tasks);
+        Ok(storage)
+    }
+
+    /// Spawns the workers that rebuild and move the data of the datasources that this node leads.
+    fn spawn_movers(&self, metadata: &Metadata, client: &Arc<ShardClient>, tasks: &Tasks) {
+        let (published, led) = watch::channel(Backlog::new());
+        let (groups, maps) = (|| metadata.clone(), || self.maps.clone());
+        spawn_until_stopped(tasks, "backlog", backlog::follow(groups(), maps(), published));
+        spawn_until_stopped(tasks, "scan", scan::run(groups(), maps(), led.clone()));
+        for (name, lane) in [("repair", Lane::Repair), ("move", Lane::Move)] {
+            let worker = RepairWorker::new(lane, groups(), self.chunks.clone(), Arc::clone(client));
+            spawn_until_stopped(tasks, name, worker.run(led.clone()));
+        }
+        let counting = exposure::run(groups(), maps(), self.health.clone(), led);
+        spawn_until_stopped(tasks, "silent shards", counting);
+    }
+
+    /// Spawns the workers that check all stored data once in `period`.
+    pub(crate) fn spawn_scrub(
+        &self,
+        metadata: &Metadata,
+        period: std::time::Duration,
+        tasks: &Tasks,
+    ) {
+        let scrub =
+            ScrubWorker::new(metadata.clone(), self.maps.clone(), self.chunks.clone(), period);
+        spawn_until_stopped(tasks, "replica check", scrub.clone().start_comparisons());
+        spawn_until_stopped(tasks, "scrub", scrub.check_shards());
     }
 
     /// Shuts down chunk I/O and closes the devices. The workers must already have been joined.
@@ -157,6 +184,16 @@ impl Storage {
             }
         })
     }
+}
+
+/// Spawns a worker that may be dropped at any step.
+fn spawn_until_stopped(
+    tasks: &Tasks,
+    name: &'static str,
+    work: impl Future<Output = ()> + Send + 'static,
+) {
+    let (stop, work) = (tasks.stopping(), Box::pin(work));
+    tasks.spawn(name, async move { stop.run_until_cancelled(work).await.unwrap_or_default() });
 }
 
 /// Forwards corruption that devices detect to the repair queue.
@@ -190,5 +227,6 @@ async fn damage_of(local: &LocalDevices, event: &DeviceEvent) -> Option<Damage> 
         chunk: header.chunk,
         instance: key.instance,
         missing: 1 << key.shard,
+        revision: None,
     })
 }

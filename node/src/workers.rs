@@ -1,9 +1,19 @@
 //! A node's background workers. Each runs until it is cancelled and is joined at shutdown.
 
+pub mod backlog;
+mod calls;
 pub mod collect;
 pub mod damage;
 pub mod exposure;
 pub mod placement;
+pub(crate) mod removal;
 pub mod repair;
-mod repair_order;
+pub mod scan;
+pub(crate) mod scrub;
+mod silence;
+mod surplus;
 pub mod sweep;
+
+/// The failpoints before and after the copying of shards, in the order of a move.
+pub const FAILPOINTS: &[&str] =
+    &["move-before-placement", "move-scan-begun", "move-scanned", "move-before-free", "move-freed"];

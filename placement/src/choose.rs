@@ -11,8 +11,6 @@
 //!   than before, requires a new instance id. Shards stored under the old id never count again.
 //! - The plan never reuses a failed device and ignores its late replies, because another shard may
 //!   have been placed in its domain.
-//! - After `StaleEpoch`, a shard counts only if it is at its position in the new set, or was
-//!   accepted again under the new epoch.
 //!
 //! The caller handles timeouts by reporting `Slow`, and must delete nothing if the outcome of a
 //! commit is unknown. After the acknowledgement, the plan only reports late shards. Shards that
@@ -21,7 +19,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster_view::ClusterView;
-use crate::ids::{DeviceId, Epoch, InstanceId};
+use crate::ids::{DeviceId, InstanceId};
 use crate::layout::{Candidates, Layout};
 use crate::placement_map::PlacementGroup;
 use crate::profile::{Code, FailureDomain, Profile};
@@ -47,7 +45,7 @@ pub struct PlacementRequest<'a> {
     pub length: u64,
     /// If true, a write with fewer than 1+m live domains spreads over devices instead of failing.
     pub degraded_to_devices: bool,
-    /// The sets of the chunk's placement group.
+    /// The set of the chunk's placement group.
     pub group: &'a PlacementGroup,
     /// The preference list of the chunk's placement group (see
     /// [`crate::placement_map::preference_list`]).
@@ -69,8 +67,6 @@ pub enum Event {
         index: u8,
         /// The device that stores the shard.
         device: DeviceId,
-        /// The epoch it was sent with.
-        epoch: Epoch,
     },
     /// A device failed. This affects every shard that was sent to it.
     Failed {
@@ -92,8 +88,6 @@ pub enum WriteDecision {
         index: u8,
         /// The destination device.
         device: DeviceId,
-        /// The epoch of the placement group to send it with.
-        epoch: Epoch,
     },
     /// The write quorum is durable, so the commit may be proposed. This is returned once. A caller
     /// that waits for more shards should call [`WritePlan::placed`] again before it commits.
@@ -138,13 +132,8 @@ pub struct Placed {
     pub instance: InstanceId,
     /// The code of the instance.
     pub code: Code,
-    /// The epoch of the placement group it was written at.
-    pub epoch: Epoch,
     /// The device of each shard, in the order of the indexes.
     pub devices: Vec<DeviceId>,
-    /// True if the chunk is at home: it has the profile's code and is on the first devices of its
-    /// group's set at `epoch`. Otherwise the record must list the devices.
-    pub at_home: bool,
     /// The shards that are not durable yet and go to the repair queue.
     pub missing: Vec<u8>,
 }
@@ -192,7 +181,6 @@ pub struct WritePlan {
     wanted: Code,
     degraded_to_devices: bool,
     candidates: Candidates,
-    epoch: Epoch,
     instance: InstanceId,
     code: Code,
     domain: FailureDomain,
@@ -213,7 +201,6 @@ impl WritePlan {
             wanted,
             degraded_to_devices: request.degraded_to_devices,
             candidates: Candidates::new(request),
-            epoch: request.group.epoch,
             instance,
             code: wanted,
             domain: request.profile.domain,
@@ -236,64 +223,12 @@ impl WritePlan {
         fresh: &mut dyn FnMut() -> InstanceId,
     ) -> Vec<WriteDecision> {
         match event {
-            Event::Durable { instance, index, device, epoch } if instance == self.instance => {
-                self.durable(index, device, epoch)
+            Event::Durable { instance, index, device } if instance == self.instance => {
+                self.durable(index, device)
             }
             Event::Durable { .. } => Vec::new(),
             Event::Failed { device, failure } => self.failed(device, failure, fresh),
         }
-    }
-
-    /// Switches to newer device sets after a shard was rejected with `StaleEpoch`. `request` must
-    /// describe the same chunk.
-    ///
-    /// Durable shards that are at their position in the new set stay. The others are resent, under
-    /// the same instance id unless a device would receive a different shard than before.
-    ///
-    /// Does nothing if the sets are not newer: this node is behind the device and must read them
-    /// again. Also does nothing after the acknowledgement, because w devices accepted the instance
-    /// before any fence.
-    pub fn refresh(
-        &mut self,
-        request: &PlacementRequest<'_>,
-        fresh: &mut dyn FnMut() -> InstanceId,
-    ) -> Vec<WriteDecision> {
-        if self.phase != Phase::Writing || request.group.epoch <= self.epoch {
-            return Vec::new();
-        }
-        let mut candidates = Candidates::new(request);
-        candidates.remember(&self.candidates);
-        self.candidates = candidates;
-        self.epoch = request.group.epoch;
-        let Some(layout) = self.candidates.lay_out(self.wanted, self.degraded_to_devices) else {
-            return vec![self.refuse()];
-        };
-        let moves_within = |(index, device): (u8, &DeviceId)| {
-            self.sent.get(device).is_some_and(|sent| *sent != index)
-        };
-        if layout.code != self.code
-            || layout.domain != self.domain
-            || (0..).zip(&layout.devices).any(moves_within)
-        {
-            return self.restart(layout, fresh);
-        }
-        let mut decisions = Vec::new();
-        for (index, (shard, device)) in (0_u8..).zip(self.shards.iter_mut().zip(layout.devices)) {
-            let in_place = shard.device == device && self.candidates.is_home(index, device);
-            if in_place && shard.durable {
-                continue;
-            }
-            *shard = Shard::on(device);
-            self.sent.insert(device, index);
-            decisions.push(WriteDecision::Send {
-                instance: self.instance,
-                index,
-                device,
-                epoch: self.epoch,
-            });
-        }
-        decisions.extend(self.acknowledgement());
-        decisions
     }
 
     /// Returns the current instance id.
@@ -315,21 +250,12 @@ impl WritePlan {
     /// Returns the current location of the shards.
     pub fn placed(&self) -> Placed {
         let devices: Vec<DeviceId> = self.shards.iter().map(|shard| shard.device).collect();
-        let at_home = self.code == self.wanted
-            && (0..).zip(&devices).all(|(index, device)| self.candidates.is_home(index, *device));
         let missing = (0..)
             .zip(&self.shards)
             .filter(|(_, shard)| !shard.durable)
             .map(|(index, _)| index)
             .collect();
-        Placed {
-            instance: self.instance,
-            code: self.code,
-            epoch: self.epoch,
-            devices,
-            at_home,
-            missing,
-        }
+        Placed { instance: self.instance, code: self.code, devices, missing }
     }
 
     /// Returns true if the chunk may be committed.
@@ -347,11 +273,10 @@ impl WritePlan {
         }
     }
 
-    fn durable(&mut self, index: u8, device: DeviceId, epoch: Epoch) -> Vec<WriteDecision> {
+    fn durable(&mut self, index: u8, device: DeviceId) -> Vec<WriteDecision> {
         let instance = self.instance;
-        let accepted = epoch == self.epoch || self.candidates.is_home(index, device);
         match self.shards.get_mut(usize::from(index)) {
-            Some(shard) if shard.device == device && (shard.durable || !accepted) => {
+            Some(shard) if shard.device == device && shard.durable => {
                 return Vec::new();
             }
             Some(shard) if shard.device == device => shard.durable = true,
@@ -421,7 +346,7 @@ impl WritePlan {
             self.shards.get_mut(usize::from(index)).expect("an index of this instance's shards");
         *shard = Shard::on(device);
         self.sent.insert(device, index);
-        WriteDecision::Send { instance: self.instance, index, device, epoch: self.epoch }
+        WriteDecision::Send { instance: self.instance, index, device }
     }
 
     fn adopt(&mut self, layout: Layout) -> Vec<WriteDecision> {
@@ -429,10 +354,10 @@ impl WritePlan {
         self.domain = layout.domain;
         self.shards = layout.devices.iter().map(|device| Shard::on(*device)).collect();
         self.sent = layout.devices.iter().copied().zip(0..).collect();
-        let (instance, epoch) = (self.instance, self.epoch);
+        let instance = self.instance;
         (0..)
             .zip(layout.devices)
-            .map(|(index, device)| WriteDecision::Send { instance, index, device, epoch })
+            .map(|(index, device)| WriteDecision::Send { instance, index, device })
             .collect()
     }
 

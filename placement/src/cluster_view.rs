@@ -36,10 +36,11 @@ pub enum DeviceState {
     Down,
     /// Serves reads and deletes. It stays in its sets but accepts no new shards.
     Full,
-    /// Being emptied, or unresponsive beyond the grace period. It is excluded from new sets. While
-    /// it responds it serves reads, and is written only if a set still includes it or no other
-    /// device is available.
+    /// Being emptied. It is excluded from new sets. It serves reads, and is written only if a set
+    /// still includes it or no other device is available.
     Draining,
+    /// Unresponsive beyond its grace period. Its shards are rebuilt elsewhere, but it may return.
+    Out,
     /// Declared permanently lost. Its id is retired, and nothing waits for it.
     Lost,
 }
@@ -49,15 +50,20 @@ impl DeviceState {
     pub const fn keeps_places(self) -> bool {
         match self {
             DeviceState::Up | DeviceState::Down | DeviceState::Full => true,
-            DeviceState::Draining | DeviceState::Lost => false,
+            DeviceState::Draining | DeviceState::Out | DeviceState::Lost => false,
         }
+    }
+
+    /// Returns true if the device's shards count as missing.
+    pub const fn is_gone(self) -> bool {
+        matches!(self, DeviceState::Out | DeviceState::Lost)
     }
 
     /// Returns true if the device serves reads.
     pub const fn is_readable(self) -> bool {
         match self {
             DeviceState::Up | DeviceState::Full | DeviceState::Draining => true,
-            DeviceState::Down | DeviceState::Lost => false,
+            DeviceState::Down | DeviceState::Out | DeviceState::Lost => false,
         }
     }
 
@@ -65,7 +71,7 @@ impl DeviceState {
     pub const fn is_writable(self) -> bool {
         match self {
             DeviceState::Up | DeviceState::Draining => true,
-            DeviceState::Down | DeviceState::Full | DeviceState::Lost => false,
+            DeviceState::Down | DeviceState::Full | DeviceState::Out | DeviceState::Lost => false,
         }
     }
 }
@@ -77,6 +83,7 @@ impl fmt::Display for DeviceState {
             DeviceState::Down => "down",
             DeviceState::Full => "full",
             DeviceState::Draining => "draining",
+            DeviceState::Out => "out",
             DeviceState::Lost => "lost",
         })
     }
@@ -118,12 +125,26 @@ impl Device {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterView {
     devices: BTreeMap<DeviceId, Device>,
+    /// For each device that replaced another, the first device in that line of replacements.
+    ancestors: BTreeMap<DeviceId, DeviceId>,
 }
 
 impl ClusterView {
     /// Creates a view of these devices. If two have the same id, the later one wins.
     pub fn new(devices: impl IntoIterator<Item = Device>) -> Self {
-        Self { devices: devices.into_iter().map(|device| (device.id, device)).collect() }
+        let devices = devices.into_iter().map(|device| (device.id, device)).collect();
+        Self { devices, ancestors: BTreeMap::new() }
+    }
+
+    /// Adds a device that takes over the places of `replaced`, so that no other data moves.
+    pub fn insert_replacement(&mut self, device: Device, replaced: DeviceId) {
+        self.ancestors.insert(device.id, self.ranked_as(replaced));
+        self.insert(device);
+    }
+
+    /// Returns the id by which a device is ranked in preference lists.
+    pub(crate) fn ranked_as(&self, id: DeviceId) -> DeviceId {
+        self.ancestors.get(&id).copied().unwrap_or(id)
     }
 
     /// Adds a device, or replaces the one with its id.
@@ -163,10 +184,10 @@ impl ClusterView {
     }
 
     /// Returns the `auto` profile for this cluster, counting only nodes and devices that are
-    /// eligible for sets.
+    /// eligible for sets. Devices that are out count too: an outage must not lower the profile.
     pub fn auto_profile(&self) -> Profile {
-        let placed =
-            || self.devices().filter(|device| device.state.keeps_places() && device.weight > 0);
+        let counts = |state: DeviceState| state.keeps_places() || state == DeviceState::Out;
+        let placed = || self.devices().filter(|device| counts(device.state) && device.weight > 0);
         let nodes: std::collections::BTreeSet<NodeId> =
             placed().map(|device| device.node).collect();
         Profile::auto(nodes.len(), placed().count())

@@ -63,8 +63,12 @@ number_id!(
     PoolId
 );
 number_id!(
-    /// A version of one placement group's device sets.
+    /// A version of one placement group's device set.
     Epoch
+);
+number_id!(
+    /// A version of the list of devices that hold one instance. It starts at 0 and only increases.
+    Revision
 );
 number_id!(
     /// The id of a content, assigned by its datasource's group.
@@ -78,6 +82,11 @@ number_id!(
     /// A timestamp in microseconds since the Unix epoch, monotonic within a group.
     Stamp
 );
+
+impl Revision {
+    /// The revision that no other exceeds.
+    pub const MAX: Revision = Revision(u64::MAX);
+}
 
 impl GroupId {
     /// The group that holds the cluster map, identities, workspaces and jobs.

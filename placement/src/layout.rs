@@ -44,7 +44,7 @@ pub(crate) struct Candidates {
 
 impl Candidates {
     pub(crate) fn new(request: &PlacementRequest<'_>) -> Self {
-        let home = request.group.write_set().to_vec();
+        let home = request.group.acting.clone();
         let mut numbers = BTreeMap::new();
         let mut by_device = BTreeMap::new();
         let mut preferred = Vec::new();
@@ -77,21 +77,10 @@ impl Candidates {
         }
     }
 
-    /// Carries over the device failures seen earlier in the same write.
-    pub(crate) fn remember(&mut self, older: &Candidates) {
-        for (device, failure) in &older.out {
-            self.exclude(*device, *failure);
-        }
-    }
-
     /// Excludes a device. The most severe failure wins, so `Slow` never replaces `Down`.
     pub(crate) fn exclude(&mut self, device: DeviceId, failure: DeviceFailure) {
         let worst = self.out.entry(device).or_insert(failure);
         *worst = (*worst).min(failure);
-    }
-
-    pub(crate) fn is_home(&self, index: u8, device: DeviceId) -> bool {
-        self.home.get(usize::from(index)) == Some(&device)
     }
 
     pub(crate) fn domain_number(&self, device: DeviceId, domain: FailureDomain) -> Option<u32> {

@@ -6,9 +6,8 @@
 //! in different failure domains ([`placement_map`]). That set is the chunk's *home*.
 //!
 //! - [`choose`] places the shards of a write and reacts to failing devices.
-//! - [`read_order`] lists the devices that a reader should try.
+//! - [`assessment`] compares the devices of a chunk with its home.
 //! - [`repair_plan`] restores a chunk's redundancy and brings it home.
-//! - [`balance_plan`] moves placement groups when the devices change.
 //! - [`invariants`] checks the safety rules, and [`ids`] defines the id types for all crates.
 //!
 //! The crate is pure: it does no I/O, reads no clock and generates no random numbers. Callers pass
@@ -16,7 +15,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
-pub mod balance_plan;
+pub mod assessment;
 pub mod checksum;
 pub mod choose;
 pub mod chunk;
@@ -28,7 +27,6 @@ mod layout;
 pub mod limits;
 pub mod placement_map;
 pub mod profile;
-pub mod read_order;
 mod rendezvous;
 pub mod repair_plan;
 pub mod testing;

@@ -30,9 +30,3 @@ pub const DEVICES_MAX: usize = 4096;
 
 /// Longest name of a zone, in bytes.
 pub const ZONE_LENGTH_BYTES_MAX: usize = 255;
-
-/// The maximum number of past sets that a placement group keeps until it is clean again.
-pub const PAST_SETS_MAX: usize = 16;
-
-/// The maximum number of placement group moves that one plan starts.
-pub const MOVES_PER_PLAN_MAX: usize = 64;

@@ -1,74 +1,56 @@
-//! Maps placement groups to devices: preference lists, device sets, epochs and moves between sets.
+//! Maps placement groups to devices: preference lists and device sets.
 //!
-//! A preference list contains every device that is not lost. Weighted rendezvous hashing ranks the
-//! domains (by the total weight of their devices) and the devices within each domain. The list
-//! takes the best device of each domain, then the second best, and so on, with draining devices
-//! last. Its first k+m devices are therefore in different domains, if enough domains exist.
+//! Weighted rendezvous hashing ranks the devices, and a domain has the rank of its best device. A
+//! preference list takes the best device of each domain, then the second best, and so on, with
+//! draining devices last. Its first k+m devices are therefore in different domains, if enough
+//! domains exist.
 //!
-//! Invariants: no two devices of a set share a domain; a device that stays in a set keeps its
-//! position; epochs only increase.
+//! Invariants: a device that stays in a set keeps its position. When one device is added, removed
+//! or reweighted, places move only to or from that device, which is the least possible movement.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::chunk::PgCount;
 use crate::cluster_view::{ClusterView, Device, Domain};
 use crate::ids::{DeviceId, Epoch, PgId, PoolId};
-use crate::limits::PAST_SETS_MAX;
-use crate::profile::{FailureDomain, Profile};
-use crate::rendezvous::{Score, hash_numbers, number_of_name, score};
+use crate::profile::{Code, FailureDomain, Profile};
+use crate::rendezvous::{Score, hash_numbers, score};
 
-/// Returns all devices that have a weight and are not lost, best first for this placement group.
+/// Returns all devices that have a weight and are not gone, best first for this placement group.
 pub fn preference_list(view: &ClusterView, group: PgId, domain: FailureDomain) -> Vec<DeviceId> {
     let candidates = || view.devices().filter(|device| device.weight > 0);
     let placed = candidates().filter(|device| device.state.keeps_places());
     let drained =
         candidates().filter(|device| !device.state.keeps_places() && device.state.is_readable());
-    let mut list = ranked(placed, group, domain);
-    list.extend(ranked(drained, group, domain));
+    let mut list = ranked(view, placed, group, domain);
+    list.extend(ranked(view, drained, group, domain));
     list
 }
 
 fn ranked<'a>(
+    view: &ClusterView,
     devices: impl Iterator<Item = &'a Device>,
     group: PgId,
     domain: FailureDomain,
 ) -> Vec<DeviceId> {
-    let mut domains: BTreeMap<Domain<'a>, (u64, Vec<(Score, DeviceId)>)> = BTreeMap::new();
+    let mut domains: BTreeMap<Domain<'a>, Vec<(Score, DeviceId)>> = BTreeMap::new();
     for device in devices {
-        let weight = u64::from(device.weight);
-        let (total, members) = domains.entry(device.domain(domain)).or_default();
-        *total += weight;
-        members.push((score(candidate_hash(group, DEVICE, device.id.0), weight), device.id));
+        let name = [group.pool.0, u64::from(group.index), SALT, view.ranked_as(device.id).0];
+        let score = score(hash_numbers(&name), u64::from(device.weight));
+        domains.entry(device.domain(domain)).or_default().push((score, device.id));
     }
-    let mut order: Vec<(Score, Vec<(Score, DeviceId)>)> = Vec::with_capacity(domains.len());
-    for (name, (weight, mut members)) in domains {
-        members.sort_unstable();
-        order.push((score(domain_hash(group, name), weight), members));
-    }
+    let mut order: Vec<_> = domains.into_values().collect();
+    order.iter_mut().for_each(|members| members.sort_unstable());
     order.sort_unstable();
-    let rounds = order.iter().map(|(_, members)| members.len()).max().unwrap_or(0);
+    let rounds = order.iter().map(Vec::len).max().unwrap_or(0);
     (0..rounds)
-        .flat_map(|round| order.iter().filter_map(move |(_, members)| members.get(round)))
+        .flat_map(|round| order.iter().filter_map(move |members| members.get(round)))
         .map(|(_, id)| *id)
         .collect()
 }
 
-const DEVICE: u64 = 1;
-const DOMAIN_DEVICE: u64 = 2;
-const DOMAIN_NODE: u64 = 3;
-const DOMAIN_ZONE: u64 = 4;
-
-fn candidate_hash(group: PgId, kind: u64, number: u64) -> u64 {
-    hash_numbers(&[group.pool.0, u64::from(group.index), kind, number])
-}
-
-fn domain_hash(group: PgId, domain: Domain<'_>) -> u64 {
-    match domain {
-        Domain::Device(id) => candidate_hash(group, DOMAIN_DEVICE, id.0),
-        Domain::Node(id) => candidate_hash(group, DOMAIN_NODE, id.0),
-        Domain::Zone(name) => candidate_hash(group, DOMAIN_ZONE, number_of_name(name)),
-    }
-}
+/// An arbitrary input of every hash. Changing it would move nearly all data.
+const SALT: u64 = 3;
 
 /// Returns the ideal set of a placement group: the best device of each of the first k+m domains.
 /// The set is shorter if there are fewer domains.
@@ -115,122 +97,26 @@ pub fn next_set(
     set
 }
 
-/// The device sets of one placement group, as the system group records them. The position in a set
-/// is the shard index.
+/// The device set of one placement group, as the system group records it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlacementGroup {
-    /// The version of the sets, incremented by every change.
+    /// The version of the set, incremented by every change.
     pub epoch: Epoch,
-    /// The last clean set.
+    /// The devices on which the group's chunks belong.
     pub acting: Vec<DeviceId>,
-    /// The set that the group is moving to. New writes go only there.
-    pub target: Option<Vec<DeviceId>>,
-    /// The targets of moves that were superseded before they finished, oldest first.
-    pub past: Vec<Vec<DeviceId>>,
 }
 
 impl PlacementGroup {
     /// Creates a group at its first epoch.
     pub fn new(acting: Vec<DeviceId>) -> Self {
-        Self { epoch: Epoch(1), acting, target: None, past: Vec::new() }
+        Self { epoch: Epoch(1), acting }
     }
 
-    /// The set that new writes go to.
-    pub fn write_set(&self) -> &[DeviceId] {
-        self.target.as_deref().unwrap_or(&self.acting)
+    /// Returns the devices on which the shards of a code belong, in any order. There are too few
+    /// of them if the cluster has too few failure domains.
+    pub fn home(&self, code: Code) -> &[DeviceId] {
+        self.acting.get(..usize::from(code.total())).unwrap_or(&self.acting)
     }
-
-    /// Returns true if the group has a single set and is not moving.
-    pub fn is_clean(&self) -> bool {
-        self.target.is_none() && self.past.is_empty()
-    }
-
-    /// Returns the last clean set and all later ones. A move must fence and list each of them.
-    pub fn sets(&self) -> impl Iterator<Item = &[DeviceId]> {
-        let first = std::iter::once(self.acting.as_slice());
-        first.chain(self.past.iter().map(Vec::as_slice)).chain(self.target.as_deref())
-    }
-
-    /// Starts a move to `target`. A move in progress is superseded, and its target becomes a past
-    /// set.
-    ///
-    /// # Errors
-    /// [`MoveRefused`] if `target` is empty or already the write set, or if too many moves have
-    /// been superseded.
-    pub fn begin_move(&self, target: Vec<DeviceId>) -> Result<Self, MoveRefused> {
-        if target.is_empty() {
-            return Err(MoveRefused::Empty);
-        }
-        if target == self.write_set() {
-            return Err(MoveRefused::AlreadyThere);
-        }
-        if self.past.len() >= PAST_SETS_MAX {
-            return Err(MoveRefused::TooManyPastSets);
-        }
-        let mut past = self.past.clone();
-        past.extend(self.target.clone());
-        Ok(Self {
-            epoch: Epoch(self.epoch.0 + 1),
-            acting: self.acting.clone(),
-            target: Some(target),
-            past,
-        })
-    }
-
-    /// Completes the move: the target becomes the acting set, and past sets are dropped. Call this
-    /// only when every past set is done (see [`set_is_done`]) and copied.
-    #[must_use]
-    pub fn finish_move(&self) -> Self {
-        let acting = self.write_set().to_vec();
-        Self { epoch: Epoch(self.epoch.0 + 1), acting, target: None, past: Vec::new() }
-    }
-}
-
-/// The progress of one device of a set during a move.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum FenceState {
-    /// The device has not responded.
-    #[default]
-    Silent,
-    /// The device has durably recorded that it rejects older epochs.
-    Fenced,
-    /// The mover has listed the device's shards after fencing it.
-    Listed,
-    /// The device was declared lost and is not waited for.
-    Lost,
-}
-
-/// Returns true if no write from an older epoch can still be acknowledged at home on this set.
-///
-/// `devices` is in set order. For each code that the pool uses, n−w+1 of that code's n devices must
-/// be fenced.
-pub fn set_is_closed(profile: Profile, devices: &[FenceState]) -> bool {
-    enough(profile, devices, |state| match state {
-        FenceState::Fenced | FenceState::Listed => true,
-        FenceState::Silent | FenceState::Lost => false,
-    })
-}
-
-/// Returns true if the mover has seen every instance that was acknowledged at home on this set.
-/// This is like [`set_is_closed`], but counts only devices that were listed *after* their fence.
-///
-/// Lost devices are not waited for if all other devices have been listed.
-pub fn set_is_done(profile: Profile, devices: &[FenceState]) -> bool {
-    enough(profile, devices, |state| state == FenceState::Listed)
-}
-
-fn enough(profile: Profile, devices: &[FenceState], counts: impl Fn(FenceState) -> bool) -> bool {
-    let every_other = devices.iter().all(|state| *state == FenceState::Lost || counts(*state));
-    // Whole copies use only the first 1+m devices, so fencing the others does not stop them.
-    every_other
-        || [profile.code, profile.code.whole_copies()].into_iter().all(|code| {
-            let counted = devices
-                .iter()
-                .take(usize::from(code.total()))
-                .filter(|state| counts(**state))
-                .count();
-            counted >= usize::from(code.fence_quorum())
-        })
 }
 
 /// The groups of a new pool, in the order of their indexes.
@@ -244,23 +130,6 @@ pub fn initial_map(view: &ClusterView, pool: PoolId, profile: Profile) -> Vec<Pl
 /// the same epoch.
 pub fn doubled(map: &[PlacementGroup]) -> Vec<PlacementGroup> {
     map.iter().flat_map(|group| [group.clone(), group.clone()]).collect()
-}
-
-/// The reason why a move cannot start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MoveRefused {
-    /// The target set is empty.
-    #[error("a placement group cannot move to an empty set")]
-    Empty,
-    /// The target is already the write set.
-    #[error("the placement group is already on this set or moving to it")]
-    AlreadyThere,
-    /// Too many moves were superseded. Wait for the current one to finish.
-    #[error(
-        "more than {PAST_SETS_MAX} moves of this placement group were superseded; the current \
-         move must finish first"
-    )]
-    TooManyPastSets,
 }
 
 #[cfg(test)]
@@ -283,9 +152,9 @@ mod tests {
                 .collect::<Vec<_>>()
                 .join(" ")
         };
-        assert_eq!(list(FailureDomain::Device), "3 11 9 1 2 10 8 12 6 7 5 4");
-        assert_eq!(list(FailureDomain::Node), "10 1 7 6 3 11 9 2 8 5 4 12");
-        assert_eq!(list(FailureDomain::Zone), "1 11 3 2 6 10 7 12 4 8 5 9");
+        assert_eq!(list(FailureDomain::Device), "11 5 8 1 9 12 7 4 3 2 6 10");
+        assert_eq!(list(FailureDomain::Node), "11 5 8 1 9 4 12 6 7 2 10 3");
+        assert_eq!(list(FailureDomain::Zone), "11 8 9 5 1 4 12 7 3 6 2 10");
     }
 
     #[test]
@@ -319,39 +188,37 @@ mod tests {
         assert!(473_usize.abs_diff(moved) < 60, "{moved} of 6,144 places moved, its share is 473");
     }
 
-    #[test]
-    fn fences_count_by_position_for_each_code() {
-        use FenceState::{Fenced, Listed, Lost, Silent};
-        let wanted = profile("4+2/node");
-        // Any two fences close 4+2, but whole copies need two among the first three devices.
-        assert!(!set_is_closed(wanted, &[Silent, Silent, Silent, Silent, Fenced, Fenced]));
-        assert!(!set_is_closed(wanted, &[Fenced, Silent, Silent, Silent, Fenced, Fenced]));
-        assert!(set_is_closed(wanted, &[Fenced, Silent, Fenced, Silent, Silent, Silent]));
-        // A fenced device does not count until it is listed.
-        assert!(!set_is_done(wanted, &[Fenced, Silent, Listed, Silent, Silent, Silent]));
-        assert!(set_is_done(wanted, &[Listed, Silent, Listed, Silent, Silent, Silent]));
-        // A silent device does not count. Lost devices are skipped once all others are listed.
-        assert!(!set_is_done(wanted, &[Lost, Lost, Listed, Listed, Silent, Listed]));
-        assert!(set_is_done(wanted, &[Lost, Lost, Listed, Listed, Listed, Listed]));
-        // At m = 1 a single fence stops every write at home.
-        assert!(set_is_closed(profile("2+1/node"), &[Silent, Fenced, Silent]));
-        assert!(!set_is_closed(profile("2+1/node"), &[Silent, Silent, Fenced]));
+    /// Returns the old and the new device of each place that differs between two views.
+    fn moves(was: &ClusterView, is: &ClusterView, profile: Profile) -> Vec<(u64, u64)> {
+        let mut moves = Vec::new();
+        for (index, group) in (0..).zip(initial_map(was, PoolId(1), profile)) {
+            let next = next_set(is, PgId { pool: PoolId(1), index }, profile, &group.acting);
+            moves.extend(group.acting.iter().zip(next).map(|(old, new)| (old.0, new.0)));
+        }
+        moves.retain(|(old, new)| old != new);
+        assert!(!moves.is_empty(), "the change has no effect");
+        moves
     }
 
     #[test]
-    fn superseded_moves_are_limited() {
-        let mut group = PlacementGroup::new(vec![DeviceId(1)]);
-        assert_eq!(group.begin_move(Vec::new()), Err(MoveRefused::Empty));
-        for device in 2..20 {
-            match group.begin_move(vec![DeviceId(device)]) {
-                Ok(moved) => group = moved,
-                Err(fault) => {
-                    assert_eq!(fault, MoveRefused::TooManyPastSets);
-                    assert_eq!(group.sets().count(), PAST_SETS_MAX + 2);
-                    return;
-                }
-            }
+    fn places_move_only_to_or_from_the_device_that_changed() {
+        use crate::cluster_view::DeviceState::{Draining, Lost};
+        let was = ClusterBuilder::nodes(8).devices_per_node(2).zones(4).view();
+        let first = || was.device(DeviceId(1)).unwrap().clone();
+        for profile in ["2+1/device", "2+1/node", "2+1/zone"].map(profile) {
+            let with = |device| {
+                let mut is = was.clone();
+                is.insert(device);
+                moves(&was, &is, profile).into_iter()
+            };
+            assert!(with(Device { id: DeviceId(99), ..first() }).all(|(_, new)| new == 99));
+            assert!(with(Device { weight: 300, ..first() }).all(|(_, new)| new == 1));
+            assert!(with(Device { weight: 30, ..first() }).all(|(old, _)| old == 1));
+            assert!(with(Device { state: Draining, ..first() }).all(|(old, _)| old == 1));
+            let mut is = was.clone();
+            is.set_state(DeviceId(1), Lost);
+            is.insert_replacement(Device { id: DeviceId(99), ..first() }, DeviceId(1));
+            assert!(moves(&was, &is, profile).iter().all(|moved| *moved == (1, 99)));
         }
-        panic!("no limit");
     }
 }

@@ -56,11 +56,6 @@ impl Code {
         }
     }
 
-    /// Returns how many of a set's n devices must be fenced to block older writes (n−w+1).
-    pub const fn fence_quorum(self) -> u8 {
-        self.total() - self.write_quorum() + 1
-    }
-
     /// Returns the minimum number of failure domains for a write: one data shard plus all parity.
     pub const fn domains_min(self) -> u8 {
         1 + self.parity
@@ -257,10 +252,10 @@ mod tests {
 
     #[test]
     fn quorums_are_those_of_the_write_rule() {
-        let quorums: Vec<(u8, u8)> = ["1+0", "3+0", "1+1", "2+1", "1+2", "4+2", "8+3"]
-            .map(|text| (code(text).write_quorum(), code(text).fence_quorum()))
+        let quorums: Vec<u8> = ["1+0", "3+0", "1+1", "2+1", "1+2", "4+2", "8+3"]
+            .map(|text| code(text).write_quorum())
             .to_vec();
-        assert_eq!(quorums, [(1, 1), (3, 1), (2, 1), (3, 1), (2, 2), (5, 2), (10, 2)]);
+        assert_eq!(quorums, [1, 3, 2, 3, 2, 5, 10]);
     }
 
     #[test]

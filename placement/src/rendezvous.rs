@@ -38,15 +38,6 @@ pub(crate) fn hash_numbers(numbers: &[u64]) -> u64 {
     })
 }
 
-/// Hashes a name into a number for [`hash_numbers`].
-pub(crate) fn number_of_name(name: &str) -> u64 {
-    let length = u64::try_from(name.len()).expect("a length fits 64 bits");
-    name.as_bytes().chunks(8).fold(mix(length), |state, bytes| {
-        let number = bytes.iter().fold(0_u64, |number, byte| (number << 8) | u64::from(*byte));
-        mix(state ^ mix(number))
-    })
-}
-
 /// The finalizer of SplitMix64: a bijection in which every input bit affects every output bit.
 fn mix(number: u64) -> u64 {
     let mut number = number;
@@ -113,9 +104,7 @@ mod tests {
     #[test]
     fn hashes_are_frozen() {
         assert_eq!(hash_numbers(&[1, 2, 3]), 9_954_451_572_744_471_276);
-        assert_eq!(number_of_name("north"), 13_657_351_464_097_069_124);
         assert_ne!(hash_numbers(&[1, 2]), hash_numbers(&[2, 1]));
         assert_ne!(hash_numbers(&[0]), hash_numbers(&[0, 0]));
-        assert_ne!(number_of_name(""), number_of_name("\0"));
     }
 }

@@ -10,11 +10,11 @@ use skep_placement::choose::{
 };
 use skep_placement::cluster_view::{ClusterView, DeviceState};
 use skep_placement::erasure::{decode, encode, reconstruct_shards, shard_length, shard_ranges};
-use skep_placement::ids::{BootNumber, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId};
+use skep_placement::ids::{BootNumber, DeviceId, InstanceId, NodeId, PgId, PoolId};
 use skep_placement::invariants::{check_domains, check_placed};
 use skep_placement::placement_map::{PlacementGroup, ideal_set, preference_list};
 use skep_placement::profile::{Code, FailureDomain, Profile};
-use skep_placement::repair_plan::{ChunkRecord, RepairPlan, ShardsRepaired, plan_repair};
+use skep_placement::repair_plan::{ChunkRecord, RepairPlan, plan_repair};
 use skep_placement::testing::ClusterBuilder;
 
 fn codes() -> impl Strategy<Value = Code> {
@@ -253,7 +253,6 @@ struct Sent {
     instance: InstanceId,
     index: u8,
     device: DeviceId,
-    epoch: Epoch,
 }
 
 /// Simulates a plan's environment, and keeps an independent record to check its decisions.
@@ -327,8 +326,8 @@ impl World {
     fn deliver(&mut self, sent: Sent) {
         // A device may answer although it is believed dead; such an answer must not count.
         self.answered.push(sent);
-        let Sent { instance, index, device, epoch } = sent;
-        self.event(Event::Durable { instance, index, device, epoch });
+        let Sent { instance, index, device } = sent;
+        self.event(Event::Durable { instance, index, device });
     }
 
     fn move_group(&mut self, skip: usize) {
@@ -341,15 +340,7 @@ impl World {
             .take(total)
             .copied()
             .collect();
-        let Ok(moved) = self.group.begin_move(target) else { return };
-        self.group = moved;
-        let request = request(&self.setup, &self.group, &preference, &self.view, &self.failed);
-        let counter = &mut self.counter;
-        let decisions = self.plan.refresh(&request, &mut || {
-            *counter += 1;
-            instance_id(*counter)
-        });
-        self.decided(decisions);
+        self.group = PlacementGroup::new(target);
     }
 
     fn event(&mut self, event: Event) {
@@ -365,8 +356,8 @@ impl World {
         for decision in decisions {
             assert!(!self.refused, "{decision:?} after a refusal");
             match decision {
-                WriteDecision::Send { instance, index, device, epoch } => {
-                    self.sent(Sent { instance, index, device, epoch });
+                WriteDecision::Send { instance, index, device } => {
+                    self.sent(Sent { instance, index, device });
                 }
                 WriteDecision::Acknowledge(placed) => self.acknowledge(placed),
                 WriteDecision::Late { instance, index } => {
@@ -442,7 +433,6 @@ impl World {
 
     fn sent(&mut self, sent: Sent) {
         assert!(self.acknowledged.is_none(), "{sent:?} after the acknowledgement");
-        assert_eq!(sent.epoch, self.group.epoch, "sent with an old epoch");
         let failure = self.failed.get(&sent.device);
         assert!(
             !matches!(failure, Some(DeviceFailure::Down | DeviceFailure::Full)),
@@ -473,17 +463,8 @@ impl World {
         for (index, device) in
             (0_u8..).zip(&placed.devices).filter(|(index, _)| !placed.missing.contains(index))
         {
-            // The device must have confirmed this instance, either under the current epoch or at
-            // its position in the current set.
-            let in_place = self.group.write_set().get(usize::from(index)) == Some(device);
-            let counts = |sent: &&Sent| {
-                (sent.instance, sent.index, sent.device) == (placed.instance, index, *device)
-            };
-            let answer = self
-                .answered
-                .iter()
-                .filter(counts)
-                .any(|sent| in_place || sent.epoch == self.group.epoch);
+            let sent = Sent { instance: placed.instance, index, device: *device };
+            let answer = self.answered.contains(&sent);
             assert!(answer, "shard {index} was counted but is not durable there");
             assert!(
                 !matches!(self.failed.get(device), Some(DeviceFailure::Down | DeviceFailure::Full)),
@@ -502,12 +483,10 @@ impl World {
     /// Delivers all shards in flight to live devices, and checks that the write reaches an outcome.
     fn end(&mut self) {
         while let Some(sent) = self.in_flight.pop() {
-            // Fenced devices reject stale epochs.
             if !matches!(
                 self.failed.get(&sent.device),
                 Some(DeviceFailure::Down | DeviceFailure::Full)
-            ) && sent.epoch == self.group.epoch
-            {
+            ) {
                 self.deliver(sent);
             }
         }
@@ -516,50 +495,32 @@ impl World {
 
     /// Checks that a few rounds of repair move the chunk to its placement group's devices once all
     /// devices are back.
-    fn repair(&mut self, placed: &Placed) {
-        self.group = self.group.finish_move();
+    fn repair(&self, placed: &Placed) {
         let preference = preference_list(&self.view, self.group_id, self.setup.profile.domain);
         let none = BTreeMap::new();
         let request = request(&self.setup, &self.group, &preference, &self.view, &none);
         let mut record = ChunkRecord {
-            instance: placed.instance,
             code: placed.code,
-            epoch: self.group.epoch,
             length: self.setup.length,
-            devices: Some(placed.devices.clone()),
-            missing: placed.missing.clone(),
+            devices: placed.devices.clone(),
+            missing: placed.missing.iter().fold(0, |mask, shard| mask | (1 << shard)),
         };
         for _ in 0..4 {
             match plan_repair(&request, &record) {
-                RepairPlan::Nothing => return,
-                RepairPlan::Fill { instance, shards, .. } => {
-                    record = record
-                        .repaired(&ShardsRepaired { instance, shards }, self.group.write_set())
-                        .expect("the instance matches");
+                RepairPlan::Nothing => {
+                    let home = self.group.home(record.code);
+                    assert!(record.devices.iter().all(|device| home.contains(device)), "not home");
+                    return;
                 }
-                RepairPlan::BringHome { instance, shards } => {
-                    let shards = shards.iter().map(|shard| (shard.index, shard.to)).collect();
-                    record = record
-                        .repaired(&ShardsRepaired { instance, shards }, self.group.write_set())
-                        .expect("the instance matches");
-                    assert_eq!(
-                        record.devices, None,
-                        "a chunk on its placement group's devices needs no device list"
-                    );
+                RepairPlan::Fill(shards) => {
+                    record = record.filled(&shards);
+                    check_domains(&self.view, FailureDomain::Device, &record.devices)
+                        .expect("different devices");
                 }
-                RepairPlan::ReEncode { code, devices, .. } => {
+                RepairPlan::ReEncode { code, devices } => {
                     check_domains(&self.view, self.setup.profile.domain, &devices)
                         .expect("different domains");
-                    self.counter += 1;
-                    let home =
-                        self.group.write_set().get(..devices.len()) == Some(devices.as_slice());
-                    record = ChunkRecord {
-                        instance: instance_id(self.counter),
-                        code,
-                        devices: (!home).then_some(devices),
-                        missing: Vec::new(),
-                        ..record
-                    };
+                    record = ChunkRecord { code, devices, missing: 0, ..record };
                 }
                 RepairPlan::Wait(reason) => {
                     let domains = self.live_domains_all();

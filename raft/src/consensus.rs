@@ -6,6 +6,7 @@
 //! - `placement`: which nodes hold replicas of which groups.
 //! - `leadership`: cluster time, and handing over when a leader's clock or disk is unfit.
 //! - [`recovery`]: continuing a group from one replica after it has lost its quorum.
+//! - `integrity`: finding and rebuilding damaged or diverged replicas.
 //! - `housekeeping`: log compaction and the leader's periodic sweeps.
 //!
 //! All of them share one `Context`. The types that it holds never import it; only tasks do.
@@ -15,13 +16,14 @@
 //!
 //! Invariants:
 //!
-//! - A replica that has been created never restarts empty.
+//! - A replica that has been created never restarts without its vote and its log.
 //! - A Raft id is never reused for another placement.
 //! - Every wait has a deadline.
 //! - A command that may have been proposed is never reported as not applied.
 
 pub(crate) mod context;
 mod housekeeping;
+pub(crate) mod integrity;
 pub(crate) mod leadership;
 pub mod limits;
 pub(crate) mod placement;
@@ -50,13 +52,17 @@ pub const FAILPOINTS: &[&str] = &[
 pub const RECOVERY_FAILPOINTS: &[&str] =
     &["recovery-copied", "recovery-before-vote", "recovery-before-start", "adoption-noted"];
 
+/// The failpoints in rebuilding a damaged state and in abandoning a damaged log.
+pub const REBUILD_FAILPOINTS: &[&str] =
+    &["rebuild-copied", "rebuild-replaced", "rejoin-recorded", "rejoin-moved"];
+
 #[cfg(test)]
 mod tests {
     use std::fs;
     use std::path::Path;
 
     use super::recovery::seed;
-    use super::{FAILPOINTS, RECOVERY_FAILPOINTS};
+    use super::{FAILPOINTS, REBUILD_FAILPOINTS, RECOVERY_FAILPOINTS};
 
     /// Concatenates all files at or below a path.
     fn read_sources(path: &Path) -> String {
@@ -71,7 +77,7 @@ mod tests {
     fn every_failpoint_is_listed_once() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/consensus");
         let sources = read_sources(Path::new(folder));
-        let listed = [FAILPOINTS, RECOVERY_FAILPOINTS].concat();
+        let listed = [FAILPOINTS, REBUILD_FAILPOINTS, RECOVERY_FAILPOINTS].concat();
         assert_eq!(sources.matches("fail_point!(").count(), listed.len(), "none is missing");
         for name in listed {
             assert_eq!(sources.matches(&format!("fail_point!(\"{name}\"")).count(), 1, "{name}");

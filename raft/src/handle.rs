@@ -5,10 +5,11 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use skep_metadata::store::ReadState;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Answer, ClusterCommand, Command, CreateFolder, Done, EntryPath, InitCluster, Outcome, Query,
-    RootOf, TreeCommand, cluster_command, command, outcome, tree_command,
+    RootOf, ScrubRecord, TreeCommand, cluster_command, command, outcome, tree_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, NodeId, Stamp};
 use tokio::sync::watch;
@@ -16,11 +17,13 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::consensus::context::Context;
+use crate::consensus::integrity::{rebuild, rejoin};
 use crate::consensus::leadership::hand_over::{HandOver, hand_over};
 use crate::consensus::leadership::{clock_monitor, full_leader};
 use crate::consensus::placement::{groups, reconciler, system_placement};
-use crate::consensus::replica::{replicated, status};
+use crate::consensus::replica::{recount, replicated, status};
 use crate::consensus::requests::forwarder;
+use crate::consensus::requests::read::wait_until_fresh;
 use crate::consensus::transport::line;
 use crate::consensus::{Leadership, MetadataService, RaftService, limits};
 use crate::errors::{ProposeError, QueryError, StartError};
@@ -31,6 +34,7 @@ use crate::types::MemberNode;
 use crate::wire::raft::v1::ReplicaStatus;
 use crate::wire::raft::v1::metadata_server::MetadataServer;
 use crate::wire::raft::v1::raft_server::RaftServer;
+use crate::workers::{WorkerHandle, WorkerName, Workers};
 
 /// The datasource that `InitCluster` creates for the common files.
 const FIRST_DATASOURCE: DatasourceId = DatasourceId(1);
@@ -73,8 +77,9 @@ impl Metadata {
         peers: Arc<dyn Peers>,
     ) -> Result<Self, StartError> {
         options.validate().map_err(|faults| StartError::Options { faults })?;
-        let log = open_log(&options).await?;
-        let context = Arc::new(Context::new(options, peers, log));
+        let log = open_or_abandon_log(&options, peers.as_ref()).await?;
+        let floor = rejoin::floor(&options).await.map_err(|error| unusable(&options, &error))?;
+        let context = Arc::new(Context::new(options, peers, log, floor));
         let metadata = Self { context, tasks: Arc::default() };
         match metadata.start_replicas().await {
             Ok(()) => Ok(metadata),
@@ -92,10 +97,24 @@ impl Metadata {
         tasks.spawn(forwarder::run(Arc::clone(&self.context)));
         tasks.spawn(line::run(Arc::clone(&self.context.lines), self.context.stop.subscribe()));
         tasks.spawn(groups::run(Arc::clone(&self.context)));
+        tasks.spawn(rebuild::run(Arc::clone(&self.context)));
+        tasks.spawn(rejoin::run(Arc::clone(&self.context)));
         tasks.spawn(full_leader::run(Arc::clone(&self.context)));
         tasks.spawn(reconciler::run(Arc::clone(&self.context)));
         tasks.spawn(clock_monitor::run(Arc::clone(&self.context)));
         Ok(())
+    }
+
+    /// Returns the registry of this node's background workers.
+    #[must_use]
+    pub fn workers(&self) -> &Workers {
+        &self.context.workers
+    }
+
+    /// Returns the handle through which a background worker reports and is controlled.
+    #[must_use]
+    pub fn worker(&self, name: WorkerName) -> WorkerHandle {
+        self.context.workers.get(name)
     }
 
     /// Initialises a cluster: makes this node the only member of the system group and applies
@@ -222,6 +241,21 @@ impl Metadata {
         self.context.system_stale()
     }
 
+    /// Returns all rows of a group, including every command acknowledged before this call.
+    ///
+    /// # Errors
+    /// This node has no replica of the group, or it does not catch up before the deadline.
+    pub async fn snapshot(
+        &self,
+        group: GroupId,
+        deadline: Instant,
+    ) -> Result<Box<dyn ReadState>, QueryError> {
+        let absent = || QueryError::unavailable("this node has no replica of the group");
+        let replica = self.context.replica(group).ok_or_else(absent)?;
+        wait_until_fresh(&replica, deadline).await?;
+        Ok(replica.state.snapshot())
+    }
+
     /// Returns the id of this node.
     #[must_use]
     pub fn node(&self) -> NodeId {
@@ -246,7 +280,13 @@ impl Metadata {
         reason = "the signature leaves room for asking the replicas themselves"
     )]
     pub async fn replicas(&self) -> Vec<ReplicaStatus> {
-        self.context.replicas().iter().map(|replica| status::of(&self.context, replica)).collect()
+        status::of_all(&self.context)
+    }
+
+    /// Returns the possibly stale scrub record of a group's local replica, if there is one.
+    #[must_use]
+    pub fn scrub_record(&self, group: GroupId) -> Option<ScrubRecord> {
+        self.context.replica(group)?.scrub_record()
     }
 
     /// Returns true if this node believes that it leads the group.
@@ -341,6 +381,16 @@ impl Metadata {
         }
     }
 
+    /// Recounts the references and indexes of each local replica, and returns the violated
+    /// invariants by group. It holds a group's whole tree in memory.
+    pub async fn recount(&self) -> Vec<(GroupId, Vec<String>)> {
+        let mut found = Vec::new();
+        for replica in self.context.replicas() {
+            found.push((replica.group, recount::recount(replica).await));
+        }
+        found
+    }
+
     /// Closes incoming call streams once their pending calls are answered. Without this, a graceful
     /// server shutdown would never finish.
     pub fn end_lines(&self) {
@@ -368,8 +418,32 @@ impl Metadata {
     }
 }
 
+/// Opens the log. If it is damaged and the peers can do without it, starts a new one.
+async fn open_or_abandon_log(
+    options: &MetadataOptions,
+    peers: &dyn Peers,
+) -> Result<Log, StartError> {
+    let has_rejoined = matches!(rejoin::floor(options).await, Ok(Some(_)));
+    let error = match open_log(options).await {
+        Err(StartError::Log(error @ LogError::Damaged { .. })) => error,
+        // A rejoin was interrupted after it had moved the log aside.
+        Err(StartError::Log(error @ LogError::Missing { .. })) if has_rejoined => error,
+        opened => return opened,
+    };
+    tracing::error!(%error, "the log is unusable; asking the other nodes for new Raft ids");
+    if !rejoin::abandon_log(options, peers).await.map_err(|error| unusable(options, &error))? {
+        return Err(error.into());
+    }
+    open_log(&MetadataOptions { first_start: true, ..options.clone() }).await
+}
+
+fn unusable(options: &MetadataOptions, error: &std::io::Error) -> StartError {
+    let folder = options.data_dir.display().to_string();
+    StartError::Replica { group: GroupId::SYSTEM, folder, problem: error.to_string() }
+}
+
 /// Opens the log on a blocking thread, because that reads all segments.
-async fn open_log(options: &MetadataOptions) -> Result<Log, StartError> {
+pub(crate) async fn open_log(options: &MetadataOptions) -> Result<Log, StartError> {
     let mut salt = options.salt;
     let draw = Box::new(move || {
         // Any sequence that differs from one start to the next will do.

@@ -27,6 +27,7 @@
 //! - [`log`] and [`store`]: the Raft log and the RocksDB state on disk.
 //! - [`types`], [`mod@format`] and [`wire`]: openraft's types, their encodings, and the RPCs.
 //! - [`recovery`]: the decisions for recovering a group that has lost its quorum.
+//! - [`workers`]: the registry of the background workers of all crates.
 
 pub mod consensus;
 pub mod errors;
@@ -39,3 +40,4 @@ pub mod recovery;
 pub mod store;
 pub mod types;
 pub mod wire;
+pub mod workers;

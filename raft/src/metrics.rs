@@ -40,6 +40,14 @@ pub const REFUSED_CALLS_TOTAL: &str = "skep_raft_refused_calls_total";
 /// Steps that the reconciler took, by `step`.
 pub const RECONCILER_STEPS_TOTAL: &str = "skep_raft_reconciler_steps_total";
 
+/// Findings of damage in local replicas, by `group`.
+pub const REPLICAS_DAMAGED_TOTAL: &str = "skep_raft_replicas_damaged_total";
+/// Local replicas whose rows differed from those of the majority, by `group`.
+pub const REPLICAS_DIVERGED_TOTAL: &str = "skep_raft_replicas_diverged_total";
+/// Local replicas whose state was replaced because it was damaged, by `group`.
+pub const REPLICAS_REBUILT_TOTAL: &str = "skep_raft_replicas_rebuilt_total";
+/// Damaged logs that this process abandoned when it started.
+pub const LOGS_ABANDONED_TOTAL: &str = "skep_raft_logs_abandoned_total";
 /// Seconds that this node's clock is ahead of its peers' median.
 pub const CLOCK_OFFSET_SECONDS: &str = "skep_raft_clock_offset_seconds";
 
@@ -86,5 +94,10 @@ pub fn describe() {
         Unit::Seconds,
         "Seconds that this node's clock is ahead of its peers' median."
     );
+    describe_counter!(REPLICAS_DAMAGED_TOTAL, "Findings of damage in replicas here, by group.");
+    describe_counter!(REPLICAS_DIVERGED_TOTAL, "Replicas here that differed from the majority.");
+    describe_counter!(REPLICAS_REBUILT_TOTAL, "Damaged replicas rebuilt here, by group.");
+    describe_counter!(LOGS_ABANDONED_TOTAL, "Damaged logs abandoned when this process started.");
     crate::log::metrics::describe();
+    crate::workers::metrics::describe();
 }

@@ -30,6 +30,11 @@ pub trait Peers: Send + Sync {
     /// # Errors
     /// The node has no known address.
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError>;
+
+    /// Lists the nodes that can be reached without a readable replica of the system group.
+    fn known(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
 }
 
 /// The caller's identity, taken from its certificate. The node adds it to the extensions of each
@@ -108,6 +113,8 @@ pub struct MetadataOptions {
     pub reconcile_interval: Duration,
     /// The time until an unresponsive voter is replaced, unless the cluster overrides it.
     pub silent_voter: Duration,
+    /// The time for which a voter must have been fit to lead before it takes over for an even load.
+    pub spread_leaders_after: Duration,
     /// The interval at which other nodes' clocks are sampled.
     pub clock_interval: Duration,
     /// The interval at which a group's leader closes idle sessions.
@@ -180,6 +187,7 @@ impl MetadataOptions {
             kept_entries: 1_000,
             reconcile_interval: Duration::from_secs(1),
             silent_voter: Duration::from_secs(15 * 60),
+            spread_leaders_after: Duration::from_secs(10),
             clock_interval: Duration::from_secs(2),
             session_sweep_interval: Duration::from_secs(10 * 60),
             upload_sweep_interval: Duration::from_secs(60),

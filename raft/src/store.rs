@@ -14,6 +14,9 @@ use skep_metadata::store::{Changes, ReadState, StateError};
 #[cfg(feature = "rocksdb")]
 pub use self::rocksdb::{RocksOptions, RocksShared, RocksStore};
 
+/// The failpoint that changes a row before RocksDB checksums it, as faulty memory would.
+pub const FLIP_BIT: &str = "state-flip-bit";
+
 /// The open store of one replica.
 pub trait ReplicaStore: Send + Sync {
     /// Returns an immutable snapshot that stays readable for as long as it is held.
@@ -22,7 +25,7 @@ pub trait ReplicaStore: Send + Sync {
     /// Applies all changes atomically.
     ///
     /// # Errors
-    /// The store failed; the node must stop.
+    /// The store failed; the replica must stop.
     fn commit(&self, changes: Changes) -> Result<(), StateError>;
 
     /// Makes the state durable, and copies or links it into a new folder. Both then contain
@@ -32,7 +35,7 @@ pub trait ReplicaStore: Send + Sync {
     /// The store failed.
     fn checkpoint(&self, folder: &Path) -> Result<(), StateError>;
 
-    /// Returns the error of a failed background operation, if any. The node must then stop.
+    /// Returns the error of a failed background operation, if any. The replica must then stop.
     fn background_failure(&self) -> Option<String>;
 }
 
@@ -44,7 +47,7 @@ pub trait StoreFactory: Send + Sync {
     /// The folder holds something else, or cannot be read and written.
     fn open(&self, folder: &Path) -> Result<Arc<dyn ReplicaStore>, StateError>;
 
-    /// Opens the store or checkpoint in a folder read-only.
+    /// Opens the store or checkpoint in a folder read-only. It shares no cache with other stores.
     ///
     /// # Errors
     /// The folder holds no state, or a damaged one.

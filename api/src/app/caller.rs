@@ -151,7 +151,7 @@ impl Caller {
 
     /// Returns a filter that removes the notes that the caller may not read.
     pub(crate) fn visible_notes(&self) -> VisibleNotes {
-        VisibleNotes::new(self.view.clone(), self.who.identity().clone())
+        VisibleNotes::new(self.view.clone(), Arc::clone(&self.who))
     }
 
     /// Authorizes an action on any subject, using this request's view.

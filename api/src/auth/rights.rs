@@ -14,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skep_metadata::state::rights::{self, Decision, Denial};
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{Actor, Command, Query, QuotaLimit, Reach, query};
+use skep_metadata::wire::meta::v1::{Actor, Command, Query, QuotaLimit, Reach, ReadPurpose, query};
 use skep_placement::ids::RecordId;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
@@ -178,6 +178,7 @@ pub struct Authorized<A, S> {
     /// The action that was decided. It includes `A`.
     action: rights::Action,
     clearance: Clearance,
+    is_browsing: bool,
     proves: PhantomData<fn() -> A>,
 }
 
@@ -212,12 +213,26 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     /// [`ErrorCode::Forbidden`].
     pub fn decide(view: &SystemView, who: Arc<SignedIn>, subject: S) -> Result<Self, Failure> {
         let clearance = decide_value(view, &who, A::ACTION, &subject)?;
-        Ok(Self { who, subject, action: A::ACTION, clearance, proves: PhantomData })
+        Ok(Self {
+            who,
+            subject,
+            action: A::ACTION,
+            clearance,
+            is_browsing: false,
+            proves: PhantomData,
+        })
     }
 
     fn of_operator(view: &SystemView, subject: S) -> Result<Self, Failure> {
         let (who, clearance) = (Arc::new(SignedIn::operator()), Clearance::new(view, None)?);
-        Ok(Self { who, subject, action: A::ACTION, clearance, proves: PhantomData })
+        Ok(Self {
+            who,
+            subject,
+            action: A::ACTION,
+            clearance,
+            is_browsing: false,
+            proves: PhantomData,
+        })
     }
 
     /// Repeats the decision against a fresh view. This is needed after a long upload, during long
@@ -344,15 +359,25 @@ impl<A: Action> Authorized<A, Place> {
 
     /// Builds a query that is answered as far as the proof reaches.
     pub(crate) fn query(&self, what: query::What) -> Query {
-        Query { what: Some(what), reach: self.clearance.reach.as_deref().cloned() }
+        let mut reach = self.clearance.reach.as_deref().cloned();
+        if let Some(reach) = reach.as_mut().filter(|_| self.is_browsing) {
+            reach.set_purpose(ReadPurpose::Browse);
+        }
+        Query { what: Some(what), reach }
+    }
+
+    /// Makes listings and stats also show the folders that lead to a right on an inner entry. A
+    /// folder that such a stat finds need not be readable.
+    pub(crate) fn browsing(self) -> Self {
+        Self { is_browsing: self.action == rights::Action::ReadTree, ..self }
     }
 }
 
 impl<A: ContentAction> Authorized<A, Place> {
     /// Forgets in the type how the bytes may be read. Renewals still decide the original action.
     pub(crate) fn into_reading(self) -> Authorized<PreviewContent, Place> {
-        let Self { who, subject, action, clearance, proves: _ } = self;
-        Authorized { who, subject, action, clearance, proves: PhantomData }
+        let Self { who, subject, action, clearance, is_browsing, proves: _ } = self;
+        Authorized { who, subject, action, clearance, is_browsing, proves: PhantomData }
     }
 }
 

@@ -17,6 +17,7 @@ use futures_util::stream;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use roxmltree::Node;
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
 use super::live::{LiveProperty, PropertySource};
@@ -129,11 +130,16 @@ pub(super) async fn propfind(
         None => {
             caller
                 .service()
-                .stat(caller.at::<ReadTree>(path)?, StatRequest { with_meta }, &context(caller))
+                .stat(
+                    caller.at::<ReadTree>(path)?.browsing(),
+                    StatRequest { with_meta },
+                    &context(caller),
+                )
                 .await?
         }
     };
-    if writer.selection.has(LiveProperty::LockDiscovery) {
+    let is_readable = entry.rights.is_none_or(|rights| rights & bits::READ != 0);
+    if writer.selection.has(LiveProperty::LockDiscovery) && is_readable {
         writer.locks = locks(caller, path, folder.is_some()).await?;
     }
     if writer.selection.has(LiveProperty::QuotaAvailable)

@@ -82,6 +82,8 @@ impl From<Rejection> for Failure {
         let (code, sentence) = sentence_of(rejection.code());
         let detail = if rejection.detail.is_empty() {
             sentence.to_owned()
+        } else if rejection.code() == RejectionCode::Unsafe {
+            rejection.detail
         } else {
             format!("{sentence} ({})", rejection.detail)
         };
@@ -130,6 +132,7 @@ fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
             ErrorCode::TooBusy,
             "permissions kept changing during the request; nothing was changed, try again",
         ),
+        R::Unsafe => (ErrorCode::Conflict, "the cluster has too few failure domains for this"),
         R::InUse => (ErrorCode::NotEmpty, "it is still in use"),
         R::Overlap => (ErrorCode::AlreadyExists, WORKSPACES_OVERLAP),
         R::TokenUsed => (ErrorCode::Conflict, "the token was used already"),

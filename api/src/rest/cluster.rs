@@ -1,14 +1,16 @@
 //! `/a/skep/cluster`: the overview that the administrators' page follows, and its actions.
 
 use axum::extract::State;
-use http::HeaderMap;
+use http::{HeaderMap, Uri};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::compressed::compressed_answer;
 use super::messages::RestError;
 use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
-use crate::ports::{ClusterAction, ClusterStatus, Readiness};
+use crate::error_code::{ErrorCode, Failure};
+use crate::ports::{ActionMode, ClusterAction, ClusterStatus, Readiness};
 use crate::tolerance::Tolerance;
 
 /// The state of the cluster and of the responding node.
@@ -26,6 +28,8 @@ pub(crate) struct ClusterOverview {
 /// The result of an action.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ClusterActionResult {
+    /// A sentence that describes the effect.
+    message: String,
     /// The new join token, if the action creates one. It is shown only once.
     join_token: Option<String>,
 }
@@ -44,31 +48,45 @@ pub(crate) async fn overview(
     let caller = app.caller(&headers, &context).await?;
     let _proof = caller.administer()?;
     let node = app.service().node();
-    let status = node.recent_status().await;
-    Ok(answer(ClusterOverview {
+    let mut status = node.recent_status().await;
+    // The idle workers of all nodes would make up most of the answer in a large cluster.
+    status.workers.retain(|worker| worker.node == status.answered_by || worker.is_notable());
+    let overview = ClusterOverview {
         time: seconds(app.service().now_micros()),
         tolerance: Tolerance::of(&status),
         status,
         readiness: node.ready(),
         tasks: node.tasks(),
-    }))
+    };
+    Ok(compressed_answer(&headers, overview))
 }
 
-/// Creates a join token or a datasource, or declares a node or device lost. For administrators
+/// Changes nodes, devices, datasources or workers, or creates a join token. For administrators
 /// only.
 #[utoipa::path(
     post, path = "/a/skep/cluster/actions", tag = "cluster", request_body = ClusterAction,
+    params(("dry_run" = Option<bool>, Query, description = "only check and describe the action")),
     responses(
         (status = 200, body = ClusterActionResult),
         (status = 403, body = RestError),
-        (status = 409, body = RestError, description = "the node or device still responds")
+        (status = 409, body = RestError, description = "refused, with the reason and advice")
     )
 )]
-pub(crate) async fn act(request: RestRequest) -> RestResult {
+pub(crate) async fn act(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let action: ClusterAction = request.json()?;
-    let token =
-        caller.service().change_cluster(proof, caller.view(), action, caller.context()).await?;
-    Ok(answer(ClusterActionResult { join_token: token.map(|token| token.expose().to_owned()) }))
+    // A misspelt dry run must not remove a node.
+    let mode = match uri.query().unwrap_or_default() {
+        "" | "dry_run=false" => ActionMode::Apply,
+        "dry_run=true" => ActionMode::DryRun,
+        _ => {
+            let why = "the only parameter is dry_run, which is true or false";
+            return Err(Failure::new(ErrorCode::BadRequest, why).into());
+        }
+    };
+    let (view, context) = (caller.view(), caller.context());
+    let done = caller.service().change_cluster(proof, view, action, mode, context).await?;
+    let join_token = done.join_token.map(|token| token.expose().to_owned());
+    Ok(answer(ClusterActionResult { message: done.message, join_token }))
 }

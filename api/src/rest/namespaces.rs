@@ -3,6 +3,7 @@
 
 use axum::extract::{Path, State};
 use http::HeaderMap;
+use skep_metadata::state::rights::gate::JsonConditions;
 use skep_metadata::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
 use skep_placement::ids::RecordId;
 
@@ -157,6 +158,7 @@ fn message_of(seen: &SeenNamespace) -> NamespaceMessage {
         resource: record.name.clone(),
         action: policy.action.clone(),
         subject: policy.subject.clone(),
+        json_conditions: policy.conditions_json.clone(),
         effect: if policy.allow { "allow" } else { "deny" }.to_owned(),
         ..PolicyMessage::default()
     };
@@ -200,7 +202,8 @@ fn record_of(caller: &Caller, sent: &NamespaceMessage) -> Result<NamespaceRecord
 pub(super) fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure> {
     let bad = |why: String| Failure::new(ErrorCode::BadRequest, format!("Policies: {why}"));
     if !sent.json_conditions.is_empty() {
-        return Err(bad("JsonConditions are not supported".to_owned()));
+        JsonConditions::parse(&sent.json_conditions)
+            .map_err(|fault| bad(format!("JsonConditions: {fault}")))?;
     }
     let allow = match sent.effect.as_str() {
         "" | "allow" => true,
@@ -222,7 +225,12 @@ pub(super) fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure>
             sent.subject
         )));
     }
-    Ok(ResourcePolicy { subject: sent.subject.clone(), action: sent.action.clone(), allow })
+    Ok(ResourcePolicy {
+        subject: sent.subject.clone(),
+        action: sent.action.clone(),
+        allow,
+        conditions_json: sent.json_conditions.clone(),
+    })
 }
 
 #[cfg(test)]

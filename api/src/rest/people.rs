@@ -44,7 +44,7 @@ pub(crate) fn policies_json(resource: &str, object: &Visibility) -> Vec<PolicyMe
         subject: row.subject.clone(),
         effect: if row.allow { "allow" } else { "deny" }.to_owned(),
         locked: object.is_locked(row),
-        ..PolicyMessage::default()
+        json_conditions: row.conditions_json.clone(),
     };
     object.rows.iter().map(message).collect()
 }

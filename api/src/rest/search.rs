@@ -1,17 +1,19 @@
 //! `/a/search/nodes`: finds files and folders by name, tag or text.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::namespace::TAGS;
-use skep_metadata::wire::meta::v1::{Entry, EntryKind};
+use skep_metadata::wire::meta::v1::EntryKind;
 use utoipa::ToSchema;
 
 use super::messages::{RestError, TreeNode};
 use super::node::entry_node;
-use super::wire::{RestRequest, RestResult, answer, number, seconds};
+use super::wire::{RestRequest, RestResult, answer, number};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
-use crate::search::{SearchWords, limits};
+use crate::search::{SearchTerms, limits};
 use crate::service::place::Place;
 use crate::service::search::search;
 use crate::service::user_path::UserPath;
@@ -40,14 +42,16 @@ pub(crate) struct NodeSearchQuery {
     /// Words of the name, the tags or the text.
     #[serde(alias = "FileNameOrContent")]
     free_string: String,
-    /// The extension, without a dot.
+    /// Words of the tags.
+    tags: String,
+    /// The allowed extensions, without dots and separated by commas.
     extension: String,
     /// The folders to search. By default, everything that the caller may read.
     path_prefix: Vec<String>,
     /// LEAF for files only, or COLLECTION for folders only.
     #[serde(rename = "Type")]
     kind: String,
-    /// The smallest size, in bytes.
+    /// The smallest size, in bytes. A limit on the size selects only files.
     #[serde(deserialize_with = "number")]
     min_size: i64,
     /// The largest size, in bytes.
@@ -69,7 +73,8 @@ pub(crate) struct NodeSearchResults {
     results: Vec<TreeNode>,
     /// The number of results up to the end of this page, plus one if another page follows.
     total: usize,
-    /// True while the node is still indexing, so that results may be missing.
+    /// True while the node is still indexing or a datasource is silent, so that results may be
+    /// missing.
     incomplete: bool,
 }
 
@@ -87,9 +92,13 @@ pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
     }
     let size = if size == 0 { limits::PAGE_DEFAULT } else { size };
-    let (words, folders) = (query.words(&caller)?, query.folders(&caller)?);
-    let outcome =
-        search(&caller, folders, words, |entry| query.admits(entry), from + size + 1).await?;
+    let (terms, mut folders) = (query.terms(&caller)?, query.folders(&caller)?);
+    // Punctuation is not indexed. On its own it matches nothing.
+    let words = [query.file_name, query.tags, query.content, query.free_string].concat();
+    if !words.trim_matches(['*', ' ']).is_empty() && !words.contains(char::is_alphanumeric) {
+        folders.clear();
+    }
+    let outcome = search(&caller, folders, terms, from + size + 1).await?;
     let results = outcome.found.iter().skip(from).take(size).map(|(entry, place)| {
         entry_node(entry, place, caller.authorize::<WriteTree, _>(place.clone()).is_ok())
     });
@@ -101,21 +110,34 @@ pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
 }
 
 impl NodeSearchQuery {
-    fn words(&self, caller: &Caller) -> Result<SearchWords, Failure> {
-        let fields = [&self.file_name, &self.content, &self.free_string, &self.extension];
+    fn terms(&self, caller: &Caller) -> Result<SearchTerms, Failure> {
+        let bad = |why: String| Err(Failure::new(ErrorCode::BadRequest, why));
+        let fields =
+            [&self.file_name, &self.tags, &self.content, &self.free_string, &self.extension];
         let bytes: usize = fields.iter().map(|field| field.len()).sum();
-        if bytes == 0 || bytes > limits::WORDS_BYTES_MAX {
-            let why = format!(
-                "Query: give 1 to {} bytes of words in FileName, Content, FreeString or Extension",
-                limits::WORDS_BYTES_MAX
-            );
-            return Err(Failure::new(ErrorCode::BadRequest, why));
+        if bytes > limits::WORDS_BYTES_MAX {
+            return bad(format!("Query: give at most {} bytes of words", limits::WORDS_BYTES_MAX));
         }
-        Ok(SearchWords {
-            in_name: format!("{} {}", self.file_name, self.extension),
+        let kind = match (self.kind.as_str(), self.min_size != 0 || self.max_size != 0) {
+            ("" | "UNKNOWN", false) => None,
+            ("" | "UNKNOWN" | "LEAF", _) => Some(EntryKind::File),
+            ("COLLECTION", false) => Some(EntryKind::Folder),
+            _ => return bad("Type: use LEAF, or COLLECTION without a size".to_owned()),
+        };
+        if bytes == 0 && kind.is_none() && self.min_date == 0 && self.max_date == 0 {
+            return bad("Query: give words, an extension, a type, a size or a date".to_owned());
+        }
+        let extensions = self.extension.split([',', '|']).map(|one| one.trim().to_lowercase());
+        Ok(SearchTerms {
+            in_name: self.file_name.clone(),
+            in_tags: self.tags.clone(),
             in_text: self.content.clone(),
             anywhere: self.free_string.clone(),
             with_tags: caller.visible_notes().may_read(TAGS)?,
+            extensions: extensions.filter(|one| !one.is_empty()).collect(),
+            kind,
+            sizes: scaled(self.min_size..=self.max_size, 1)?,
+            mtimes: scaled(self.min_date..=self.max_date, 1_000_000)?,
         })
     }
 
@@ -139,16 +161,13 @@ impl NodeSearchQuery {
         }
         Ok(folders)
     }
+}
 
-    fn admits(&self, entry: &Entry) -> bool {
-        let is_between = |value: u64, min: i64, max: i64| {
-            i128::from(value) >= min.into() && (max == 0 || i128::from(value) <= max.into())
-        };
-        let extension = entry.name.rsplit_once('.').map_or("", |(_, extension)| extension);
-        let other_kind = if entry.kind() == EntryKind::File { "COLLECTION" } else { "LEAF" };
-        self.kind != other_kind
-            && (self.extension.is_empty() || self.extension.eq_ignore_ascii_case(extension))
-            && is_between(entry.size, self.min_size, self.max_size)
-            && is_between(seconds(entry.mtime), self.min_date, self.max_date)
-    }
+/// Converts a range to a unit that is `factor` times finer. An end of 0 leaves the range open.
+fn scaled(range: RangeInclusive<i64>, factor: u64) -> Result<RangeInclusive<u64>, Failure> {
+    let (Ok(start), Ok(end)) = (u64::try_from(*range.start()), u64::try_from(*range.end())) else {
+        return Err(Failure::new(ErrorCode::BadRequest, "Query: a size or a date is negative"));
+    };
+    let end = if end == 0 { u64::MAX } else { (end + 1).saturating_mul(factor) - 1 };
+    Ok(start.saturating_mul(factor)..=end)
 }

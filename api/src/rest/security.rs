@@ -20,6 +20,7 @@ pub(super) fn routes() -> Router<App> {
         .route("/log/audit", post(audit::search_audit))
         .route("/log/audit/export", post(audit::export_audit))
         .route("/log/audit/chartdata", post(chart::chart_audit))
+        .route("/skep/audit/archive", get(audit::audit_archive).put(audit::put_audit_archive))
         .route("/skep/audit/count", post(audit::count_audit))
         .route("/skep/audit/settings", get(audit::audit_settings).put(audit::put_audit_settings))
 }

@@ -50,6 +50,21 @@ pub(crate) async fn session(
     let (password, context) = (Secret::new(info("password")), &request.context);
     let (progress, login) = match info("type").as_str() {
         "refresh" => return Ok(answer(refresh(&request).await?)),
+        "authorization_code" => {
+            let (secret, lifetime) = (Secret::new(info("code")), limits::SESSION_LIFETIME);
+            let (caller, code) = app.caller_by_ticket(secret, &[TokenKind::Code], context).await?;
+            let token = app
+                .service()
+                .open_session_by_code(
+                    caller.own()?,
+                    &code,
+                    &info("code_verifier"),
+                    lifetime,
+                    context,
+                )
+                .await?;
+            return Ok(answer(token_response(&token, lifetime, caller.login().to_owned())));
+        }
         "credentials" => {
             let login = info("login");
             (app.sign_in_by_password(&login, &password, &party, context).await?, login)

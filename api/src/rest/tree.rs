@@ -96,10 +96,10 @@ pub(crate) async fn stat_node(
 ) -> Result<TreeNode, Failure> {
     let proof = caller.at_instant::<ReadTree>(path, at)?;
     let place = proof.subject().clone();
-    let mut entry = caller.service().stat(proof, request, caller.context()).await?;
+    let mut entry = caller.service().stat(proof.browsing(), request, caller.context()).await?;
     caller.visible_notes().only(&mut entry)?;
     if request.with_meta {
-        crate::service::sharing::icons::mark(caller.view(), caller.identity(), &place, &mut entry)?;
+        crate::service::sharing::icons::mark(caller.view(), caller.who(), &place, &mut entry)?;
     }
     Ok(entry_node(&entry, &place, is_writable(caller, &place)))
 }

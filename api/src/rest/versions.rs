@@ -18,6 +18,7 @@ use crate::auth::rights::{ReadTree, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::by_id::place_of_text;
+use crate::service::forecast::removals;
 use crate::service::required;
 
 /// The paging options of a version listing.
@@ -66,6 +67,10 @@ pub(crate) struct VersionMessage {
     pub description: String,
     /// True for the current version.
     pub is_head: bool,
+    /// The time at which the policy will remove the version if the file does not change, in seconds
+    /// since the Unix epoch. It is 0 for a version that is kept, and absent if it is not known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub removed_at: Option<String>,
 }
 
 /// A request to change the description of a version.
@@ -122,9 +127,15 @@ pub(crate) async fn list(
         let proof = caller.authorize::<ReadTree, _>(place.clone())?;
         let page = caller.service().versions(proof, before, &caller.context().continued()).await?;
         let head = required(page.entry, "entry")?.version;
+        let are_all = before == 0 && !page.more;
+        let removals = are_all.then(|| removals(&caller, &place, &page.versions)).flatten();
         before = page.versions.last().map_or(0, |version| version.number);
         window.extend(page.versions.iter().map(|version| VersionMessage {
             is_head: version.version == head,
+            removed_at:
+                removals.as_ref().map(|stamps| {
+                    stamps.get(&version.number).copied().map_or(0, seconds).to_string()
+                }),
             ..message_of(version)
         }))?;
         if !page.more || before == 0 || window.is_full() {
@@ -248,6 +259,7 @@ fn message_of(version: &VersionRecord) -> VersionMessage {
         mtime: seconds(version.mtime).to_string(),
         description: version.description.clone(),
         is_head: false,
+        removed_at: None,
     }
 }
 

@@ -58,6 +58,9 @@ pub(crate) struct WorkspaceMessage {
     /// The root folders, each either `DATASOURCE:name` or a folder id.
     #[serde(rename = "RootUUIDs")]
     pub root_uuids: Vec<String>,
+    /// The name of each root, in the same order. Only administrators get them.
+    #[serde(rename = "RootNames")]
+    pub root_names: Vec<String>,
     /// True if the caller may change the workspace.
     #[serde(rename = "PoliciesContextEditable")]
     pub policies_context_editable: bool,
@@ -94,6 +97,9 @@ pub(crate) struct PutWorkspaceRequest {
     /// Roots, as `DATASOURCE:name` or as the id of a present root.
     #[serde(rename = "RootUUIDs")]
     pub root_uuids: Vec<String>,
+    /// Makes `RootUUIDs` replace the roots even without `RootNodes`.
+    #[serde(rename = "ReplaceRoots")]
+    pub replace_roots: bool,
     /// Roots, as nodes with the path `datasource/folder`. If there are any, they and `RootUUIDs`
     /// replace the roots of an existing workspace.
     #[serde(rename = "RootNodes")]
@@ -156,7 +162,7 @@ pub(crate) async fn put(
     let (mut folders, may_overlap) = (root_folders(&sent)?, sent.allow_overlap);
     let was = caller.view().workspace_by_slug(&slug).map_err(Failure::from)?;
     if was.is_some() {
-        if sent.root_nodes.values().any(|node| !node.path.is_empty()) {
+        if sent.replace_roots || sent.root_nodes.values().any(|node| !node.path.is_empty()) {
             let kept = sent.root_uuids.iter().filter_map(|uuid| uuid.parse().ok()).collect();
             let roots = RootsChange { kept, folders, may_overlap };
             service
@@ -302,6 +308,7 @@ fn message(
             entry.to_string()
         });
     }
+    let named_roots = record.roots.iter().filter(|_| editable);
     Ok(WorkspaceMessage {
         uuid: RecordId::try_from(record.id.as_ref()).unwrap_or_default().to_string(),
         slug: record.slug.clone(),
@@ -315,6 +322,7 @@ fn message(
         last_updated: i32::try_from(seconds(record.changed_at)).unwrap_or(i32::MAX),
         attributes: attributes_text(record),
         root_uuids,
+        root_names: named_roots.map(|root| root.name.clone()).collect(),
         policies_context_editable: editable,
         notice: None,
     })

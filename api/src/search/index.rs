@@ -5,25 +5,41 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use bytes::Bytes;
+use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::{DatasourceId, EntryId};
-use tantivy::collector::TopDocs;
 use tantivy::directory::MmapDirectory;
-use tantivy::query::{BooleanQuery, ConstScoreQuery, FuzzyTermQuery, Query, TermQuery};
 use tantivy::schema::{
-    Field, INDEXED, IndexRecordOption, STORED, Schema, TextFieldIndexing, TextOptions, Value,
+    FAST, Field, INDEXED, STORED, STRING, Schema, TextFieldIndexing, TextOptions, Value,
 };
 use tantivy::tokenizer::{
     AsciiFoldingFilter, LowerCaser, RemoveLongFilter, SimpleTokenizer, TextAnalyzer,
 };
-use tantivy::{Index, IndexReader, IndexWriter, ReloadPolicy, TantivyDocument, TantivyError, Term};
+use tantivy::{
+    DocAddress, Index, IndexReader, IndexWriter, ReloadPolicy, Searcher, TantivyDocument,
+    TantivyError, Term,
+};
 
 use super::limits;
+use super::request::{SearchScope, SearchTerms, extension_of};
+
+mod document_set;
+mod segment_search;
+
+use segment_search::{BestMatches, SegmentSearch};
+
+/// The names of the numeric columns.
+const SIZE: &str = "size";
+const MTIME: &str = "mtime";
+const TEXT_DUE: &str = "text_due";
+
+/// The mark of a file whose text has yet to be read.
+const UNREAD: &str = "unread";
 
 /// The name under which [`analyzer`] is registered.
 const WORDS: &str = "words";
 
 /// An entry together with everything below it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SubtreeKey {
     pub(crate) datasource: DatasourceId,
     pub(crate) entry: EntryId,
@@ -41,38 +57,34 @@ impl SubtreeKey {
     }
 }
 
-/// The words to search for. An entry must have all of them.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SearchWords {
-    pub(crate) in_name: String,
-    pub(crate) in_text: String,
-    pub(crate) anywhere: String,
-    /// True if `anywhere` includes tags, which not every caller may read.
-    pub(crate) with_tags: bool,
-}
-
 /// An entry that matched when it was indexed.
 #[derive(Clone, Debug)]
 pub(crate) struct SearchHit {
     pub(crate) key: SubtreeKey,
     /// The version that was indexed. It is empty for a folder.
     pub(crate) version: Bytes,
+    /// The ids from the root of the tree to the entry itself.
+    pub(crate) chain: Vec<EntryId>,
 }
 
 /// The searchable parts of an entry.
 #[derive(Debug)]
 pub(super) struct IndexedEntry {
     pub(super) hit: SearchHit,
-    pub(super) ancestors: Vec<EntryId>,
+    pub(super) kind: EntryKind,
+    pub(super) size: u64,
+    pub(super) mtime: u64,
     pub(super) name: String,
     pub(super) tags: String,
     pub(super) text: String,
+    /// The time in microseconds from which to read the text, or `None` if `text` is final.
+    pub(super) text_due: Option<u64>,
 }
 
 /// One change to the index. Repeating it has no further effect.
 #[derive(Debug)]
 pub(super) enum IndexUpdate {
-    Put(IndexedEntry),
+    Put(Box<IndexedEntry>),
     Remove(SubtreeKey),
 }
 
@@ -81,7 +93,7 @@ impl IndexUpdate {
     pub(super) fn size_bytes(&self) -> usize {
         let Self::Put(entry) = self else { return size_of::<Self>() };
         let words = entry.name.len() + entry.tags.len() + entry.text.len();
-        size_of::<Self>() + size_of_val(entry.ancestors.as_slice()) + words
+        size_of::<IndexedEntry>() + size_of_val(entry.hit.chain.as_slice()) + words
     }
 }
 
@@ -94,9 +106,17 @@ pub(super) struct SearchIndex {
     version: Field,
     /// The keys of the entry and of all folders above it.
     within: Field,
+    /// The words of the name, and their beginnings.
     name: Field,
+    /// The words of the tags, and their beginnings.
     tags: Field,
     text: Field,
+    extension: Field,
+    /// The entry's kind, and [`UNREAD`] if that applies.
+    marks: Field,
+    size: Field,
+    mtime: Field,
+    text_due: Field,
 }
 
 impl fmt::Debug for SearchIndex {
@@ -113,9 +133,12 @@ impl SearchIndex {
         let mut schema = Schema::builder();
         let key = schema.add_bytes_field("key", INDEXED | STORED);
         let version = schema.add_bytes_field("version", STORED);
-        let within = schema.add_bytes_field("within", INDEXED);
-        let [name, tags, text] =
-            ["name", "tags", "text"].map(|field| schema.add_text_field(field, words.clone()));
+        let within = schema.add_bytes_field("within", INDEXED | STORED);
+        let text = schema.add_text_field("text", words);
+        let [name, tags, extension, marks] = ["name", "tags", "extension", "marks"]
+            .map(|field| schema.add_text_field(field, STRING));
+        let [size, mtime, text_due] =
+            [SIZE, MTIME, TEXT_DUE].map(|field| schema.add_u64_field(field, FAST));
         std::fs::create_dir_all(folder)?;
         let index = Index::open_or_create(MmapDirectory::open(folder)?, schema.build())?;
         if let Some(file) = index.validate_checksum()?.into_iter().min() {
@@ -124,7 +147,22 @@ impl SearchIndex {
         index.tokenizers().register(WORDS, analyzer());
         let writer = Mutex::new(index.writer_with_num_threads(1, limits::WRITER_BYTES)?);
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
-        Ok(Self { index, reader, writer, key, version, within, name, tags, text })
+        Ok(Self {
+            index,
+            reader,
+            writer,
+            key,
+            version,
+            within,
+            name,
+            tags,
+            text,
+            extension,
+            marks,
+            size,
+            mtime,
+            text_due,
+        })
     }
 
     /// Returns the feed positions of the last commit, or `None` for a new index.
@@ -155,51 +193,68 @@ impl SearchIndex {
         let mut document = TantivyDocument::new();
         document.add_bytes(self.key, &key.to_bytes());
         document.add_bytes(self.version, &indexed.hit.version);
-        for &entry in indexed.ancestors.iter().chain([&key.entry]) {
+        for &entry in &indexed.hit.chain {
             document.add_bytes(self.within, &SubtreeKey { entry, ..key }.to_bytes());
         }
-        document.add_text(self.name, &indexed.name);
-        document.add_text(self.tags, &indexed.tags);
+        for (field, words) in [(self.name, &indexed.name), (self.tags, &indexed.tags)] {
+            for word in split(words) {
+                // Otherwise a search for one digit would have to visit every number.
+                for (end, _) in word.char_indices().skip(1).take(limits::PREFIX_LETTERS_MAX) {
+                    document.add_text(field, &word[..end]);
+                }
+                document.add_text(field, word);
+            }
+        }
         document.add_text(self.text, &indexed.text);
+        document.add_text(self.extension, extension_of(&indexed.name));
+        document.add_text(self.marks, indexed.kind.as_str_name());
+        if indexed.text_due.is_some() {
+            document.add_text(self.marks, UNREAD);
+        }
+        document.add_u64(self.size, indexed.size);
+        document.add_u64(self.mtime, indexed.mtime);
+        document.add_u64(self.text_due, indexed.text_due.unwrap_or(0));
         document
     }
 
-    /// Returns the best matches: names first, then tags, then texts.
+    /// Returns the best matches: names first, then tags, then texts, and the newest of each first.
     ///
-    /// Scores are constants. Scores by word frequency would depend on other people's files.
+    /// Word frequencies play no part, because they depend on other people's files.
     pub(super) fn find(
         &self,
-        words: &SearchWords,
-        within: &[SubtreeKey],
+        terms: &SearchTerms,
+        scopes: &[SearchScope],
+        count: usize,
     ) -> tantivy::Result<Vec<SearchHit>> {
-        let in_name = |word: &str| scored(starting_with(self.name, word), 4.0);
-        let in_text = |word: &str| scored(exactly(Term::from_field_text(self.text, word)), 1.0);
-        let mut required = Vec::new();
-        required.extend(split(&words.in_name).iter().map(|word| in_name(word)));
-        required.extend(split(&words.in_text).iter().map(|word| in_text(word)));
-        for word in split(&words.anywhere) {
-            let mut places = vec![in_name(&word), in_text(&word)];
-            places.extend(words.with_tags.then(|| scored(starting_with(self.tags, &word), 2.0)));
-            required.push(Box::new(BooleanQuery::union(places)));
-        }
-        if required.is_empty() || within.is_empty() {
-            return Ok(Vec::new());
-        }
-        let subtrees = within.iter().map(|key| exactly(term_of(self.within, *key))).collect();
-        required.push(scored(Box::new(BooleanQuery::union(subtrees)), 1.0));
-        let searcher = self.reader.searcher();
-        let best = TopDocs::with_limit(limits::CANDIDATES_MAX).order_by_score();
-        let mut hits = Vec::new();
-        for (_score, address) in searcher.search(&BooleanQuery::intersection(required), &best)? {
-            hits.extend(self.hit(&searcher.doc(address)?));
-        }
-        Ok(hits)
+        self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))
     }
 
-    fn hit(&self, document: &TantivyDocument) -> Option<SearchHit> {
-        Some(SearchHit {
-            key: SubtreeKey::from_bytes(document.get_first(self.key)?.as_bytes()?)?,
-            version: Bytes::copy_from_slice(document.get_first(self.version)?.as_bytes()?),
+    /// Returns files whose text should be read now, smallest first.
+    pub(super) fn unread(&self, now_micros: u64) -> tantivy::Result<Vec<SearchHit>> {
+        self.best(limits::TEXTS_PER_BATCH, |segment, best| segment.offer_unread(now_micros, best))
+    }
+
+    fn best(
+        &self,
+        count: usize,
+        offer: impl Fn(&SegmentSearch<'_>, &mut BestMatches) -> tantivy::Result<()>,
+    ) -> tantivy::Result<Vec<SearchHit>> {
+        let (searcher, mut best) = (self.reader.searcher(), BestMatches::new(count));
+        for (number, segment) in (0..).zip(searcher.segment_readers()) {
+            offer(&SegmentSearch { fields: self, segment, number }, &mut best)?;
+        }
+        best.into_addresses().map(|address| self.hit(&searcher, address)).collect()
+    }
+
+    fn hit(&self, searcher: &Searcher, address: DocAddress) -> tantivy::Result<SearchHit> {
+        let document: TantivyDocument = searcher.doc(address)?;
+        let values = |field| document.get_all(field).filter_map(|value| value.as_bytes());
+        let keys = |field| values(field).filter_map(SubtreeKey::from_bytes);
+        let damaged = || TantivyError::InternalError("a document has no key".to_owned());
+        Ok(SearchHit {
+            key: keys(self.key).next().ok_or_else(damaged)?,
+            version: Bytes::copy_from_slice(values(self.version).next().unwrap_or_default()),
+            chain: keys(self.within).map(|key| key.entry).collect(),
         })
     }
 }
@@ -223,16 +278,4 @@ fn split(text: &str) -> Vec<String> {
 
 fn term_of(field: Field, key: SubtreeKey) -> Term {
     Term::from_field_bytes(field, &key.to_bytes())
-}
-
-fn exactly(term: Term) -> Box<dyn Query> {
-    Box::new(TermQuery::new(term, IndexRecordOption::Basic))
-}
-
-fn starting_with(field: Field, word: &str) -> Box<dyn Query> {
-    Box::new(FuzzyTermQuery::new_prefix(Term::from_field_text(field, word), 0, false))
-}
-
-fn scored(query: Box<dyn Query>, score: f32) -> Box<dyn Query> {
-    Box::new(ConstScoreQuery::new(query, score))
 }

@@ -17,7 +17,16 @@ pub(crate) const PAGE_MAX: usize = 200;
 /// The maximum number of candidates that one search examines.
 pub(crate) const CANDIDATES_MAX: usize = 1_000;
 
-/// The number of entries that a search or the follower reads concurrently.
+/// The number of entries that a search locates with one query.
+pub(crate) const LOCATED_AT_ONCE: usize = 256;
+
+/// The number of searches that a node runs at once, each for another user.
+pub(super) const SEARCHES_AT_ONCE: usize = 4;
+
+/// The time that a search waits for its turn.
+pub(super) const TURN_WAIT: Duration = Duration::from_secs(30);
+
+/// The number of entries that the follower reads concurrently.
 pub(crate) const READS_AT_ONCE: usize = 16;
 
 /// The time that a search waits for the index to catch up.
@@ -25,6 +34,9 @@ pub(super) const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
 
 /// The interval at which the index catches up while nobody searches.
 pub(super) const FOLLOW_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The same interval while entries keep changing, so that a search finds little left to index.
+pub(super) const BUSY_FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The pause before the first rebuild. It doubles with each further one.
 pub(super) const REBUILD_PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -39,10 +51,28 @@ pub(super) const WRITER_BYTES: usize = 32 << 20;
 pub(super) const PENDING_BYTES_MAX: usize = 8 << 20;
 
 /// The amount of a document's text that is indexed.
-pub(super) const TEXT_BYTES_MAX: usize = 256 << 10;
+pub(crate) const TEXT_BYTES_MAX: usize = 256 << 10;
 
-/// The maximum size of an office document whose text is indexed, both packed and unpacked.
-pub(super) const OFFICE_BYTES_MAX: u64 = 4 << 20;
+/// The maximum size of an office or PDF document whose text is indexed.
+pub(super) const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
+
+/// The amount of an office document's markup that is unpacked.
+pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 16 << 20;
+
+/// The maximum nesting of the forms on a PDF page.
+pub(crate) const PDF_FORM_DEPTH_MAX: usize = 8;
+
+/// The maximum number of documents whose texts are added to the index together.
+pub(super) const TEXTS_PER_BATCH: usize = 32;
+
+/// The time after which a batch of texts takes no further document.
+pub(super) const TEXT_BATCH_TIME: Duration = Duration::from_secs(1);
+
+/// The time after which a file that could not be read is tried again.
+pub(super) const TEXT_RETRY_SECONDS: u64 = 300;
+
+/// The number of letters up to which the beginnings of words are indexed as terms of their own.
+pub(super) const PREFIX_LETTERS_MAX: usize = 12;
 
 /// The number of times that the bytes of an office document may be read while it is unpacked.
-pub(super) const OFFICE_PASSES_MAX: usize = 5;
+pub(crate) const OFFICE_PASSES_MAX: usize = 5;

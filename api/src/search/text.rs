@@ -1,105 +1,71 @@
-//! Extracts the words of plain text files and of office documents (Office Open XML, OpenDocument).
+//! Reads the text of files for the index.
 
-use std::io::{self, Cursor, Read, Seek, SeekFrom};
+use futures_util::TryStreamExt;
+use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryKind, EntryPath};
+use skep_placement::ids::DatasourceId;
+use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
 use super::limits;
+use super::request::extension_of;
+use crate::convert::Conversion;
+use crate::error_code::Failure;
+use crate::service::Service;
 
 /// Extensions of text files that have no `text/` media type.
 const TEXT_EXTENSIONS: [&str; 8] = ["json", "go", "sh", "sql", "ts", "tex", "proto", "rst"];
 
-const OFFICE_EXTENSIONS: [&str; 6] = ["docx", "xlsx", "pptx", "odt", "ods", "odp"];
-
-/// The prefixes of the archive members that hold an office document's text.
-const TEXT_MEMBERS: [&str; 4] =
-    ["word/document", "xl/sharedStrings", "ppt/slides/slide", "content.xml"];
-
-/// A kind of file whose text can be indexed.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum TextFormat {
-    Plain,
-    Office,
+/// A version of a file whose text can be indexed.
+#[derive(Debug, PartialEq)]
+pub(super) struct TextSource {
+    range: ContentQuery,
+    /// `None` for plain text.
+    conversion: Option<Conversion>,
 }
 
-impl TextFormat {
-    /// Recognises a format by the file's name.
-    pub(super) fn of(name: &str) -> Option<Self> {
-        let extension = name.rsplit_once('.')?.1.to_ascii_lowercase();
-        if OFFICE_EXTENSIONS.contains(&extension.as_str()) {
-            return Some(Self::Office);
-        }
-        let media_type = mime_guess::from_ext(&extension).first_raw().unwrap_or_default();
-        (media_type.starts_with("text/") || TEXT_EXTENSIONS.contains(&extension.as_str()))
-            .then_some(Self::Plain)
+impl TextSource {
+    /// Recognises the format by the file's name. Returns `None` if there is no text to index.
+    pub(super) fn of(entry: &Entry) -> Option<Self> {
+        let conversion = match extension_of(&entry.name).as_str() {
+            "pdf" => Some(Conversion::PdfText),
+            "docx" | "xlsx" | "pptx" | "odt" | "ods" | "odp" => Some(Conversion::OfficeText),
+            other if is_plain_text(other) => None,
+            _ => return None,
+        };
+        let length = match conversion {
+            Some(_) => entry.size,
+            None => entry.size.min(limits::TEXT_BYTES_MAX as u64),
+        };
+        let range = ContentQuery {
+            path: Some(EntryPath { base: entry.entry.clone(), names: Vec::new() }),
+            version: entry.version.clone(),
+            length,
+            ..ContentQuery::default()
+        };
+        (entry.kind() == EntryKind::File && (1..=limits::DOCUMENT_BYTES_MAX).contains(&length))
+            .then_some(Self { range, conversion })
     }
 
-    /// Returns how many bytes of a file must be read, or 0 if it is too large to be indexed.
-    pub(super) fn bytes_needed(self, size: u64) -> u64 {
-        match self {
-            Self::Plain => size.min(limits::TEXT_BYTES_MAX as u64),
-            Self::Office if size <= limits::OFFICE_BYTES_MAX => size,
-            Self::Office => 0,
-        }
+    /// Returns true if the text is stored in the metadata and needs no parser.
+    pub(super) fn is_cheap(&self) -> bool {
+        self.conversion.is_none() && self.range.length <= INLINE_LENGTH_BYTES_MAX as u64
     }
 
     /// Returns the text. A malformed document has none.
-    pub(super) fn extract(self, bytes: &[u8]) -> String {
-        let mut text = match self {
-            Self::Plain => String::from_utf8_lossy(bytes).into_owned(),
-            Self::Office => without_markup(&office_markup(bytes).unwrap_or_default()),
+    pub(super) async fn read(
+        &self,
+        service: &Service,
+        datasource: DatasourceId,
+    ) -> Result<String, Failure> {
+        let body = service.read_as_cluster(datasource, self.range.clone()).await?;
+        let bytes: Vec<u8> = match self.conversion {
+            Some(conversion) => service.node().convert(conversion, body).await?.into(),
+            None => body.map_ok(Vec::from).try_concat().await?,
         };
-        text.truncate(text.floor_char_boundary(limits::TEXT_BYTES_MAX));
-        text.shrink_to_fit();
-        text
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 }
 
-/// A reader that fails after a number of bytes. The members of a crafted archive overlap, so that
-/// the same bytes would be unpacked thousands of times.
-struct MeteredReader<'a> {
-    bytes: Cursor<&'a [u8]>,
-    left: usize,
-}
-
-impl Read for MeteredReader<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.bytes.read(buffer)?;
-        self.left = self.left.checked_sub(count).ok_or(io::ErrorKind::InvalidData)?;
-        Ok(count)
-    }
-}
-
-impl Seek for MeteredReader<'_> {
-    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.bytes.seek(to)
-    }
-}
-
-fn office_markup(bytes: &[u8]) -> Option<Vec<u8>> {
-    let left = limits::OFFICE_PASSES_MAX * bytes.len();
-    let mut archive =
-        zip::ZipArchive::new(MeteredReader { bytes: Cursor::new(bytes), left }).ok()?;
-    let mut markup = Vec::new();
-    for number in 0..archive.len() {
-        let member = archive.by_index(number).ok()?;
-        if TEXT_MEMBERS.iter().any(|prefix| member.name_raw().starts_with(prefix.as_bytes())) {
-            let room = limits::OFFICE_BYTES_MAX.saturating_sub(markup.len() as u64);
-            member.take(room).read_to_end(&mut markup).ok()?;
-        }
-    }
-    Some(markup)
-}
-
-/// Drops all tags. An XML parser would refuse markup that was cut off at the size limit.
-fn without_markup(markup: &[u8]) -> String {
-    let markup = String::from_utf8_lossy(markup);
-    let mut text = String::new();
-    for (tag, following) in markup.split('<').filter_map(|piece| piece.split_once('>')) {
-        let name = tag.split_whitespace().next().unwrap_or_default().trim_matches('/');
-        // Other tags only format text, and may lie in the middle of a word.
-        if matches!(name.rsplit(':').next(), Some("p" | "h" | "s" | "si" | "br" | "tab")) {
-            text.push(' ');
-        }
-        text.push_str(following);
-    }
-    text
+fn is_plain_text(extension: &str) -> bool {
+    let media_type = mime_guess::from_ext(extension).first_raw().unwrap_or_default();
+    media_type.starts_with("text/") || TEXT_EXTENSIONS.contains(&extension)
 }

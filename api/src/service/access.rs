@@ -12,7 +12,6 @@ use crate::request_context::RequestContext;
 mod abandoned_locks;
 pub(crate) mod acl;
 pub(crate) mod acl_rows;
-pub(super) mod carried_denials;
 pub(crate) mod explanation;
 pub(crate) mod holders;
 

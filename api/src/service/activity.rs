@@ -3,6 +3,7 @@
 //! Invariant: stored notices contain only ids. Each is shown only if its reader may see its object
 //! at that moment, by a view that was read after the notice.
 
+pub(crate) mod digest;
 mod notify;
 pub(crate) mod shown;
 pub(crate) mod signals;

@@ -2,6 +2,7 @@
 //!
 //! Each group keeps its own lines, so every question goes to all groups.
 
+pub(crate) mod archive;
 pub(crate) mod export;
 pub(crate) mod queue;
 pub(crate) mod reader;
@@ -12,7 +13,7 @@ use bytes::Bytes;
 use skep_metadata::state::rights::Resource;
 use skep_metadata::wire::meta::v1::{
     AuditPage, AuditQuery, AuditRecord, AuditSearch, AuditSettings, IdentityCommand, Origin, Query,
-    RequestFacts, answer, command, identity_command, query,
+    answer, command, identity_command, query,
 };
 use skep_placement::ids::GroupId;
 
@@ -21,6 +22,7 @@ use crate::auth::rights::{Action, Administer, Authorized, Cluster, Subject};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::request_facts::for_the_record;
 
 /// The log index and sequence number of an audit line. Zeros stand for the start of a search.
 type LinePosition = (u64, u32);
@@ -105,7 +107,7 @@ impl Service {
             _ => Bytes::new(),
         };
         Origin {
-            facts: Some(RequestFacts::clone(&proof.who().facts().request)),
+            facts: Some(for_the_record(&proof.who().facts().request)),
             workspace,
             profile: context.profile().to_owned(),
             node: self.metadata().node().0,

@@ -310,7 +310,7 @@ impl Service {
                     parents: self.parent_ids(place, *recursive),
                     existing_ok: *recursive,
                     mtime: *mtime,
-                    root_of: None,
+                    ..CreateFolder::default()
                 })
             }
             Step::PutFile { at, bytes, mtime, recursive, condition } => {

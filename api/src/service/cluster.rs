@@ -4,13 +4,12 @@ use skep_metadata::system_view::SystemView;
 
 use super::Service;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::auth::secret::Secret;
 use crate::error_code::Failure;
-use crate::ports::ClusterAction;
+use crate::ports::{ActionMode, ClusterAction, PreparedAction};
 use crate::request_context::RequestContext;
 
 impl Service {
-    /// Checks and commits an action. Returns the join token if the action creates one.
+    /// Checks an action, and commits it unless this is a dry run.
     ///
     /// # Errors
     /// As [`NodePort::prepare`](crate::ports::NodePort::prepare), or the system group's refusal.
@@ -19,16 +18,20 @@ impl Service {
         proof: Authorized<Administer, Cluster>,
         view: &SystemView,
         action: ClusterAction,
+        mode: ActionMode,
         context: &RequestContext,
-    ) -> Result<Option<Secret>, Failure> {
-        let prepared = self.node().prepare(view, action).await?;
+    ) -> Result<PreparedAction, Failure> {
+        let prepared = self.node().prepare(view, action, mode).await?;
+        if mode == ActionMode::DryRun {
+            return Ok(PreparedAction { join_token: None, ..prepared });
+        }
         // Probing a node may have used up the deadline.
         let mut context = context.continued();
         if prepared.join_token.is_some() {
             // A repeated request has drawn a new secret, which is valid only if it is stored too.
             context = context.repeatable(None);
         }
-        self.propose_cluster(&proof, prepared.command, &context).await?;
-        Ok(prepared.join_token)
+        self.propose_cluster(&proof, prepared.command.clone(), &context).await?;
+        Ok(prepared)
     }
 }

@@ -401,8 +401,7 @@ impl OpenFile {
             let request = OpenRequest { version: pinned, offset, length };
             self.first = self.service.query_content(&mut self.proof, request, context).await?;
         }
-        let read = AuditedRead::Content(&self.version);
-        self.service.audit_read(&self.proof, &self.entry, read, context);
+        self.audit_read(context);
         if length == 0 {
             return Ok(Box::pin(stream::empty()));
         }
@@ -415,6 +414,12 @@ impl OpenFile {
             length,
         });
         Ok(with_rights_checks(bytes, self.service, self.proof, &self.entry, context.clone()))
+    }
+
+    /// Records in the audit log that the caller has seen the content.
+    pub(crate) fn audit_read(&self, context: &RequestContext) {
+        let read = AuditedRead::Content(&self.version);
+        self.service.audit_read(&self.proof, &self.entry, read, context);
     }
 
     /// Returns true if the manifest page that was already fetched can be used for this range.

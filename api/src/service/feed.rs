@@ -9,6 +9,7 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use skep_metadata::wire::meta::v1::{
@@ -338,7 +339,7 @@ impl Follower {
             return Ok(events);
         }
         let view = self.service.metadata().system(self.context.continued().deadline()).await?;
-        let mut notes = VisibleNotes::new(view, self.proof.who().identity().clone());
+        let mut notes = VisibleNotes::new(view, Arc::clone(self.proof.who()));
         let mut readable = Vec::with_capacity(events.len());
         for event in events {
             if event.namespace.is_empty() || notes.may_read(&event.namespace)? {

@@ -2,10 +2,10 @@
 //! lease, state, progress and position, so that any node can resume it.
 
 use bytes::Bytes;
+use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{
-    CancelJob, CreateJob, JobCommand, JobRecord, JobState, RequestFacts, TokenKind, command,
-    job_command,
+    CancelJob, CreateJob, JobCommand, JobRecord, JobState, TokenKind, command, job_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
 use tokio::time::Instant;
@@ -20,6 +20,7 @@ use crate::auth::rights::{
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
+use crate::request_facts::for_the_record;
 use crate::service::identity::record_id;
 use crate::service::place::Place;
 use crate::service::transfer::TransferRequest;
@@ -32,11 +33,15 @@ mod position;
 pub mod record;
 mod remove_source;
 mod restore_job;
+mod schedule;
 mod staged_copy;
+mod steps;
 mod submitted;
 mod transfer_job;
 mod work;
 pub mod worker;
+
+pub use position::is_switching_over;
 
 use submitted::StoredConditions;
 
@@ -313,10 +318,15 @@ impl Service {
             return Err(Failure::new(ErrorCode::Forbidden, "visitors of a link cannot start jobs"));
         }
         let mut token = Bytes::new();
+        let request = &proof.who().facts().request;
+        let mut facts = for_the_record(request);
         if kind.has_work() {
             let view = self.metadata().system(context.deadline()).await?;
             check_backlog(&view, identity.user)?;
             token = binding_token(&view, proof.who())?;
+            if Rules::of(&view)?.need_cookies_for_files() {
+                facts.cookies.clone_from(&request.cookies);
+            }
         }
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
@@ -328,7 +338,7 @@ impl Service {
             state: JobState::Queued.into(),
             rights_index: proof.index(),
             scopes: identity.scopes.clone(),
-            facts: Some(RequestFacts::clone(&proof.who().facts().request)),
+            facts: Some(facts),
             token,
             ..JobRecord::default()
         };

@@ -59,7 +59,7 @@ impl Service {
     ) -> Result<FolderReader, Failure> {
         let mut reader = FolderReader {
             service: self.clone(),
-            proof,
+            proof: proof.browsing(),
             request,
             context: context.clone(),
             folder: Entry::default(),

@@ -74,7 +74,8 @@ impl Service {
         if !settings.user.is_empty() {
             let stored = view
                 .mail_settings()?
-                .filter(|was| was.host == settings.host && was.user == settings.user);
+                .filter(|was| was.host == settings.host && was.user == settings.user)
+                .filter(|was| was.authority_pem == settings.authority_pem);
             settings.password_sealed = password
                 .map(|password| self.seal(PASSWORD_PURPOSE, password.expose().as_bytes()))
                 .or_else(|| stored.map(|was| was.password_sealed))
@@ -144,7 +145,14 @@ fn check(settings: &MailSettings) -> Result<(), Failure> {
     });
     let is_local = matches!(settings.host.as_str(), "localhost" | "127.0.0.1" | "::1");
     let is_exposed = settings.security() == MailSecurity::None && !is_local;
+    let pem = &settings.authority_pem;
+    let is_certificate = || {
+        pem.contains("-----BEGIN CERTIFICATE-----")
+            && !pem.contains("PRIVATE KEY")
+            && delivery::tls_of(settings).is_ok()
+    };
     let faults = [
+        (!pem.is_empty() && !is_certificate(), "Authority: send certificates in the PEM format"),
         (settings.from.parse::<Mailbox>().is_err(), "From: this is not an email address"),
         (!is_site, "SiteUrl: give the URL at which people reach Skep, starting with https://"),
         (is_exposed && !settings.user.is_empty(), "Security: a password needs tls or starttls"),

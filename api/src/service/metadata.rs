@@ -5,9 +5,10 @@
 //! policies and the corresponding access to its entry. Bookmarks are private to their user.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use skep_metadata::state::namespace::CONTENT_LOCK;
-use skep_metadata::state::rights::{self, Action as ActionValue, Facts, Identity};
+use skep_metadata::state::rights::{self, Action as ActionValue};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DeleteNamespace, Entry, EntryMeta, FoundMeta, MetaQuery, NamespaceRecord, PutNamespace,
@@ -17,6 +18,7 @@ use skep_placement::ids::GroupId;
 
 use super::tree::absent_or_fault;
 use super::{Service, is_outdated, required};
+use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{
     Account, Administer, Authorized, Cluster, ReadAccount, ReadNamespace, ReadTree, Subject,
     WriteNamespace,
@@ -147,12 +149,12 @@ pub struct FoundNote {
 #[derive(Clone, Debug)]
 pub(crate) struct VisibleNotes {
     view: SystemView,
-    who: Identity,
+    who: Arc<SignedIn>,
     decided: BTreeMap<String, bool>,
 }
 
 impl VisibleNotes {
-    pub(crate) fn new(view: SystemView, who: Identity) -> Self {
+    pub(crate) fn new(view: SystemView, who: Arc<SignedIn>) -> Self {
         Self { view, who, decided: BTreeMap::new() }
     }
 
@@ -189,8 +191,8 @@ impl VisibleNotes {
         let resource = rights::Resource::Namespace(namespace.to_owned());
         let may = rights::decide(
             &self.view,
-            &self.who,
-            &Facts::default(),
+            self.who.identity(),
+            self.who.facts(),
             ActionValue::ReadNamespace,
             &resource,
         )?
@@ -254,6 +256,7 @@ impl Service {
                 subject: subject.to_owned(),
                 action: action.to_owned(),
                 allow: true,
+                conditions_json: String::new(),
             };
             record.policies =
                 vec![policy("profile:standard", "READ"), policy("profile:admin", "WRITE")];

@@ -40,9 +40,16 @@ impl Viewer {
         Ok(Self { view: view.clone(), subjects: Subjects::of(view, &user)?, user })
     }
 
+    /// Returns a viewer for whom the conditions of resource policies are evaluated.
+    pub(crate) fn asking(view: &SystemView, who: &SignedIn) -> Result<Self, Failure> {
+        let mut viewer = Self::of(view, who.identity().user)?;
+        viewer.subjects.facts = Some(who.facts().clone());
+        Ok(viewer)
+    }
+
     /// Returns the viewer of a request. Scoped tokens and link visitors are refused.
     pub(crate) fn calling(caller: &Caller) -> Result<Self, Failure> {
-        Self::of(caller.view(), caller.own::<ReadAccount>()?.subject().0)
+        Self::asking(caller.view(), caller.own::<ReadAccount>()?.who())
     }
 
     pub(crate) fn is_admin(&self) -> bool {
@@ -108,7 +115,7 @@ async fn change(
         if !is_outdated(&done, &context) {
             done?;
             let view = caller.service().metadata().system(context.continued().deadline()).await?;
-            return Viewer::of(&view, caller.user());
+            return Viewer::asking(&view, caller.who());
         }
     }
 }

@@ -67,13 +67,24 @@ impl Service {
         growth: Growth,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        for quota in proof.quotas() {
-            let sums = self.sums_of(proof, &quota, context).await?;
-            fits(&quota, &sums, growth).map_err(|failure| refusal(proof, failure))?;
-        }
+        self.refuse_over_folder_quota(proof, growth, context).await?;
         if let Some(limited) = self.limited(proof.subject(), growth.bytes)? {
             let totals = self.totals_of(proof, context).await?;
             limited.fits(&totals, growth).map_err(|failure| refusal(proof, failure))?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Service::refuse_over_quota`], but ignores the datasource's quota.
+    pub(super) async fn refuse_over_folder_quota<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        growth: Growth,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        for quota in proof.quotas() {
+            let sums = self.sums_of(proof, &quota, context).await?;
+            fits(&quota, &sums, growth).map_err(|failure| refusal(proof, failure))?;
         }
         Ok(())
     }

@@ -1,11 +1,14 @@
 //! Restores entries from the recycle bin.
 
+use bytes::Bytes;
+use skep_metadata::undo::recreate_parents;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, Entry, EntryPath, MoveEntry, TreeBatch, batch_step, tree_command,
+    BatchStep, Entry, EntryPath, LocateQuery, MoveEntry, TreeBatch, answer, batch_step, query,
+    tree_command,
 };
 
 use super::transfer::check_move;
-use super::{Service, id_bytes, required};
+use super::{Service, required};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
@@ -91,7 +94,7 @@ impl Service {
     /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
     pub async fn restore_recycled(
         &self,
-        from: Authorized<WriteTree, Place>,
+        mut from: Authorized<WriteTree, Place>,
         to: Authorized<WriteTree, Place>,
         context: &RequestContext,
     ) -> Result<Entry, Failure> {
@@ -105,18 +108,9 @@ impl Service {
             return Err(Failure::new(ErrorCode::AcrossDatasources, why));
         }
         check_move(&bin, &place)?;
-        let mut steps = Vec::new();
-        if let Some(parent) = place.path().parent().filter(|_| place.below().len() > 1) {
-            let parent = place.with_path(parent);
-            steps.push(batch_step::What::CreateFolder(CreateFolder {
-                path: Some(parent.entry()),
-                entry: id_bytes(self.draw_entry().0),
-                recursive: true,
-                parents: self.parent_ids(&parent, true),
-                existing_ok: true,
-                ..CreateFolder::default()
-            }));
-        }
+        let former = self.former_parents(&mut from, &place, context).await?;
+        let mut steps =
+            Vec::from_iter(recreate_parents(&place.entry(), &former, &mut || self.draw_id()));
         steps.push(batch_step::What::MoveEntry(MoveEntry {
             from: Some(bin.entry()),
             to: Some(place.entry()),
@@ -128,5 +122,28 @@ impl Service {
         let proposed = self.propose_transfer(&from, &to, what, context).await?;
         let moved = proposed.done.steps.into_iter().next_back();
         required(moved.and_then(|done| done.entry), "entry")
+    }
+
+    /// Returns the id of each folder on the way to `place` when the entry was deleted from there.
+    /// An id that is not known is empty.
+    async fn former_parents(
+        &self,
+        recycled: &mut Authorized<WriteTree, Place>,
+        place: &Place,
+        context: &RequestContext,
+    ) -> Result<Vec<Bytes>, Failure> {
+        if place.below().len() <= 1 {
+            return Ok(Vec::new());
+        }
+        let found = self.stat_if_exists(recycled, StatRequest::default(), context).await?;
+        let question = query::What::Locate(LocateQuery { entry: found.unwrap_or_default().entry });
+        let mut former = match self.ask(recycled, question, context).await? {
+            answer::What::Locate(found) => found.recycled_from,
+            _ => Vec::new(),
+        };
+        former.reverse();
+        former.resize(place.entry().names.len() - 1, Bytes::new());
+        former.reverse();
+        Ok(former)
     }
 }

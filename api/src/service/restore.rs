@@ -6,6 +6,7 @@
 //! If the path did not exist then, nothing is changed. If the subtree changes after planning, the
 //! command is rejected and planned again.
 
+use skep_metadata::state::rights;
 use skep_metadata::undo::{UndoPlan, undo};
 use skep_metadata::wire::meta::v1::{
     BatchStep, CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind, HoldsStill, Precondition,
@@ -18,7 +19,6 @@ use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
-use crate::service::access::carried_denials::Successors;
 use crate::service::place::{Place, RECYCLE_BIN};
 
 /// The maximum number of attempts while the subtree keeps changing.
@@ -48,10 +48,22 @@ impl Service {
     /// [`ErrorCode::Conflict`] if the subtree keeps changing; [`ErrorCode::Unknown`].
     pub async fn restore(
         &self,
+        proof: Authorized<WriteTree, Place>,
+        at: u64,
+        dry_run: bool,
+        context: &RequestContext,
+    ) -> Result<Restored, Failure> {
+        self.restore_confirmed(proof, at, dry_run, context, || std::future::ready(Ok(()))).await
+    }
+
+    /// Like [`Service::restore`], but applies a plan only if `confirm` succeeds after it was made.
+    pub(super) async fn restore_confirmed<F: Future<Output = Result<(), Failure>>>(
+        &self,
         mut proof: Authorized<WriteTree, Place>,
         at: u64,
         dry_run: bool,
         context: &RequestContext,
+        confirm: impl Fn() -> F,
     ) -> Result<Restored, Failure> {
         super::instant::check_past(at, self.now_micros())?;
         let place = proof.subject().clone();
@@ -64,12 +76,12 @@ impl Service {
             let question =
                 DiffQuery { path: Some(place.entry()), at, moves, ..DiffQuery::default() };
             let page = self.differences(&mut proof, question, &context).await?;
-            let (steps, successors, restored) = self.plan(&place, &page)?;
+            let (steps, restored) = self.plan(&place, &page)?;
             // The first step is only a precondition.
             if dry_run || steps.len() <= 1 {
                 return Ok(maybe_applied.unwrap_or(restored));
             }
-            self.carry_denials(&successors, &context).await?;
+            confirm().await?;
             // Restart the deadline, because comparing a large folder may have used it up.
             let context = context.continued();
             let what = tree_command::What::Batch(TreeBatch { steps });
@@ -110,7 +122,10 @@ impl Service {
             DiffQuery { limit: u32::try_from(limits::BATCH_STEPS).unwrap_or(u32::MAX), ..question };
         let at = question.at;
         match self.query_creating_home(proof, query::What::Diff(question), context).await?.what {
-            Some(answer::What::Diff(page)) => Ok(page),
+            Some(answer::What::Diff(page)) => {
+                self.refuse_exposure(proof.subject(), &page, context).await?;
+                Ok(page)
+            }
             Some(answer::What::Absence(absence)) if absence.horizon == 0 => {
                 let (path, then) = (proof.subject().path(), super::instant::show(at));
                 let why = format!(
@@ -123,12 +138,30 @@ impl Service {
         }
     }
 
-    /// Plans the batch that undoes the differences.
-    fn plan(
+    /// Refuses to restore a restricted entry into an unrelated one that has taken its name.
+    async fn refuse_exposure(
         &self,
         place: &Place,
         page: &DiffPage,
-    ) -> Result<(Vec<BatchStep>, Successors, Restored), Failure> {
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        if page.total == 0 || page.replaced.is_empty() {
+            return Ok(());
+        }
+        let view = self.metadata().system(context.continued().deadline()).await?;
+        if !rights::restricts_any(&view, &page.replaced)? {
+            return Ok(());
+        }
+        let why = format!(
+            "{}: a file or folder with restricted access has been replaced by another one of the \
+             same name; nothing was restored. Rename or delete the newer one first",
+            place.path()
+        );
+        Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
+    /// Plans the batch that undoes the differences.
+    fn plan(&self, place: &Place, page: &DiffPage) -> Result<(Vec<BatchStep>, Restored), Failure> {
         let as_compared = match &page.folder {
             Some(folder) => {
                 Precondition { etags_any: vec![folder.etag.clone()], ..Precondition::default() }
@@ -159,10 +192,9 @@ impl Service {
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
         let mut restored = Restored { looked_at: page.looked_at, ..Restored::default() };
-        let UndoPlan { steps, successors, .. } = self.undo(place, &differences, &mut restored);
+        let UndoPlan { steps, .. } = self.undo(place, &differences, &mut restored);
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(steps);
-        let successors = Successors::within(place.datasource(), successors);
-        Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), successors, restored))
+        Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
     }
 
     /// Returns the steps that undo differences under a place, and adds their counts to `restored`.

@@ -6,6 +6,7 @@
 //!   frees them; a failed request or a refused commit never does.
 //! - The group accepts each part number once and in order, so of two racing requests one wins, and
 //!   the hashes in the progress always describe the recorded chunks.
+//! - Just before the commit, every part has a write quorum on devices that are in service.
 //! - Each part names the digest of the file up to its end, so two files are never mixed.
 
 use std::fmt;
@@ -15,8 +16,9 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use skep_metadata::wire::meta::v1::{
-    AbortUpload, AppendUpload, Command, ContentCommand, Entry, NewContent, OpenUpload, PutFile,
-    RejectionCode, RenewUpload, TreeCommand, command, content_command, new_content, tree_command,
+    AbortUpload, AppendUpload, ClaimedQuota, Command, ContentCommand, Entry, NewContent,
+    OpenUpload, PutFile, RejectionCode, RenewUpload, TreeCommand, UploadClaim, command,
+    content_command, new_content, tree_command,
 };
 use skep_raft::errors::ProposeError;
 use uuid::Uuid;
@@ -76,10 +78,18 @@ impl Service {
             .refuse_early(&mut proof, request.condition.as_ref(), request.recursive, context)
             .await?;
         self.refuse_over_quota(&mut proof, Growth { bytes, ..growth }, context).await?;
+        let quotas = proof.quotas().into_iter().filter(|quota| quota.bytes_max != 0);
+        let quotas =
+            quotas.map(|of| ClaimedQuota { folder: of.root, bytes_max: of.bytes_max }).collect();
         let open = content_command::What::OpenUpload(OpenUpload {
             begun: self.now_micros(),
             lease_seconds: LEASE_SECONDS,
             job: Bytes::new(),
+            claim: Some(UploadClaim {
+                bytes: progress.size,
+                replaced_bytes: growth.replaced,
+                quotas,
+            }),
             progress: progress.encode(),
         });
         let (group, command) = (proof.subject().group(), upload_command(&proof, open, context));
@@ -196,6 +206,8 @@ impl Service {
             Failure::new(ErrorCode::Conflict, format!("part {} is missing", progress.parts))
         })?;
         let place = proof.subject();
+        self.chunks().check_upload(place.datasource(), id.upload).await?;
+        let context = &context.continued();
         let from = Some(new_content::From::Upload(id.upload));
         let put = tree_command::What::PutFile(PutFile {
             path: Some(place.entry()),

@@ -228,8 +228,8 @@ impl Subject for ShareAccess {
         "the share".to_owned()
     }
 
-    fn check(&self, view: &SystemView, _: &SignedIn, _: rights::Action) -> Result<(), Failure> {
-        let viewer = Viewer::of(view, self.user)?;
+    fn check(&self, view: &SystemView, who: &SignedIn, _: rights::Action) -> Result<(), Failure> {
+        let viewer = Viewer::asking(view, who)?;
         let share = |id| Share::read(view, id)?.ok_or_else(no_share);
         let (is_allowed, why) = match self.operation {
             ShareOperation::Create(_) if !is_internal(&viewer.user) => {
@@ -262,7 +262,7 @@ fn authorize(caller: &Caller, operation: ShareOperation) -> Result<ShareProof, F
 /// Returns the caller as a reader of cards. Scoped tokens and link visitors are refused.
 pub(crate) fn viewer(caller: &Caller) -> Result<Viewer, Failure> {
     let _has_account = caller.own::<ChangeAccount>()?;
-    Viewer::of(caller.view(), caller.user())
+    Viewer::asking(caller.view(), caller.who())
 }
 
 async fn propose(

@@ -44,7 +44,7 @@ impl Service {
         };
         let mut lookups = Vec::new();
         for root in self.root_proofs(proof, context).await? {
-            lookups.push(self.stat_root(root, stat.clone(), context));
+            lookups.push(self.stat_root(root.browsing(), stat.clone(), context));
         }
         let (mut roots, mut too_early) = (Vec::new(), None);
         for found in try_join_all(lookups).await? {

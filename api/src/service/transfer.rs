@@ -4,6 +4,7 @@
 use skep_metadata::wire::meta::v1::{CopyEntry, Entry, MoveEntry, Precondition, tree_command};
 use skep_raft::handle::Proposed;
 
+use super::place::RECYCLE_BIN;
 use super::recycle::{bin_root, note_of_place};
 use super::tree::entry_of;
 use super::{Service, id_bytes};
@@ -128,7 +129,28 @@ pub(super) fn check_move(from: &Place, to: &Place) -> Result<(), Failure> {
         );
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
-    Ok(())
+    check_bins(from, to)
+}
+
+/// Refuses the moves after which deleted entries would silently lose the protection of the folders
+/// that they came from. Only the direct members of a folder named like a bin keep it.
+fn check_bins(from: &Place, to: &Place) -> Result<(), Failure> {
+    let (Some((name, source)), Some((new_name, target))) =
+        (from.below().split_last(), to.below().split_last())
+    else {
+        return Ok(());
+    };
+    let ends_in_bin = |names: &[String]| names.last().is_some_and(|name| name == RECYCLE_BIN);
+    let is_recycled = |names: &[String]| names.iter().any(|name| name == RECYCLE_BIN);
+    let is_bin = name == RECYCLE_BIN || (is_recycled(source) && name.starts_with(RECYCLE_BIN));
+    let why = if is_bin && new_name != RECYCLE_BIN {
+        "a recycle bin cannot be renamed; move its entries instead"
+    } else if is_recycled(source) && is_recycled(target) && !ends_in_bin(target) {
+        "it cannot be moved into a deleted folder; restore it first"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(ErrorCode::Forbidden, format!("{}: {why}", from.path())))
 }
 
 fn root_is_fixed() -> Failure {

@@ -135,7 +135,7 @@ impl Service {
             parents: self.parent_ids(&place, request.recursive),
             existing_ok: request.existing_ok,
             mtime: request.mtime,
-            root_of: None,
+            ..CreateFolder::default()
         };
         let proposed =
             self.propose_tree(&proof, tree_command::What::CreateFolder(command), context).await?;

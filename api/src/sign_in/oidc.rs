@@ -24,7 +24,7 @@ use crate::limits;
 use crate::refusals::Refused;
 use crate::rest::wire::{Context, RestResult, answer, log};
 use crate::service::sign_in::id_token::user_claims;
-use crate::web::{form_from_anywhere, same_site};
+use crate::web::{form, form_from_anywhere, same_site};
 
 pub(super) fn routes() -> Router<App> {
     Router::new()
@@ -36,6 +36,8 @@ pub(super) fn routes() -> Router<App> {
         .route("/oidc/oauth2/sessions/logout", get(confirm_sign_out).post(sign_out))
         .route("/oidc/userinfo", get(user_info).post(user_info))
         .route("/oauth2/oob", get(show_code))
+        .route("/auth/callback", get(confirm_code).post(accept_code))
+        .route("/auth/logout", get(confirm_sign_out).post(sign_out))
 }
 
 async fn configuration(site: Site) -> Response {
@@ -81,6 +83,40 @@ async fn show_code(
 ) -> Response {
     match app.caller_by_ticket(Secret::new(sent.code), &[TokenKind::Code], &context).await {
         Ok((caller, ticket)) => Door::at(&site).code(caller.login(), &ticket.secret),
+        Err(failure) => Door::at(&site).dead_end(failure),
+    }
+}
+
+/// Asks before a code signs this browser in. Otherwise a link could put its reader into somebody
+/// else's account unnoticed.
+async fn confirm_code(
+    State(app): State<App>,
+    site: Site,
+    context: Context,
+    Query(sent): Query<SignInForm>,
+) -> Response {
+    match app.caller_by_ticket(Secret::new(sent.code), &[TokenKind::Code], &context).await {
+        Ok((caller, ticket)) => Door::at(&site).continue_as(caller.login(), &ticket.secret),
+        Err(failure) => Door::at(&site).dead_end(failure),
+    }
+}
+
+async fn accept_code(
+    State(app): State<App>,
+    site: Site,
+    context: Context,
+    request: Request,
+) -> Response {
+    let opened = async {
+        let secret = Secret::new(form::<SignInForm>(request).await?.code);
+        let (context, lifetime) = (context.continued(), limits::BROWSER_SESSION_LIFETIME);
+        let (caller, code) = app.caller_by_ticket(secret, &[TokenKind::Code], &context).await?;
+        app.service().open_session_by_code(caller.own()?, &code, "", lifetime, &context).await
+    };
+    match opened.await {
+        Ok(session) => {
+            ([(SET_COOKIE, site.cookie(Some(&session.secret)))], Redirect::to("/")).into_response()
+        }
         Err(failure) => Door::at(&site).dead_end(failure),
     }
 }

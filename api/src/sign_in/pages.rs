@@ -128,6 +128,18 @@ impl Door {
         self.page("Your code", &card, None)
     }
 
+    pub(super) fn continue_as(&self, login: &str, code: &Secret) -> Response {
+        let card = html! {
+            h2 { "Continue as " (login) "?" }
+            form method="post" action="/auth/callback" {
+                input type="hidden" name="code" value=(code.expose());
+                button { "Continue" }
+            }
+            (back())
+        };
+        self.page("Continue", &card, None)
+    }
+
     pub(super) fn sign_out(&self) -> Response {
         let card = html! {
             h2 { "Sign out of this browser?" }

@@ -9,13 +9,16 @@ use crate::harness::{Node, TestResponse, now_micros};
 use crate::people_fixtures::{Person, column, text_of};
 
 mod acl;
+mod browsing;
 mod canary;
 mod deleted;
 mod explanations;
+mod lineage;
 mod moves;
 mod revocation;
 mod roots;
 mod routes;
+mod searching;
 mod through_shares;
 
 /// The id of the workspace `common-files`.

@@ -6,7 +6,7 @@ use skep_api::ports::{
 };
 use skep_api::tolerance::Tolerance;
 
-use crate::harness::Node;
+use crate::harness::{FakePort, Node};
 
 /// Returns six nodes in three zones, with two devices each. Nodes 0 and 3 share a zone.
 fn cluster(domain: &str, offline: &[u64]) -> ClusterStatus {
@@ -68,5 +68,38 @@ async fn only_administrators_see_and_change_the_cluster() {
     for bad in [json!({"action": "drain"}), json!({"action": "create_datasource", "nam": "x"})] {
         assert_eq!(node.rest(&admin, "POST", actions, &bad).await.status, 400, "{bad}");
     }
+    let misspelt = format!("{actions}?dryrun=true");
+    assert_eq!(node.rest(&admin, "POST", &misspelt, &join).await.status, 400);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_overview_of_a_large_cluster_is_small() {
+    let mut seed = 1_u64;
+    let mut bytes = || {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        seed >> 20
+    };
+    let node = |id| NodeStatus { id, name: format!("storage-{id}"), ..NodeStatus::default() };
+    let device = |id: u64| DeviceStatus {
+        id,
+        node: id / 12,
+        label: format!("/srv/skep/disk-{}", id % 12),
+        total_bytes: bytes(),
+        free_bytes: bytes(),
+        live_bytes: bytes(),
+        reclaimable_bytes: bytes(),
+        allocated_bytes: bytes(),
+        shards: bytes(),
+        ..DeviceStatus::default()
+    };
+    let (nodes, devices) = ((0..64).map(node).collect(), (0..64 * 12).map(device).collect());
+    let status = Some(ClusterStatus { nodes, devices, ..cluster("node", &[]) });
+    let node = Node::start_behind(FakePort { status, ..FakePort::default() }.into()).await;
+    let sent =
+        node.dav("GET", "/a/skep/cluster", &[("accept-encoding", "gzip, br")], "").await.body;
+    assert!(sent.len() <= 100_000, "{} bytes", sent.len());
+    let overview: Value = serde_json::from_reader(flate2::read::GzDecoder::new(&*sent)).unwrap();
+    assert_eq!(overview["status"]["devices"][767]["node"], 63);
     node.stop().await;
 }

@@ -21,14 +21,11 @@ use serde_json::Value;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::auth::password::hash_password;
 use skep_api::auth::secret::Secret;
-use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::{
-    BodyError, ByteStream, ChunkIo, ClusterAction, ClusterStatus, ContentWriteRequest, NodePort,
-    NodeStatus, PreparedAction, Proposal, Random, ReadRequest, Readiness, UnnamedContent,
-    WriteError, Written,
+    BodyError, ByteStream, ChunkIo, ContentWriteRequest, Proposal, Random, ReadRequest,
+    UnnamedContent, WriteError, Written,
 };
 use skep_api::server::routes;
-use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     AuditQuery, AuditRecord, ChunkList, ClusterRecord, Code, Command, DeviceRecord, GroupTotals,
     InitCluster, InstanceId, NewContent, NodeRecord, Profile, Query, StoredChunk, TotalsQuery,
@@ -48,6 +45,10 @@ use tower::ServiceExt;
 
 use crate::test_clock::TestClock;
 
+mod port;
+
+pub(crate) use port::FakePort;
+
 pub(crate) const PASSWORD: &str = "correct horse";
 const CLUSTER: ClusterId = ClusterId([7; 16]);
 const INLINE: usize = 4_096;
@@ -59,45 +60,6 @@ struct NoPeers;
 impl Peers for NoPeers {
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError> {
         Err(PeerError { node, why: "this node is alone".to_owned() })
-    }
-}
-
-struct AlwaysReady;
-
-impl NodePort for AlwaysReady {
-    fn ready(&self) -> Readiness {
-        Readiness { ready: true, reasons: Vec::new() }
-    }
-
-    fn tasks(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn prepare<'a>(
-        &'a self,
-        _view: &'a SystemView,
-        _action: ClusterAction,
-    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
-        Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
-    }
-
-    fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]> {
-        zeroize::Zeroizing::new([3; 32])
-    }
-
-    fn metrics_text(&self) -> String {
-        "# HELP skep_up This node runs.\nskep_up 1\n".to_owned()
-    }
-
-    fn status<'a>(&'a self) -> BoxFuture<'a, ClusterStatus> {
-        let node = NodeStatus {
-            id: 1,
-            name: "n1".to_owned(),
-            state: "active".to_owned(),
-            alive: true,
-            ..NodeStatus::default()
-        };
-        Box::pin(async move { ClusterStatus { nodes: vec![node], ..ClusterStatus::default() } })
     }
 }
 
@@ -220,8 +182,7 @@ impl FakeChunks {
                 instance: Some(id),
                 begun: now_micros(),
                 code: Some(Code { data: 1, parity: 0 }),
-                pool: 1,
-                epoch: 1,
+                devices: vec![1],
                 blake3,
                 ..StoredChunk::default()
             });
@@ -263,6 +224,10 @@ impl ChunkIo for FakeChunks {
             });
             Ok(Written { size: got, blake3, md5, content })
         })
+    }
+
+    fn check_upload(&self, _: DatasourceId, _: u64) -> BoxFuture<'_, Result<(), WriteError>> {
+        Box::pin(async { Ok(()) })
     }
 
     fn read(&self, request: ReadRequest) -> ByteStream {
@@ -381,7 +346,7 @@ impl Node {
         let parts = AppParts {
             metadata: metadata.clone(),
             chunks: Arc::clone(&chunks) as Arc<dyn ChunkIo>,
-            node: Arc::new(AlwaysReady),
+            node: Arc::new(FakePort::default()),
             clock: clock.port(),
             random: Arc::new(OsRandom),
         };

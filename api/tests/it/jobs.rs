@@ -16,6 +16,9 @@ use tokio_util::sync::CancellationToken;
 use crate::harness::Node;
 use crate::shortcuts::COMMON;
 
+mod fairness;
+mod staging;
+
 /// Starts a job and polls it until it finishes, as clients do.
 pub(crate) async fn run(node: &Node, token: &str, name: &str, parameters: &Value) -> Value {
     let id = begin(node, token, name, parameters).await;

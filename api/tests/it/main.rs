@@ -44,3 +44,4 @@ mod unauthenticated;
 mod user_meta;
 mod versions;
 mod web;
+mod workers;

@@ -1,10 +1,13 @@
 //! Tests the calls behind the web page: listings, recent changes, signed paths and CORS.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
+use skep_placement::ids::NodeId;
 
-use crate::harness::{Node, TestResponse};
+use crate::harness::{FakePort, Node, TestResponse};
 
 async fn put(node: &Node, path: &str, text: &'static str) -> TestResponse {
     node.dav("PUT", &format!("/a/skep/files/common-files/{path}"), &[], text).await
@@ -102,4 +105,29 @@ async fn one_idempotency_key_restores_several_items() {
     node.dav("POST", "/a/tree/restore", &[("idempotency-key", "2")], nodes("recycle_bin")).await;
     assert_eq!(listed(&node, "a").await, ["x", "y"]);
     node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_asset_of_another_release_comes_from_a_peer() {
+    let port = Arc::new(FakePort::default());
+    let older = [("_/a/index.older.js".to_owned(), "start()".into())];
+    port.peers.lock().unwrap().extend([(NodeId(2), [].into()), (NodeId(3), older.into())]);
+    let node = Node::start_behind(Arc::clone(&port)).await;
+    assert_eq!(anonymous(&node, "/_/a/index.wrong.js").await.status, 404);
+    for _before_and_after_the_peers_leave in 0..2 {
+        let answer = anonymous(&node, "/_/a/index.older.js").await;
+        assert_eq!(answer.text(), "start()");
+        assert!(answer.header("content-type").ends_with("javascript"));
+        port.peers.lock().unwrap().clear();
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sign_in_without_a_quorum_says_so() {
+    let node = Node::start().await;
+    node.metadata.close().await;
+    let form = [("content-type", "application/x-www-form-urlencoded"), ("origin", "http://here")];
+    let page = node.visit("POST", "/login", &form, "login=admin&password=any").await.text();
+    assert!(page.contains("too many servers are offline"), "{page}");
 }

@@ -152,3 +152,28 @@ async fn sizes_and_the_number_of_open_uploads_are_limited() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn open_uploads_do_not_exceed_the_quota_together() {
+    let node = Node::start().await;
+    let quota = json!({"Attributes": {"skep:quota_bytes": (4 * PART).to_string()}});
+    assert_eq!(node.dav("PUT", "/a/user/admin", &[], quota.to_string()).await.status, 200);
+    let open = async |name: &str| {
+        let body =
+            json!({"Path": format!("personal-files/{name}"), "Size": 3 * PART, "PartBytes": PART});
+        let opened = node.dav("POST", "/a/skep/uploads", &[], body.to_string()).await.json();
+        let url = format!("/a/skep/uploads/{}/personal-files/{name}", opened["Id"].as_str()?);
+        Some(TestUpload { node: &node, url, bytes: vec![7; 3 * PART] })
+    };
+    let (first, second) = (open("a").await.unwrap(), open("b").await.unwrap());
+    for (upload, part) in [(&first, 0), (&second, 0), (&first, 1), (&first, 2)] {
+        assert_eq!(upload.send(part).await.status, 200);
+    }
+    let refused = second.send(1).await;
+    assert!(refused.text().contains("other unfinished uploads"), "{}", refused.text());
+    assert!(open("c").await.is_none());
+    assert_eq!(first.call("DELETE").await.status, 204);
+    assert_eq!([second.send(1).await.status, second.send(2).await.status], [200; 2]);
+    assert_eq!(second.call("POST").await.status, 204);
+    node.stop().await;
+}

@@ -1,12 +1,16 @@
 //! Tests that search follows changes, respects rights and survives the loss of its index.
 
 use std::path::Path;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::Node;
+
+mod pdf;
 
 /// Runs `test` while the node keeps its index in `folder`.
 pub(crate) async fn while_indexing(node: &Node, folder: &Path, test: impl Future<Output = ()>) {
@@ -19,7 +23,7 @@ pub(crate) async fn while_indexing(node: &Node, folder: &Path, test: impl Future
 
 /// Returns the paths that a search finds once the index has caught up.
 pub(crate) async fn find(node: &Node, token: &str, query: Value) -> Vec<String> {
-    for _ in 0..30 {
+    for _ in 0..1_200 {
         let answer = node.rest(token, "POST", "/a/search/nodes", &json!({"Query": query})).await;
         assert_eq!(answer.status, 200, "{}", answer.text());
         let answer = answer.json();
@@ -28,6 +32,7 @@ pub(crate) async fn find(node: &Node, token: &str, query: Value) -> Vec<String> 
             assert_eq!(answer["Total"], nodes.len(), "only visible results are counted");
             return nodes.iter().map(|node| node["Path"].as_str().unwrap_or("").into()).collect();
         }
+        tokio::time::sleep(Duration::from_millis(50)).await;
     }
     panic!("the index did not catch up");
 }
@@ -105,5 +110,64 @@ async fn the_index_resumes_after_a_restart_and_is_rebuilt_after_damage() {
         })
         .await;
     }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn filters_apply_and_the_newest_match_comes_first() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let admin = node.token().await;
+    let [old, new, middle] = ["hive.JPG", "hive.png", "hive-20270102030405.gif"]
+        .map(|name| format!("common-files/{name}"));
+    for (path, mtime, size) in [(&old, "1000", 1), (&new, "3000", 2), (&middle, "2000", 3)] {
+        node.dav("PUT", &format!("/dav/{path}"), &[("x-oc-mtime", mtime)], vec![0; size]).await;
+    }
+    let tag = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": "\"png\""}]});
+    node.rest(&admin, "POST", &format!("/a/meta/set/{old}"), &tag).await;
+    node.mkdir("common-files/hives").await;
+    let cases: [(Value, &[&str]); 10] = [
+        (json!({"Type": "LEAF"}), &[&new, &middle, &old]),
+        (json!({"FileName": "h", "Type": "COLLECTION"}), &["common-files/hives"]),
+        (json!({"Extension": "jpg, PNG"}), &[&new, &old]),
+        (json!({"MinSize": 2, "MaxSize": 2}), &[&new]),
+        (json!({"MinDate": 1_001, "MaxDate": 2_000}), &[&middle]),
+        (json!({"Tags": "png"}), &[&old]),
+        (json!({"FileName": "202701020304"}), &[&middle]),
+        (json!({"FileName": "2027010203040"}), &[&middle]),
+        (json!({"FileName": "2027010203041"}), &[]),
+        (json!({"FreeString": "?!"}), &[]),
+    ];
+    while_indexing(&node, folder.path(), async {
+        for (query, expected) in cases {
+            assert_eq!(find(&node, &admin, query.clone()).await, expected, "{query}");
+        }
+    })
+    .await;
+    for bad in [json!({}), json!({"Type": "FILE"}), json!({"MinSize": -1})] {
+        let answer = node.rest(&admin, "POST", "/a/search/nodes", &json!({"Query": bad})).await;
+        assert_eq!(answer.status, 400, "{bad}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_document_delays_no_name_and_its_old_text_is_dropped() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let admin = node.token().await;
+    node.write("common-files/slow.txt", &"nectar ".repeat(1_000)).await;
+    node.chunks.held.send_replace(true);
+    while_indexing(&node, folder.path(), async {
+        node.eventually("a read", async || node.chunks.reads.load(Ordering::Relaxed) > 0).await;
+        node.write("common-files/slow.txt", &"pollen ".repeat(1_000)).await;
+        node.mkdir("common-files/slower").await;
+        assert_eq!(find(&node, &admin, json!({"FileName": "slow"})).await.len(), 2);
+        let pollen = json!({"Query": {"Content": "pollen"}});
+        let early = node.rest(&admin, "POST", "/a/search/nodes", &pollen).await.json();
+        assert_eq!(early["Incomplete"], true);
+        node.chunks.held.send_replace(false);
+        assert_eq!(find(&node, &admin, json!({"Content": "pollen"})).await.len(), 1);
+        assert!(find(&node, &admin, json!({"Content": "nectar"})).await.is_empty());
+    })
+    .await;
     node.stop().await;
 }

@@ -2,6 +2,7 @@
 
 mod audit_log;
 mod calls;
+mod conditions;
 mod files;
 mod strangers;
 

@@ -139,3 +139,62 @@ async fn the_rules_of_a_namespace_follow_ids_and_roles() {
     assert!(sees(&successor).await);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_leaves_a_team_unless_a_policy_restricts_it() {
+    let node = Node::start().await;
+    let (admin, ana, bob) =
+        (node.admin().await, node.person("ana").await, node.person("bob").await);
+    let teams =
+        [node.team(&admin, "Free", &[&ana, &bob]).await, node.team(&admin, "Bound", &[&bob]).await];
+    let group = json!({"Uuid": "test", "ResourceGroup": "acl", "Policies": [{
+        "id": "rule", "effect": "deny", "subjects": [format!("role:{}", teams[1])],
+        "resources": ["acl"], "actions": ["download"],
+    }]});
+    node.call_as(&admin, "PUT", "/a/policy", group).await;
+    for (team, login, status) in
+        [(0, "ana", 403), (0, "bob", 200), (0, "bob", 404), (1, "bob", 403)]
+    {
+        let path = format!("/a/skep/team/{}/members", teams[team]);
+        assert_eq!(node.status_as(&bob, "PATCH", &path, json!({"Remove": [login]})).await, status);
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_owner_cannot_use_up_the_teams_of_a_user() {
+    let node = Node::start().await;
+    let (admin, ana, bob) =
+        (node.admin().await, node.person("ana").await, node.person("bob").await);
+    for _ in 0..32 {
+        node.team(&admin, "One of many", &[&bob]).await;
+    }
+    let path = format!("/a/skep/team/{}/members", node.team(&admin, "One more", &[]).await);
+    let refused = node.rest(&admin.token, "PATCH", &path, &json!({"Add": ["bob"]})).await;
+    assert!(refused.text().contains("32 teams of the same owner"), "{}", refused.text());
+    node.team(&ana, "Another owner's", &[&bob]).await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn concurrent_changes_of_roles_are_all_kept() {
+    let node = Node::start().await;
+    let (admin, bob) = (node.admin().await, node.person("bob").await);
+    let mut roles = Vec::new();
+    for label in ["old", "a", "b", "c"] {
+        roles.push(node.role(json!({"Label": label})).await);
+    }
+    node.set_roles(&bob, &[&roles[0]]).await;
+    let change = async |role: usize, how: &str| {
+        let path = format!("/a/skep/team/{}/members", roles[role]);
+        node.call_as(&admin, "PATCH", &path, json!({how: ["bob"]})).await;
+    };
+    tokio::join!(change(0, "Remove"), change(1, "Add"), change(2, "Add"), change(3, "Add"));
+    let held =
+        column(&node.call_as(&admin, "GET", "/a/user/bob", json!({})).await["Roles"], "/Uuid");
+    assert_eq!(
+        Vec::from_iter(roles.iter().map(|role| held.contains(role))),
+        [false, true, true, true]
+    );
+    node.stop().await;
+}

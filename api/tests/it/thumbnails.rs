@@ -1,11 +1,16 @@
 //! Tests thumbnails of images.
 
+use std::collections::BTreeMap;
 use std::io::Cursor;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use futures_util::future::join_all;
 use image::{ImageFormat, RgbImage};
 use serde_json::Value;
+use skep_placement::ids::NodeId;
 
-use crate::harness::Node;
+use crate::harness::{FakePort, Node};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thumbnail_is_small_current_and_private() {
@@ -30,5 +35,37 @@ async fn a_thumbnail_is_small_current_and_private() {
         assert!(node.dav("PUT", file, &[], bytes).await.status.is_success());
         assert_eq!(node.rest(&admin, "GET", url, &Value::Null).await.status, 400);
     }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_users_thumbnails_do_not_delay_anothers_and_failing_peers_are_replaced() {
+    let port = Arc::new(FakePort::default());
+    port.peers.lock().unwrap().extend((2..9).map(|node| (NodeId(node), BTreeMap::new())));
+    let node = Node::start_behind(port).await;
+    let (admin, alice) = (node.token().await, node.session_of("alice").await);
+    for number in 0..7 {
+        let mut webp = Cursor::new(Vec::new());
+        RgbImage::new(1, 1).write_to(&mut webp, ImageFormat::WebP).unwrap();
+        node.dav("PUT", &format!("/dav/common-files/{number}"), &[], webp.into_inner()).await;
+    }
+    let get = async |token: &str, number: u32| {
+        let url = format!("/a/skep/thumbnail/common-files/{number}");
+        assert_eq!(node.rest(token, "GET", &url, &Value::Null).await.status, 200);
+    };
+    let reads = || node.chunks.reads.load(Ordering::Relaxed);
+    node.chunks.held.send_replace(true);
+    let mut many = Box::pin(join_all((1..7).map(|number| get(&admin, number))));
+    tokio::select! {
+        _ = &mut many => panic!("the reads are held"),
+        () = node.eventually("a read", async || reads() > 0) => {}
+    }
+    // The administrator's requests keep their places, but make no progress until they are awaited.
+    node.chunks.held.send_replace(false);
+    get(&alice, 0).await;
+    assert_eq!(reads(), 2);
+    many.await;
+    get(&alice, 1).await;
+    assert_eq!(reads(), 7, "each thumbnail is made once");
     node.stop().await;
 }

@@ -219,3 +219,19 @@ async fn retry_is_executed_once_and_gets_the_same_response() {
     assert_eq!(new_key.0, 409, "a new key executes the request again");
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_version_says_when_the_policy_removes_it() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let (uuid, _) = three(&node, &token).await;
+    for (policy, days) in [("default-policy", Some(30)), ("keep-all", None)] {
+        let body = json!({"VersioningPolicyName": policy});
+        node.rest(&token, "POST", "/a/config/datasource/pydiods1", &body).await;
+        let all = list(&node, &token, &uuid).await;
+        let created: u64 = all[2]["CreatedAt"].as_str().unwrap().parse().unwrap();
+        assert_eq!(all[2]["RemovedAt"], days.map_or(0, |days| created + days * 86_400).to_string());
+        assert_eq!(all[0]["RemovedAt"], "0", "the current version stays");
+    }
+    node.stop().await;
+}

@@ -5,8 +5,11 @@
   import { followLink, route } from './core/router.svelte';
   import { renewToken, session } from './core/session.svelte';
   import { refreshWorkspaces } from './core/workspaces';
+  import { t } from './language/language';
   import { preloadScreens, screens } from './routes';
+  import { beginGoTo, finishGoTo } from './shell/go-to';
   import Overlays from './shell/Overlays.svelte';
+  import Shell from './shell/Shell.svelte';
   import Problem from './ui/Problem.svelte';
   import Tray from './upload/Tray.svelte';
 
@@ -31,13 +34,20 @@
   $effect(applyPreferences);
 </script>
 
-<svelte:window onclick={followLink} />
+<svelte:window onclick={followLink} onkeydown={beginGoTo} onkeydowncapture={finishGoTo} />
 
 {#await started then}
   {#await load() then { default: Screen }}
     <Screen />
   {:catch}
-    <Problem error="This screen couldn't be loaded. There may be a new version." retry={reload} />
+    <Shell title={t`Error`}>
+      <main class="main">
+        <Problem
+          error={t`This screen couldn't be loaded. There may be a new version.`}
+          retry={reload}
+        />
+      </main>
+    </Shell>
   {/await}
   <Tray />
   <Overlays />

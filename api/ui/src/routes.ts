@@ -8,6 +8,7 @@ export const screens: Record<string, () => Promise<{ default: Component }>> = {
   f: async () => ({ default: Files }),
   favourites: async () => ({ default: Favourites }),
   search: async () => ({ default: Search }),
+  recent: () => import('./files/Recent.svelte'),
   links: () => import('./sharing/Links.svelte'),
   contacts: () => import('./people/Contacts.svelte'),
   activity: () => import('./activity/Activity.svelte'),

@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
+import { folderWith } from './support/files';
 import { checkAccessibility, Client, expect, signIn, test, unique } from './support/fixture';
 import { chooseAction, fill, goTo, pick, press, submit } from './support/steps';
+import { onDisk } from './support/uploads';
 
 test('a new person gets and loses access to a new workspace through their group', async ({
   page,
@@ -123,7 +125,7 @@ test('settings are stored, and a join token is shown with its command', async ({
   const days = (await admin.call('GET', '/a/skep/audit/settings')).Days + 1;
   await signIn(page, admin, '/admin/settings');
   await fill(page, { 'Keep events for (days)': String(days) });
-  for (const part of ['sharing', 'sign-in', 'audit', 'email']) {
+  for (const part of ['sharing', 'sign-in', 'audit', 'archive', 'email']) {
     const stored = page.waitForResponse(
       (response) => response.request().method() === 'PUT' && response.status() < 500,
     );
@@ -157,4 +159,117 @@ test('an account is disabled, and deleted after its cell went to an heir @long',
   await pick(page, ben.name);
   await submit(page, 'Delete account', { [`Type ${ana.login} to confirm`]: ana.login });
   expect((await ben.call('GET', `/a/share/cell/${cell.Uuid}`)).Owner.Login).toBe(ben.login);
+});
+
+test('a workspace changes its roots, and access to it follows a policy @long', async ({
+  page,
+  admin,
+}) => {
+  const [ben, slug, rule] = [await admin.createUser('Ben'), unique('site'), unique('Office')];
+  await signIn(page, admin, '/admin/policies');
+  await press(page, 'New rule');
+  await page.getByLabel('Access that uses this policy').check();
+  await press(page, 'IP address');
+  await submit(page, 'Try rule', { Name: rule });
+  await press(page, 'Save rule');
+  await expect(page.getByRole('region', { name: 'Draft' })).toBeHidden();
+
+  await goTo(page, 'Workspaces');
+  await press(page, 'New workspace');
+  await page.getByLabel('All colleagues').selectOption('rw');
+  await submit(page, 'Create workspace', { Name: slug });
+  await chooseAction(page, slug, 'Edit');
+  await press(page, 'Add a folder');
+  await expect(page.getByRole('dialog')).toContainText('All paths in this workspace will change');
+  await submit(page, 'Save workspace', { Folder: `${slug}-2` });
+  await ben.put(`${slug}/${slug}-2/a.txt`, 'a');
+  await page.reload();
+  await chooseAction(page, slug, 'Edit');
+  await press(page, `Remove ${slug}`);
+  await submit(page, 'Save workspace');
+  await ben.put(`${slug}/b.txt`, await ben.get(`${slug}/a.txt`));
+
+  await chooseAction(page, slug, 'Access');
+  await press(page, 'Set access');
+  await pick(page, ben.name);
+  await page.getByLabel('Access', { exact: true }).selectOption('rw');
+  await page.getByLabel('Limit by a policy').selectOption(rule);
+  await submit(page, 'Save access');
+  await expect(page.getByRole('complementary')).toContainText(`Limited by the policy “${rule}”`);
+  await checkAccessibility(page);
+  await ben.get(`${slug}/a.txt`);
+  expect((await ben.send('PUT', `/dav/${slug}/a.txt`, 'b')).status).toBe(403);
+});
+
+test('people are created and changed from a CSV file @long', async ({ page, admin }) => {
+  const [ben, eva] = [
+    await admin.createUser('Ben'),
+    new Client(unique('eva'), 'a password for Eva'),
+  ];
+  await signIn(page, admin, '/admin/people');
+  await press(page, 'Import');
+  const lines = [
+    'username,name,password',
+    `${ben.login},"Roth, ""B""",not this one`,
+    `${eva.login},Eva,${eva.password}`,
+  ];
+  await page.getByLabel('CSV file').setInputFiles(onDisk('people.csv', lines.join('\r\n')));
+  await expect(page.getByRole('dialog')).toContainText('creates 1 account and changes 1 account');
+  await submit(page, 'Import people');
+  expect((await ben.call('GET', '/a/skep/start')).DisplayName).toBe('Roth, "B"');
+  expect((await eva.call('GET', '/a/skep/start')).DisplayName).toBe('Eva');
+});
+
+test('"Who can do this" agrees with REST and WebDAV in 200 cases @long', async ({
+  page,
+  admin,
+}) => {
+  test.slow();
+  let seed = 1;
+  const draw = <T>(choices: T[]) => choices[(seed = (seed * 48_271) % 0x7fffffff) % choices.length];
+  const places = [...'abcde'].flatMap((top) => [top, `${top}/x`, `${top}/x/y`, `${top}/z`]);
+  const folder = await folderWith(
+    admin,
+    Object.fromEntries(places.map((place) => [`${place}/f`, ''])),
+  );
+  const { Workspaces } = await admin.call('POST', '/a/workspace', {});
+  const WorkspaceID = Workspaces.find(({ Slug }: { Slug: string }) => Slug === 'common-files').UUID;
+  await signIn(page, admin, '/admin/policies');
+  const panel = page.getByRole('complementary');
+  const verdicts = new Set<boolean>();
+
+  for (let people = 0; people < 5; people++) {
+    const person = await admin.createUser('Person');
+    for (let rows = 0; rows < 6; rows++) {
+      const { Node } = await admin.call('GET', `/a/tree/stat/${folder}/${draw(places)}`);
+      const [Name, Value] = draw([
+        ['deny', '1'],
+        ['read', '1'],
+        ['read', '0'],
+      ]);
+      await admin.call('PUT', '/a/acl', {
+        RoleID: person.uuid,
+        WorkspaceID,
+        NodeID: Node.Uuid,
+        Action: { Name, Value },
+      });
+    }
+    for (const path of places.map((place) => `${folder}/${place}/f`)) {
+      await fill(panel, { Username: person.login, Item: path });
+      for (const [action, method, body] of [
+        ['read', 'GET'],
+        ['change', 'PUT', 'new'],
+      ]) {
+        await panel.getByLabel('Action').selectOption(action);
+        const { ok } = await person.send(method, `/dav/${path}`, body);
+        const route = body ? 'skep/files' : 'tree/stat';
+        expect((await person.send(method, `/a/${route}/${path}`, body)).ok).toBe(ok);
+        await expect(panel.locator('[aria-busy=false] b'), `${action} ${path}`).toHaveText(
+          ok ? 'Yes.' : 'No.',
+        );
+        verdicts.add(ok);
+      }
+    }
+  }
+  expect(verdicts.size).toBe(2);
 });

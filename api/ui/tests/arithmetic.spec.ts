@@ -1,6 +1,8 @@
 // These tests need no browser.
 import { expect, test } from '@playwright/test';
 import { windowOf } from '../src/files/list/window';
+import type { Item } from '../src/files/item';
+import { BY_NAME, sorting } from '../src/files/order';
 import { compareLines } from '../src/files/preview/difference';
 
 test('every part of a list of a million lines can be scrolled to', () => {
@@ -27,5 +29,23 @@ test('a comparison contains both texts', () => {
           .join('\n');
       expect([without('added'), without('removed')]).toEqual([before, after]);
     }
+  }
+});
+
+test('sorting in steps gives the natural order of Intl', () => {
+  const { compare } = new Intl.Collator('en', { numeric: true, sensitivity: 'base' });
+  const names = Array.from(
+    { length: 9000 },
+    (_, index) =>
+      `${'aÉBe'[index % 4]} ${'0'.repeat(index % 3)}${(index * 7919) % 5003}${index % 5 ? '' : 'x'}`,
+  );
+  for (const given of [names, names.toSorted(), names.toSorted(compare).reverse()]) {
+    const steps = sorting(
+      given.map((name) => ({ name }) as Item),
+      BY_NAME,
+    );
+    let step = steps.next();
+    while (!step.done) step = steps.next();
+    expect(step.value.map(({ name }) => name)).toEqual(given.toSorted(compare));
   }
 });

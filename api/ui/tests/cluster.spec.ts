@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { button, folderWith } from './support/files';
 import { checkAccessibility, expect, signIn, test, unique } from './support/fixture';
 import { chooseAction, fill, goTo, press, submit } from './support/steps';
 
@@ -22,6 +23,9 @@ test('the node that serves the page turns red when it is killed, and the page go
   await expect(tolerance).toHaveText('Nothing');
   await checkAccessibility(page);
 
+  await goTo(page, 'Placement');
+  await expect(page.locator('.placement .is-short').first()).toBeVisible();
+
   await goTo(page, 'Groups and roles');
   const role = unique('Night shift');
   await press(page, 'New role');
@@ -34,6 +38,7 @@ test('the node that serves the page turns red when it is killed, and the page go
   await page.getByText('As a command').click();
   await expect(page.getByRole('dialog')).toContainText('skep node lost n1 --yes');
   await fill(page, { 'Type n1 to confirm': 'n1' });
+  await expect(button(page, 'Declare lost')).toBeEnabled();
   await cluster.start(0);
   await expect(page.locator('main')).not.toContainText('offline since');
   await press(page, 'Declare lost');
@@ -93,4 +98,58 @@ test('a versioning policy removes as many versions as its preview says @long', a
   await expect
     .poll(async () => (await admin.call('GET', '/a/skep/status')).datasources)
     .toContainEqual(expect.objectContaining({ name, versions: 1 }));
+});
+
+test('a device is drained with visible progress, and a worker is paused @long', async ({
+  page,
+  admin,
+}) => {
+  const folder = await folderWith(admin);
+  for (let file = 0; file < 20; file++) await admin.put(`${folder}/${file}`, randomBytes(300_000));
+  async function act(screen: string, subject: string, action: string, values = {}) {
+    await goTo(page, screen);
+    await chooseAction(page, subject, action);
+    await submit(page, action, values);
+  }
+  await signIn(page, admin, '/admin/overview');
+  await act('Services', 'move', 'Limit speed', { 'MB per second': '7' });
+  await expect(page.getByRole('row', { name: /^move/ })).toContainText('7 MB/s');
+  await act('Services', 'move', 'Limit speed');
+  await act('Services', 'move', 'Pause');
+  await expect(page.getByRole('row', { name: /^move/ })).toContainText('paused');
+  await act('Nodes', 'device 1', 'Drain');
+  await expect(page.getByRole('row', { name: /^Device 1 / })).toContainText('draining');
+
+  await goTo(page, 'Placement');
+  await page.locator('.placement i').first().click();
+  await expect(page.locator('.facts')).toContainText(/Shard 3\s*Device \d of node n/);
+  await checkAccessibility(page);
+  await goTo(page, 'Overview');
+  const panel = page.getByRole('region', { name: 'Repair' });
+  await expect(panel).toContainText(/\b\d\d?% .* of .*Paused/);
+  await act('Services', 'move', 'Resume');
+  await goTo(page, 'Overview');
+  await expect(panel).toContainText('Nothing queued', { timeout: 0 });
+  await act('Nodes', 'device 1', 'Use again');
+  await expect(page.getByRole('row', { name: /^Device 1 / })).toContainText('online');
+});
+
+test('a change of the cluster is previewed or refused before it is made', async ({
+  page,
+  admin,
+}) => {
+  await signIn(page, admin, '/admin/nodes');
+  const dialog = page.getByRole('dialog');
+  await chooseAction(page, 'node n2', 'Drain');
+  await expect(dialog.locator('.outcome')).toBeVisible();
+  await page.getByText('As a command').click();
+  await expect(dialog).toContainText('skep node drain n2');
+  await press(page, 'Cancel');
+  expect((await admin.call('GET', '/a/skep/status')).nodes[1].state).toBe('active');
+
+  await goTo(page, 'Datasources');
+  await chooseAction(page, 'pydiods1', 'Change redundancy');
+  await fill(dialog, { Profile: '8+3/zone' });
+  await expect(dialog.getByRole('alert')).toBeVisible();
+  await expect(button(dialog, 'Change redundancy')).toBeDisabled();
 });

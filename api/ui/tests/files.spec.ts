@@ -150,3 +150,62 @@ test.describe('on a phone', () => {
     await expect(page.getByRole('navigation', { name: 'Main' })).toBeHidden();
   });
 });
+
+test('all but three items are deleted, and a right click elsewhere selects one @long', async ({
+  page,
+  admin,
+}) => {
+  const all = [...'abcdef'];
+  const folder = await folderWith(admin, Object.fromEntries(all.map((name) => [`${name}/x`, ''])));
+  await signIn(page, admin, `/f/${folder}`);
+  await page.getByRole('grid').press('Control+a');
+  for (const name of 'bdf') await row(page, name).click({ modifiers: ['Control'] });
+  await page.keyboard.press('Delete');
+  await expect(names(page)).toHaveText([...'bdf']);
+  await row(page, 'b').click();
+  await row(page, 'f').click({ button: 'right' });
+  await expect(page.locator('[aria-selected=true] .file')).toHaveText(['f']);
+
+  await page.goto(`/f/${folder}/a`);
+  await expect(page.getByRole('main')).toContainText('Deleted by admin');
+  await page.getByRole('link', { name: 'View or restore it' }).click();
+  await expect(names(page)).toHaveText(['x']);
+});
+
+test('archives are listed, pictures compared, and results filtered @long', async ({
+  page,
+  admin,
+}) => {
+  const word = unique('pier').replace('-', '');
+  const picture = (width: number) =>
+    `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="7"/>`;
+  const folder = await folderWith(admin, {
+    [`${word}.svg`]: picture(7),
+    [`In/${word}.txt`]: 'four',
+  });
+  await admin.put(`${folder}/${word}.svg`, Buffer.from(picture(9)));
+  await signIn(page, admin, `/f/${folder}`);
+  const [saved] = await Promise.all([
+    page.waitForEvent('download'),
+    choose(page, 'In', 'Download'),
+  ]);
+  await admin.put(
+    `${folder}/In.zip`,
+    Buffer.concat(await (await saved.createReadStream()).toArray()),
+  );
+  await choose(page, 'In.zip', 'Preview');
+  await expect(page.locator('dialog td')).toContainText([`${word}.txt`, '4 B']);
+  await checkAccessibility(page);
+  await page.keyboard.press('Escape');
+
+  await choose(page, `${word}.svg`, 'Versions');
+  await button(page, 'Compare').click();
+  await expect(page.getByAltText('Older')).toHaveJSProperty('naturalWidth', 7);
+  await expect(page.getByAltText('Current')).toHaveJSProperty('naturalWidth', 9);
+  await checkAccessibility(page);
+
+  await page.goto(`/search?q=${word}`);
+  await expect(names(page)).toHaveCount(2);
+  await page.getByLabel('Kind', { exact: true }).selectOption('image');
+  await expect(names(page)).toHaveText([`${word}.svg`]);
+});

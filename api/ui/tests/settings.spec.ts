@@ -1,23 +1,6 @@
-import { createHmac } from 'node:crypto';
 import { expect, signIn, test, unique } from './support/fixture';
 import { chooseAction, fill, press, submit } from './support/steps';
-
-/** Computes the current code for a Base32 key, as RFC 6238 describes. */
-function totp(key: string) {
-  const bits = [...key].map((letter) =>
-    'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(letter).toString(2).padStart(5, '0'),
-  );
-  const secret = Buffer.from(
-    bits
-      .join('')
-      .match(/.{8}/g)!
-      .map((byte) => parseInt(byte, 2)),
-  );
-  const step = Buffer.alloc(8);
-  step.writeUInt32BE(Math.floor(Date.now() / 30_000), 4);
-  const hash = createHmac('sha1', secret).update(step).digest();
-  return String((hash.readUInt32BE(hash[19] & 15) & 0x7fffffff) % 1e6).padStart(6, '0');
-}
+import { totp } from './support/totp';
 
 test('a person manages their tokens, sessions and second factor', async ({ page, admin }) => {
   const ana = await admin.createUser('Ana');

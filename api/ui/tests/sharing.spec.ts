@@ -1,6 +1,6 @@
 import type { Page } from '@playwright/test';
 import { checkAccessibility, expect, signIn, test, unique, type Client } from './support/fixture';
-import { chooseAction, fill, goTo, pick, press, submit } from './support/steps';
+import { chooseAction, fill, goTo, pick, press, say, submit } from './support/steps';
 
 /** Signs in, and opens a command for a new folder that contains `deck.txt`. */
 async function shareFolder(page: Page, owner: Client, command: RegExp) {
@@ -11,11 +11,6 @@ async function shareFolder(page: Page, owner: Client, command: RegExp) {
   await signIn(page, owner, `/f/${parent}`);
   await page.getByRole('row', { name: 'Drawings' }).click({ button: 'right' });
   await page.getByRole('menuitem', { name: command }).click();
-}
-
-async function say(page: Page, text: string) {
-  await page.locator('.say textarea').fill(text);
-  await page.keyboard.press('Enter');
 }
 
 test('a member on another node finds a new cell, chats in it, and is removed', async ({

@@ -1,42 +1,9 @@
-import { randomBytes } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { createHash, randomBytes } from 'node:crypto';
+import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Page, Route } from '@playwright/test';
 import { button, choose, folderWith, names } from './support/files';
 import { checkAccessibility, expect, signIn, test } from './support/fixture';
-
-const TWO_PARTS = (8 << 20) + 1000;
-
-function onDisk(name: string, content: string | Buffer) {
-  const path = test.info().outputPath(name);
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, content);
-  return path;
-}
-
-async function upload(page: Page, path: string, through = 'Upload') {
-  const [chooser] = await Promise.all([
-    page.waitForEvent('filechooser'),
-    button(page, through).click(),
-  ]);
-  await chooser.setFiles(path);
-}
-
-/** Starts an upload and holds its second part back once. Returns all part numbers that are sent. */
-async function uploadFirstPart(page: Page, path: string) {
-  const sent: string[] = [];
-  let held: Route | undefined;
-  await page.route('**/a/skep/uploads/**', (route) => {
-    const part = route.request().headers()['x-skep-part'];
-    if (part) sent.push(part);
-    if (part === '1' && !held) held = route;
-    else void route.continue();
-  });
-  await upload(page, path);
-  await expect.poll(() => !!held).toBe(true);
-  sent.length = 0;
-  return { sent, held: held! };
-}
+import { onDisk, TWO_PARTS, upload, uploadFirstPart } from './support/uploads';
 
 test('a dropped folder arrives while its conflicts wait', async ({ page, admin, context }) => {
   const folder = await folderWith(admin, {
@@ -103,7 +70,7 @@ test('a change whose answer is lost takes effect once', async ({ page, admin }) 
   await expect(names(page)).toHaveText(['after']);
 });
 
-test('an upload and the page outlive their node', async ({ page, admin, cluster }) => {
+test('an upload and the page outlive their node @long', async ({ page, admin, cluster }) => {
   const [folder, bytes] = [await folderWith(admin), randomBytes(TWO_PARTS)];
   await signIn(page, admin, `/f/${folder}`);
   const { sent, held } = await uploadFirstPart(page, onDisk('big', bytes));
@@ -149,4 +116,67 @@ test('the page leaves a node that is frozen @long', async ({ page, admin, cluste
   } finally {
     process.kill(cluster.nodes[0].pid, 'SIGCONT');
   }
+});
+
+test('an upload of 2 GiB loses its node halfway @long', async ({ page, admin, cluster }) => {
+  test.setTimeout(3_600_000);
+  const [folder, path] = [await folderWith(admin), onDisk('huge', '')];
+  const [written, read] = [createHash('sha256'), createHash('sha256')];
+  for (let part = 0; part < 256; part++) {
+    const bytes = randomBytes(8 << 20);
+    written.update(bytes);
+    appendFileSync(path, bytes);
+  }
+  await signIn(page, admin, `/f/${folder}`);
+  const sent: number[] = [];
+  page.on('request', (request) => void sent.push(Number(request.headers()['x-skep-part'])));
+  await upload(page, path);
+  await expect.poll(() => sent.includes(128), { timeout: 0 }).toBe(true);
+  await cluster.kill(0);
+  await expect(page.getByText('Continuing through')).toBeVisible();
+  // Only this node can renew the token, and a slow machine needs that.
+  await cluster.start(0);
+  await expect(page.getByText('1 file uploaded')).toBeVisible({ timeout: 0 });
+  rmSync(path);
+
+  const parts = sent.filter(Number.isInteger);
+  expect(parts).toEqual(parts.toSorted((a, b) => a - b));
+  const { body } = await admin.send('GET', `/dav/${folder}/huge`);
+  await body!.pipeTo(new WritableStream({ write: (bytes) => void read.update(bytes) }));
+  expect(read.digest('hex')).toBe(written.digest('hex'));
+});
+
+test('196 of 200 files arrive while the conflict dialog is open @long', async ({ page, admin }) => {
+  const taken = ['0', '1', '2', '3'];
+  const folder = await folderWith(admin, Object.fromEntries(taken.map((name) => [name, 'old'])));
+  await signIn(page, admin, `/f/${folder}`);
+  await upload(
+    page,
+    Array.from({ length: 200 }, (_, name) => onDisk(String(name), 'new')),
+  );
+  await expect(page.getByText('4 files already exist')).toBeVisible();
+  await button(page, 'Review').click();
+  await expect(page.getByText('196 files uploaded')).toBeVisible({ timeout: 0 });
+  await page.getByRole('dialog').getByLabel('2', { exact: true }).selectOption('Skip');
+  await button(page, 'Continue').click();
+  await expect(page.getByText('199 files uploaded')).toBeVisible();
+  const contents = await Promise.all(taken.map((name) => admin.get(`${folder}/${name}`)));
+  expect(contents.join()).toBe('new,new,old,new');
+});
+
+test('a list whose node dies while it loads comes from another @long', async ({
+  page,
+  admin,
+  cluster,
+}) => {
+  await signIn(page, admin, `/f/${await folderWith(admin, { 'In/deep': '' })}`);
+  await page.route(
+    '**/a/skep/list/**/In?*',
+    (route) => cluster.kill(0).then(() => route.continue()),
+    { times: 1 },
+  );
+  await choose(page, 'In', 'Open');
+  await expect(names(page)).toHaveText(['deep']);
+  await expect(page.getByText('Continuing through')).toBeVisible();
+  await expect(page.locator('dialog, [role=alert]')).toHaveCount(0);
 });

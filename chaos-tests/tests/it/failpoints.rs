@@ -9,7 +9,7 @@ use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::failpoints;
 use skep_chaos_tests::skipped::skip;
-use skep_chaos_tests::wait::{INTERVAL, wait_for};
+use skep_chaos_tests::wait::wait_for;
 
 use crate::collection::{start_with_short_retention, wait_until_no_shard_is_left};
 
@@ -29,9 +29,9 @@ pub(crate) const SMALL: [(&str, &str); 4] = [
     ("SKEP_RAFT_SNAPSHOT_MIB", "1"),
     ("SKEP_RAFT_SNAPSHOT_COMMANDS", "100"),
 ];
-/// Enough 4 KB files to fill over half of the log's size limit. The leader then purges even the
+/// Enough batches to fill over half of the log's size limit. The leader then purges even the
 /// entries that a lagging follower still needs.
-const FALL_BEHIND: u32 = 900;
+const FALL_BEHIND: u32 = 18;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn death_at_every_failpoint_loses_nothing() {
@@ -43,10 +43,12 @@ async fn death_at_every_failpoint_loses_nothing() {
         );
         return;
     }
-    names.retain(|name| !is_recovery_failpoint(name));
+    names.retain(|name| !is_recovery_failpoint(name) && !crate::moving::is_step(name));
+    names.retain(|name| !crate::self_repair::STEPS.contains(&name.as_str()));
     // Test segment creation first: it happens on the first shard, then only once per gigabyte.
     names.sort_by_key(|name| name != "device-segment-creation");
-    let environment = SMALL.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    let mut environment = SMALL.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    environment.push(("SKEP_COLLECTION_ORPHAN_SECONDS".to_owned(), "15".to_owned()));
     let mut cluster =
         start_with_short_retention(ClusterOptions { environment, ..ClusterOptions::nodes(3) })
             .await;
@@ -54,10 +56,7 @@ async fn death_at_every_failpoint_loses_nothing() {
     let mut everything = Oracle::default();
     let mut oracle = Oracle::default();
     for name in names {
-        let reached = match name.starts_with("repair-") {
-            true => die_repairing(&mut cluster, &mut oracle, &name).await,
-            false => die_at(&mut cluster, &mut oracle, &name).await,
-        };
+        let reached = die_at(&mut cluster, &mut oracle, &name).await;
         assert!(reached, "failpoint {name} was not reached");
         cluster.start_again(VICTIM).await;
         oracle.check(&cluster.client(VICTIM)).await;
@@ -101,48 +100,6 @@ async fn exit_on_failed_sync(cluster: &mut Cluster, oracle: &mut Oracle) {
     oracle.check(&cluster.client(VICTIM)).await;
 }
 
-/// Makes the armed victim the datasource's leader while chunks await repair. Returns false if it
-/// never dies at the failpoint.
-async fn die_repairing(cluster: &mut Cluster, oracle: &mut Oracle, name: &str) -> bool {
-    cluster.wait_repaired(VICTIM, REACHED_WITHIN).await;
-    cluster.kill(VICTIM);
-    cluster.start_armed(VICTIM, &format!("{name}:1"));
-    cluster.wait_node_ready(VICTIM).await;
-    for round in 0..INSTALL_TRIES * 2 {
-        let leads = wait_for("a leader", REACHED_WITHIN, async || {
-            cluster.leader(VICTIM, "pydiods1").ok_or_else(|| "none".to_owned())
-        })
-        .await;
-        // With a node down, writes are stored below the profile and repaired when it returns.
-        let away = if leads == VICTIM { 2 } else { leads };
-        cluster.kill(away);
-        wait_for("a write through the armed node", REACHED_WITHIN, async || {
-            let path = format!("/common-files/all/{name}-{round}.bin");
-            match oracle.put(&cluster.client(VICTIM), &path, 400_000).await {
-                Outcome::Acknowledged => Ok(()),
-                other => Err(format!("{other:?}")),
-            }
-        })
-        .await;
-        cluster.start_again(away).await;
-        let started = Instant::now();
-        loop {
-            if cluster.has_ended(VICTIM) {
-                return true;
-            }
-            // Another node became leader and does the repair, so try again.
-            if cluster.leader(away, "pydiods1").is_some_and(|leads| leads != VICTIM) {
-                break;
-            }
-            if started.elapsed() > REACHED_WITHIN {
-                return false;
-            }
-            tokio::time::sleep(INTERVAL).await;
-        }
-    }
-    false
-}
-
 /// Starts the victim with the failpoint armed and triggers it. Returns false if the node survives.
 async fn die_at(cluster: &mut Cluster, oracle: &mut Oracle, name: &str) -> bool {
     let is_install = name.starts_with("install-");
@@ -171,6 +128,7 @@ async fn fall_behind(cluster: &Cluster, oracle: &mut Oracle) {
     wait_for("snapshots that the dead node lacks", REACHED_WITHIN, async || {
         for _ in 0..FALL_BEHIND {
             put_small(oracle, &client).await;
+            pad_log(&client).await;
         }
         // The first snapshot may already have been in progress. The second covers all older
         // entries.
@@ -193,6 +151,9 @@ async fn reach(cluster: &mut Cluster, oracle: &mut Oracle, name: &str, limit: Du
         }
         round += 1;
         put_small(oracle, &steady).await;
+        if name.starts_with("log-") || name.starts_with("snapshot-") {
+            pad_log(&steady).await;
+        }
         for (what, length) in [("copies", 50_000), ("coded", 400_000)] {
             let path = format!("/common-files/all/{name}-{round}-{what}.bin");
             let outcome = oracle.put(&steady, &path, length).await;
@@ -214,6 +175,17 @@ async fn reach(cluster: &mut Cluster, oracle: &mut Oracle, name: &str, limit: Du
             .await;
     }
     true
+}
+
+/// Adds 200 KB to the log with one request, which is much faster than with many.
+pub(crate) async fn pad_log(client: &Client) {
+    let put = |file| {
+        let path = format!("common-files/padding-{file}");
+        serde_json::json!({"Type": "PUT_FILE", "Path": path, "Contents": "x".repeat(4_000)})
+    };
+    let batch = serde_json::json!({"Operations": (0..50).map(put).collect::<Vec<_>>()});
+    let answer = client.request(Method::POST, "/a/tree/batch").json(&batch).send().await;
+    assert!(!answer.as_ref().is_ok_and(|answer| answer.status().is_client_error()), "{answer:?}");
 }
 
 async fn put_small(oracle: &mut Oracle, client: &Client) {

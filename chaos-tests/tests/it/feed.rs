@@ -38,7 +38,7 @@ async fn ask(client: &Client, position: &str) -> Result<(StatusCode, Value), Str
     let path = if position.is_empty() {
         String::new()
     } else {
-        format!("&position={position}&wait=5&limit=7")
+        format!("&position={position}&wait=1&limit=7")
     };
     let request = client.request(Method::GET, &format!("/a/changes?workspace=common-files{path}"));
     let answer = request.send().await.map_err(|error| error.to_string())?;

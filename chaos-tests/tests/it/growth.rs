@@ -31,7 +31,7 @@ async fn settled(cluster: &ManualCluster, code: &str, voters: usize) {
             .all(|group| group["voters"].as_array().is_some_and(|found| found.len() == voters));
         let stored = rows("datasources").iter().all(|row| row["available"] == true);
         match (status["repair_queue"].as_u64(), status["below_profile"].as_u64()) {
-            (Some(0), Some(0)) if follows && grown && stored => Ok(()),
+            (Some(0), Some(0)) if follows && grown && stored && status["settled"] == true => Ok(()),
             _still => Err(status.to_string()),
         }
     })

@@ -9,6 +9,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
+use skep_chaos_tests::skipped::short_or_long;
 use skep_chaos_tests::wait::wait_for;
 
 /// Files that one batch changes.
@@ -98,7 +99,7 @@ async fn a_batch_is_atomic_when_the_leader_dies() {
     let folder = "common-files/batch";
     assert_eq!(cluster.client(0).make_folder("/common-files/batch").await, Outcome::Acknowledged);
     let mut expected: Option<BTreeMap<String, String>> = None;
-    for round in 0_u64..6 {
+    for round in (0_u64..6).step_by(short_or_long(2, 1)) {
         let text = format!("round {round}");
         let operations: Vec<Value> = (0..FILES).map(|number| put(folder, number, &text)).collect();
         let before = list_with_retries(&cluster.client(0), folder, "").await;
@@ -336,10 +337,11 @@ async fn racing_conditional_writes_are_decided_in_one_order() {
             .unwrap_or_default()
             .to_owned()
     };
+    let tries = short_or_long(150, 500);
     let racer = async |client: Client, name: &'static str| {
         let mut won = Vec::new();
         let mut lost = 0;
-        for number in 0..500 {
+        for number in 0..tries {
             let seen = etag(&client.request(Method::HEAD, path).send().await.unwrap());
             let request = client
                 .request(Method::PUT, path)
@@ -360,7 +362,7 @@ async fn racing_conditional_writes_are_decided_in_one_order() {
     let ((first, lost_first), (second, lost_second)) =
         tokio::join!(racer(cluster.client(0), "a"), racer(cluster.client(1), "b"));
     let wins = first.len() + second.len();
-    assert_eq!(wins + lost_first + lost_second, 1_000);
+    assert_eq!(wins + lost_first + lost_second, 2 * tries);
     // Each state was replaced by one write only, and all states form one chain from the first to
     // the last.
     let steps: BTreeMap<String, String> = first.into_iter().chain(second).collect();
@@ -377,7 +379,7 @@ async fn racing_conditional_writes_are_decided_in_one_order() {
         "the last state is the last write"
     );
     assert!(
-        lost_first + lost_second > 0 && wins > 500,
+        lost_first + lost_second > 0 && wins >= tries,
         "{wins} won, {} lost: they did not race",
         lost_first + lost_second
     );

@@ -6,6 +6,7 @@ use std::time::Duration;
 use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::short_or_long;
 use skep_chaos_tests::wait::wait_for;
 
 /// How long the survivors may take to elect a leader and notice that devices are missing.
@@ -59,7 +60,7 @@ async fn each_node_in_turn_may_die() {
 async fn all_nodes_at_once_may_be_killed() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let mut oracle = Oracle::default();
-    for round in 0..2 {
+    for round in 0..short_or_long(1, 2) {
         for index in 0..16 {
             assert_eq!(
                 oracle.put_next(&cluster.client(index % 3), "/common-files").await,

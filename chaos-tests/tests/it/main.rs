@@ -7,9 +7,13 @@
 )]
 
 mod administration;
+mod backup;
 mod basics;
+mod chaos;
 mod collection;
+mod deployment;
 mod devices;
+mod documents;
 mod drain;
 mod failpoints;
 mod feed;
@@ -24,11 +28,16 @@ mod listing;
 mod locks;
 mod lost;
 mod metrics;
+mod moving;
+mod operator;
 mod people_commands;
 mod power;
 mod prune;
 mod recovery;
 mod refusals;
+mod resumable;
+mod search_speed;
+mod self_repair;
 mod tree;
 mod webdav;
 mod working_day;

@@ -10,12 +10,12 @@ use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::power::{Disk, is_skipped};
 use skep_chaos_tests::processes::failpoints;
-use skep_chaos_tests::skipped::skip;
+use skep_chaos_tests::skipped::{is_short_run, short_or_long, skip};
 use skep_chaos_tests::wait::wait_for;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 
-use crate::failpoints::SMALL;
+use crate::failpoints::{SMALL, pad_log};
 
 /// The size of each node's disk.
 const DISK_MIB: u64 = 1024;
@@ -135,6 +135,7 @@ impl ClusterOnDisks {
                 .push((self.snapshots(index).await.unwrap(), newest_segment(&self.cluster, index)));
         }
         wait_for("every node to snapshot and purge its log", ROLLOVER_LIMIT, async || {
+            pad_log(&self.cluster.client(0)).await;
             for (index, (snapshots, newest)) in before.iter().enumerate() {
                 let (now, oldest) =
                     (self.snapshots(index).await?, oldest_segment(&self.cluster, index));
@@ -240,7 +241,7 @@ async fn power_cuts_lose_nothing_that_was_acknowledged() {
     let mut on = ClusterOnDisks::start().await;
     let mut oracle = Oracle::default();
     on.write(&mut oracle, 16).await;
-    for round in 0..2 {
+    for round in 0..short_or_long(1, 2) {
         // Cut all nodes during writes, while they take snapshots and create and unlink segments.
         let writers = Writers::begin(&on.cluster, 2 * round);
         on.wait_for_log_rollover(&writers).await;
@@ -275,7 +276,7 @@ async fn power_cuts_lose_nothing_that_was_acknowledged() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_skipped_sync_is_detected() {
-    if is_skipped("a_skipped_sync_is_detected") {
+    if is_short_run("a_skipped_sync_is_detected") || is_skipped("a_skipped_sync_is_detected") {
         return;
     }
     if failpoints().is_empty() {

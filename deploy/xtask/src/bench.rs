@@ -98,7 +98,7 @@ fn build_commit(root: &Path, commit: &str, folder: &Path) -> Result<PathBuf, Fau
     copied
 }
 
-fn copy(from: &Path, to: &Path) -> Result<PathBuf, Fault> {
+pub(crate) fn copy(from: &Path, to: &Path) -> Result<PathBuf, Fault> {
     // Unlink first, because a running binary cannot be overwritten.
     fs::remove_file(to)
         .or_else(
@@ -109,8 +109,8 @@ fn copy(from: &Path, to: &Path) -> Result<PathBuf, Fault> {
     Ok(to.to_path_buf())
 }
 
-/// Describes the current commit and notes any uncommitted changes, ignoring benchmark results.
-fn described(root: &Path) -> Result<String, Fault> {
+/// Describes the current commit and notes any uncommitted changes, ignoring recorded results.
+pub(crate) fn described(root: &Path) -> Result<String, Fault> {
     let commit = git(root, &["rev-parse", "--short=12", "HEAD"])?;
     let changed = git(
         root,
@@ -122,6 +122,8 @@ fn described(root: &Path) -> Result<String, Fault> {
             ":!bench/RESULTS.md",
             ":!bench/RESULTS.json",
             ":!bench/results",
+            ":!chaos-tests/RESULTS.md",
+            ":!chaos-tests/runs.jsonl",
         ],
     )?;
     Ok(if changed.is_empty() { commit } else { format!("{commit} with changes") })
@@ -141,7 +143,7 @@ fn git(root: &Path, arguments: &[&str]) -> Result<String, Fault> {
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-fn succeed(command: &mut Command, otherwise: &str) -> Result<(), Fault> {
+pub(crate) fn succeed(command: &mut Command, otherwise: &str) -> Result<(), Fault> {
     let status = command
         .stdin(Stdio::null())
         .status()

@@ -19,10 +19,21 @@ pub(crate) enum Command {
     Demo(DemoOptions),
     /// Check formatting, lints and tidy rules, and run all tests (used by .ci/run)
     Test(TestOptions),
+    /// Run real clusters under overlapping faults and write chaos-tests/RESULTS.md
+    #[command(disable_help_flag = true)]
+    Chaos {
+        /// The options of the runner, which --help lists
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Build the web page, which the next build of Skep embeds
     Web(WebOptions),
     /// Check crate dependencies, licences, file names, comments, line widths and proofs of rights
     Tidy,
+    /// Switch on deliberate bugs one at a time, and check that a test catches each
+    Mutants(crate::mutants::MutantsOptions),
+    /// Build a Debian package
+    Dist(crate::dist::DistOptions),
     /// Benchmark clusters against this machine's limits and write bench/RESULTS.md
     Bench(Box<BenchOptions>),
     /// Count the instructions of the microbenchmarks with valgrind and compare them with

@@ -5,14 +5,17 @@
 
 mod bench;
 mod build;
+mod chaos;
 mod cli;
 mod demo;
+mod dist;
 mod duration_text;
 mod fault;
 mod instructions;
 mod interrupt;
 mod licence;
 mod machine;
+mod mutants;
 mod output;
 mod packages;
 mod rocksdb;
@@ -32,6 +35,9 @@ fn main() -> ExitCode {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test_run::run(&options),
         Command::Web(options) => web::run(&options),
+        Command::Mutants(options) => mutants::run(&options),
+        Command::Dist(options) => dist::run(&options),
+        Command::Chaos { arguments } => chaos::run(&arguments),
         Command::Tidy => tidy::run(),
         Command::Bench(options) => bench::run(&options),
         Command::Instructions(options) => instructions::run(&options),

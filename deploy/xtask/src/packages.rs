@@ -32,7 +32,22 @@ pub(crate) const TO_BUILD: [DebianPackage; 2] = [
 ];
 
 /// Optional packages, without which some tests are skipped.
-pub(crate) const TO_TEST: [DebianPackage; 5] = [
+pub(crate) const TO_TEST: [DebianPackage; 8] = [
+    DebianPackage {
+        name: "iproute2",
+        why: "connects and throttles the nodes of the chaos runs",
+        present: || on_path("tc").is_some(),
+    },
+    DebianPackage {
+        name: "nftables",
+        why: "partitions the nodes of the chaos runs",
+        present: || on_path("nft").is_some(),
+    },
+    DebianPackage {
+        name: "faketime",
+        why: "makes clocks jump in the chaos runs",
+        present: || on_path("faketime").is_some(),
+    },
     DebianPackage {
         name: "e2fsprogs",
         why: "creates ext4 file systems for the power-cut tests",
@@ -59,6 +74,13 @@ pub(crate) const TO_TEST: [DebianPackage; 5] = [
         present: has_aiosmtpd,
     },
 ];
+
+/// The tools that build the Debian package.
+pub(crate) const TO_PACKAGE: [DebianPackage; 1] = [DebianPackage {
+    name: "dpkg-dev",
+    why: "finds the libraries that the Debian package depends on",
+    present: || on_path("dpkg-shlibdeps").is_some(),
+}];
 
 /// The packages that build the web page.
 pub(crate) const TO_BUILD_PAGE: [DebianPackage; 2] = [

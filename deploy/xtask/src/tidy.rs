@@ -19,7 +19,7 @@ use std::path::Path;
 use std::process::{ExitCode, Stdio};
 
 /// Folders that contain no project sources.
-const SKIPPED: [&str; 5] = ["target", ".git", "node_modules", "dist", "test-results"];
+pub(crate) const SKIPPED: [&str; 5] = ["target", ".git", "node_modules", "dist", "test-results"];
 /// Larger files are treated as data and are not checked.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 

@@ -10,7 +10,7 @@ use skep_frames::shard::ShardHeader;
 use skep_frames::wire::{Reply, Shard, Status};
 use skep_micro::{Amount, Case};
 use skep_placement::ids::{
-    BootNumber, ChunkId, DatasourceId, Epoch, InstanceId, NodeId, PgId, PoolId, Stamp,
+    BootNumber, ChunkId, DatasourceId, InstanceId, NodeId, PgId, PoolId, Revision, Stamp,
 };
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
 use skep_placement::profile::Code;
@@ -102,7 +102,7 @@ fn header() -> ShardHeader {
         code: Code::new(4, 2).expect("4+2 is a valid code"),
         began: Stamp(1_700_000_000_000_000),
         pg: PgId { pool: PoolId(7), index: 8 },
-        epoch: Epoch(9),
+        revision: Revision(9),
         plaintext_length: 4 << 20,
         payload_length: 1 << 20,
         key_version: None,

@@ -1,7 +1,7 @@
 //! Converts between wire messages and shard types, and validates input from peers.
 
 use skep_placement::ids::{
-    BootNumber, ChunkId, DatasourceId, Epoch, InstanceId, NodeId, PgId, PoolId, Stamp,
+    BootNumber, ChunkId, DatasourceId, InstanceId, NodeId, PgId, PoolId, Revision, Stamp,
 };
 use skep_placement::profile::Code;
 
@@ -64,7 +64,7 @@ pub fn header_to_wire(header: &ShardHeader) -> wire::Shard {
         begun: header.began.0,
         pool: header.pg.pool.0,
         pg: header.pg.index,
-        epoch: header.epoch.0,
+        revision: header.revision.0,
         plaintext_length: header.plaintext_length,
         payload_length: header.payload_length,
         key_version: header.key_version.unwrap_or(0),
@@ -90,7 +90,7 @@ pub fn header_from_wire(shard: Option<wire::Shard>) -> Result<ShardHeader, Malfo
         code,
         began: Stamp(shard.begun),
         pg: PgId { pool: PoolId(shard.pool), index: shard.pg },
-        epoch: Epoch(shard.epoch),
+        revision: Revision(shard.revision),
         plaintext_length: shard.plaintext_length,
         payload_length: shard.payload_length,
         key_version: (shard.key_version != 0).then_some(shard.key_version),
@@ -120,7 +120,7 @@ mod tests {
             code: Code::new(2, 1).unwrap(),
             began: Stamp(6),
             pg: PgId { pool: PoolId(7), index: 8 },
-            epoch: Epoch(9),
+            revision: Revision(9),
             plaintext_length: 200_000,
             payload_length: 100_000,
             key_version: None,

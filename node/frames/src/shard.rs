@@ -6,7 +6,7 @@
 use std::fmt;
 
 use skep_placement::checksum::ShardAddress;
-use skep_placement::ids::{ChunkId, DatasourceId, Epoch, InstanceId, PgId, Stamp};
+use skep_placement::ids::{ChunkId, DatasourceId, InstanceId, PgId, Revision, Stamp};
 use skep_placement::profile::Code;
 
 use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
@@ -50,8 +50,9 @@ pub struct ShardHeader {
     pub began: Stamp,
     /// The placement group it was written for.
     pub pg: PgId,
-    /// The epoch of the placement group as known to the writer.
-    pub epoch: Epoch,
+    /// The revision that this copy was written for: 0 by the instance's first writer, and
+    /// otherwise one more than that of the record which the repair had read.
+    pub revision: Revision,
     /// Length of the chunk in bytes, before encryption.
     pub plaintext_length: u32,
     /// Length of this shard in bytes.

@@ -41,7 +41,7 @@ impl AdminParts {
         let map = self.maps.current();
         let mut chunks = Vec::with_capacity(found.chunks.len());
         for (chunk, record) in &found.chunks {
-            chunks.push(self.inspect_chunk(&map, *chunk, record).await);
+            chunks.push(self.inspect_chunk(&map, PoolId(datasource.pool), *chunk, record).await);
         }
         Ok(DebugChunkReply { subject: found.subject, chunks, more: found.more })
     }
@@ -120,11 +120,12 @@ impl AdminParts {
     async fn inspect_chunk(
         &self,
         map: &ClusterMap,
+        pool: PoolId,
         chunk: ChunkId,
         record: &meta::ChunkRecord,
     ) -> Chunk {
         let instance = record.instance.as_ref().map(instance_id).unwrap_or_default();
-        let devices = map.devices_of(&chunk, record);
+        let devices = record.device_ids();
         let looks = devices.iter().zip(0_u8..).map(|(device, index)| {
             let key = ShardKey { instance, shard: index };
             self.inspect_shard(map, *device, key, record.missing)
@@ -141,11 +142,11 @@ impl AdminParts {
                 .map(|code| code.to_string())
                 .unwrap_or_default(),
             group: map
-                .place(PoolId(record.pool), &chunk)
+                .place(pool, &chunk)
                 .map(|(group, _sets, _pool)| group.to_string())
                 .unwrap_or_default(),
-            epoch: record.epoch,
-            at_home: record.devices.is_empty(),
+            revision: record.revision,
+            at_home: record.away == 0 && !record.below_profile,
             contents: record.contents,
             begun: record.begun,
             shards,

@@ -1,4 +1,4 @@
-//! Read-only inspection of this node's device segments and log segments.
+//! Read-only inspection of this node's device segments, log segments and replicas.
 
 use std::fs;
 use std::io;
@@ -9,8 +9,8 @@ use tonic::Status;
 
 use super::AdminParts;
 use super::wire::{
-    DebugLogReply, DebugLogRequest, DebugSegmentReply, DebugSegmentRequest, LogFile, Replica,
-    Segment, SegmentRecord,
+    DebugCheckReply, DebugCheckRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
+    DebugSegmentRequest, LogFile, Replica, Segment, SegmentRecord,
 };
 use crate::device_store::{InspectedRecord, RecordKind, inspect_segment};
 
@@ -31,15 +31,16 @@ impl AdminParts {
         &self,
         request: DebugSegmentRequest,
     ) -> Result<DebugSegmentReply, Status> {
-        let devices: Vec<_> = self
-            .devices
+        let disks = &self.actions.disks;
+        let folders = disks.folders().into_iter().filter(|entry| !disks.is_lost(entry));
+        let all: Vec<_> = folders.filter_map(|entry| Some((entry.device()?, entry.path))).collect();
+        let devices: Vec<_> = all
             .iter()
             .filter(|(id, _folder)| request.device == 0 || request.device == id.0)
             .cloned()
             .collect();
         if devices.is_empty() {
-            let ids: Vec<String> =
-                self.devices.iter().map(|(id, _folder)| id.to_string()).collect();
+            let ids: Vec<String> = all.iter().map(|(id, _folder)| id.to_string()).collect();
             let message = format!(
                 "node {} has no device {}; it has {}",
                 self.node,
@@ -73,6 +74,23 @@ impl AdminParts {
             Ok(reply)
         })
         .await
+    }
+
+    pub(super) async fn debug_check(
+        &self,
+        _request: DebugCheckRequest,
+    ) -> Result<DebugCheckReply, Status> {
+        let mut groups = Vec::new();
+        for (group, violations) in self.metadata.recount().await {
+            if let Some(first) = violations.first() {
+                let count = violations.len();
+                let message =
+                    format!("group {group} violates {count} invariants, such as: {first}");
+                return Err(Status::data_loss(message));
+            }
+            groups.push(group.0);
+        }
+        Ok(DebugCheckReply { groups })
     }
 
     pub(super) async fn debug_log(
@@ -172,11 +190,11 @@ fn record_row(record: &InspectedRecord) -> SegmentRecord {
         RecordKind::Shard => (
             "shard",
             format!(
-                "{} of code {}, placement group {} at epoch {}",
+                "{} of code {}, placement group {}, revision {}",
                 shard.key(),
                 shard.code,
                 shard.pg,
-                shard.epoch
+                shard.revision
             ),
         ),
         RecordKind::Tombstone(place) => (

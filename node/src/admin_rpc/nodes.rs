@@ -1,10 +1,13 @@
-//! Admin calls for the cluster status and for join tokens.
+//! Admin calls for the cluster status, join tokens and new device folders.
 
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::GroupId;
 use tonic::Status;
 
-use super::wire::{CreateJoinTokenReply, CreateJoinTokenRequest, StatusReply, StatusRequest};
+use super::wire::{
+    CreateJoinTokenReply, CreateJoinTokenRequest, OfferFolderReply, OfferFolderRequest,
+    StatusReply, StatusRequest,
+};
 use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
@@ -13,6 +16,14 @@ impl AdminParts {
         let json =
             serde_json::to_string(&found).map_err(|error| Status::internal(error.to_string()))?;
         Ok(StatusReply { json })
+    }
+
+    pub(super) async fn offer_folder(
+        &self,
+        request: OfferFolderRequest,
+    ) -> Result<OfferFolderReply, Status> {
+        let offer = self.actions.offer(self.node, request).await;
+        offer.map_err(|failure| Status::failed_precondition(failure.detail))
     }
 
     pub(super) async fn create_join_token(

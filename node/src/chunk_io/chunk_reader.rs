@@ -15,17 +15,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::chunk::ChunkChecksum;
-use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Epoch, GroupId, InstanceId, PoolId};
-use skep_placement::placement_map::preference_list;
+use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId, InstanceId};
 use skep_placement::profile::Code;
-use skep_placement::read_order::{AfterMiss, after_miss, read_order};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::encoded::run_cpu_bound;
-use super::limits::{MAP_WAIT_MAX, METADATA_DEADLINE, REFETCHES_MAX};
+use super::limits::{METADATA_DEADLINE, REFETCHES_MAX};
 use super::range_read::RangeRead;
 use super::{ChunkIoContext, instance_id, instance_record, shard_search};
-use crate::cluster_map::{ClusterMap, code};
+use crate::cluster_map::code;
 
 /// An error from reading a range of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,6 +73,8 @@ pub struct ChunkSource {
     pub blake3: ChunkChecksum,
     /// A bit mask of the shards that are not durable according to the record.
     pub missing: u32,
+    /// The revision of the record.
+    pub revision: u64,
     /// The devices to try for each shard, most likely first.
     pub order: Vec<Vec<DeviceId>>,
 }
@@ -82,7 +82,6 @@ pub struct ChunkSource {
 impl ChunkSource {
     /// Locates the instance that a chunk record refers to.
     pub(super) fn of_record(
-        shared: &ChunkIoContext,
         datasource: DatasourceId,
         chunk: ChunkId,
         record: &meta::ChunkRecord,
@@ -91,21 +90,7 @@ impl ChunkSource {
         let code = record.code.as_ref().and_then(code).ok_or_else(malformed)?;
         let instance = instance_id(record.instance.as_ref().ok_or_else(malformed)?);
         let blake3 = ChunkChecksum::from_bytes(&record.blake3).ok_or_else(malformed)?;
-        let map = shared.maps.current();
-        let own: Vec<DeviceId> = record.devices.iter().copied().map(DeviceId).collect();
-        let order = match map.place(PoolId(record.pool), &chunk) {
-            None => own.iter().map(|device| vec![*device]).collect(),
-            Some((pg, sets, pool)) => {
-                // For an instance from an older epoch, try that epoch's placement set first.
-                let mut group = sets.group.clone();
-                let home = sets.home_at(Epoch(record.epoch)).to_vec();
-                if home != group.acting {
-                    group.past.push(std::mem::replace(&mut group.acting, home));
-                }
-                let preference = preference_list(&map.view, pg, pool.profile.domain);
-                read_order(code, (!own.is_empty()).then_some(own.as_slice()), &group, &preference)
-            }
-        };
+        let order = record.devices.iter().map(|device| vec![DeviceId(*device)]).collect();
         let length = usize::try_from(record.length).expect("usize has at least 32 bits");
         Ok(Self {
             datasource,
@@ -115,14 +100,24 @@ impl ChunkSource {
             length,
             blake3,
             missing: record.missing,
+            revision: record.revision,
             order,
         })
+    }
+
+    /// Widens the search to all devices that answer. Metadata that was restored from a backup or
+    /// an old replica does not know where shards have moved since.
+    fn anywhere(mut self, shared: &ChunkIoContext) -> Self {
+        let devices = shared.answering_devices();
+        self.order.fill(devices);
+        // A device that lacks a shard is then not reported as damage.
+        Self { missing: u32::MAX, ..self }
     }
 }
 
 /// Reads `range`, which must be within the chunk, as one piece per data shard.
 ///
-/// If too few shards are found, refetches the record and retries if the instance was replaced.
+/// If too few shards are found, refetches the record and retries if the shards have moved.
 pub(super) async fn read_range(
     shared: &Arc<ChunkIoContext>,
     datasource: DatasourceId,
@@ -130,51 +125,25 @@ pub(super) async fn read_range(
     record: &meta::ChunkRecord,
     range: Range<usize>,
 ) -> Result<Vec<Bytes>, ChunkReadError> {
-    wait_for_placement(shared, chunk, record).await;
-    let mut source = ChunkSource::of_record(shared, datasource, chunk, record)?;
+    let mut source = ChunkSource::of_record(datasource, chunk, record)?;
     for _ in 0..REFETCHES_MAX {
         let missed = match read_pieces(shared, &source, range.clone()).await {
             Err(error @ ChunkReadError::TooFewShards { .. }) => error,
             other => return other,
         };
-        let named_now = fetch_record(shared, datasource, chunk).await?;
-        let instance =
-            named_now.as_ref().and_then(|record| record.instance.as_ref()).map(instance_id);
-        match (after_miss(source.instance, instance), named_now) {
-            (AfterMiss::Read(_), Some(record)) => {
-                wait_for_placement(shared, chunk, &record).await;
-                source = ChunkSource::of_record(shared, datasource, chunk, &record)?;
-            }
-            (AfterMiss::Read(_) | AfterMiss::Cut, _) => return Err(missed),
+        let Some(record) = fetch_record(shared, datasource, chunk).await? else {
+            return Err(missed);
+        };
+        let now = ChunkSource::of_record(datasource, chunk, &record)?;
+        if (now.instance, now.revision) == (source.instance, source.revision) {
+            return read_pieces(shared, &now.anywhere(shared), range).await.or(Err(missed));
         }
+        source = now;
     }
     Err(ChunkReadError::Metadata {
         chunk,
         why: "its record changes faster than it can be read".into(),
     })
-}
-
-/// Waits until this node's cluster map has the placement set that the record refers to.
-///
-/// A record without a device list relies on the map, and may be newer than the map just after a
-/// pool was created or a set changed. On timeout, the read proceeds with the current map.
-async fn wait_for_placement(shared: &ChunkIoContext, chunk: ChunkId, record: &meta::ChunkRecord) {
-    let (pool, epoch) = (PoolId(record.pool), Epoch(record.epoch));
-    let knows = |map: &Arc<ClusterMap>| {
-        map.place(pool, &chunk).is_some_and(|(_, sets, _)| sets.group.epoch >= epoch)
-    };
-    if record.devices.is_empty() && !knows(&shared.maps.current()) {
-        let mut maps = shared.maps.watch();
-        let waited = timeout(MAP_WAIT_MAX, maps.wait_for(knows)).await;
-        if !matches!(waited, Ok(Ok(_))) {
-            tracing::warn!(
-                %chunk,
-                %pool,
-                %epoch,
-                "this node's cluster map lacks the chunk's placement set"
-            );
-        }
-    }
 }
 
 pub(super) async fn fetch_record(

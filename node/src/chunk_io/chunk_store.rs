@@ -14,25 +14,25 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::assessment::Assessment;
 use skep_placement::choose::{
     DeviceFailure, Event, Placed, PlacementRequest, WriteDecision, WritePlan,
 };
 use skep_placement::chunk::ChunkChecksum;
-use skep_placement::ids::{
-    ChunkId, DatasourceId, DeviceId, Epoch, InstanceId, PgId, PoolId, Stamp,
-};
-use skep_placement::placement_map::preference_list;
+use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, InstanceId, PgId, Revision, Stamp};
+use skep_placement::placement_map::{PlacementGroup, preference_list};
+use skep_placement::repair_plan::ChunkRecord;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 use super::encoded::{Encoded, InstanceHeader};
 use super::instance_ids::{NotRegistered, Registered};
-use super::limits::{LINGER, MAP_WAIT_MAX};
+use super::limits::LINGER;
 use super::metrics::{CHUNK_BYTES_STORED, CHUNKS_SHRUNK, CHUNKS_STORED};
 use super::owned_instances::OwnedInstances;
 use super::{ChunkIoContext, instance_record};
 use crate::chunk_rpc::TransportError;
-use crate::cluster_map::{ClusterMap, DatasourceMap, PgSets, PoolMap, code_record};
+use crate::cluster_map::{ClusterMap, DatasourceMap, PoolMap, code_record};
 use crate::device_store::ShardKey;
 
 /// An error from storing a chunk.
@@ -72,7 +72,6 @@ struct ShardPutResult {
     instance: InstanceId,
     index: u8,
     device: DeviceId,
-    epoch: Epoch,
     took: Duration,
     result: Result<(), TransportError>,
 }
@@ -85,8 +84,6 @@ struct ChunkWrite {
     registered: Registered,
     datasource: DatasourceId,
     chunk: ChunkId,
-    pool: PoolId,
-    pg: PgId,
     began: Stamp,
     plaintext: Plaintext,
     plan: WritePlan,
@@ -140,11 +137,18 @@ async fn store_once(
 ) -> Result<DurableChunk, StoreError> {
     let registered = shared.ids.registered().await?;
     let map = shared.maps.current();
-    let (ds, pg, sets, pool) = locate(&map, datasource, &chunk)?;
+    let (ds, pg, group, pool) = locate(&map, datasource, &chunk)?;
     let failures = shared.health.failures();
     let preference = preference_list(&map.view, pg, pool.profile.domain);
-    let request =
-        write_request(&map, ds, sets, pool, &preference, &failures, plaintext.bytes.len());
+    let request = PlacementRequest {
+        profile: pool.profile,
+        length: u64::try_from(plaintext.bytes.len()).expect("usize fits u64"),
+        degraded_to_devices: ds.degraded_to_devices,
+        group,
+        preference: &preference,
+        view: &map.view,
+        failures: &failures,
+    };
     let (plan, decisions) = WritePlan::begin(&request, instance);
     fail::fail_point!("chunk-before-send");
     let began = shared.horizons.start_stamp(datasource);
@@ -153,8 +157,6 @@ async fn store_once(
         registered,
         datasource,
         chunk,
-        pool: ds.pool,
-        pg,
         began,
         plan,
         encoded: Encoded::new(writing, plaintext.bytes.clone()).await,
@@ -177,35 +179,11 @@ fn locate<'a>(
     map: &'a ClusterMap,
     datasource: DatasourceId,
     chunk: &ChunkId,
-) -> Result<(&'a DatasourceMap, PgId, &'a PgSets, &'a PoolMap), StoreError> {
+) -> Result<(&'a DatasourceMap, PgId, &'a PlacementGroup, &'a PoolMap), StoreError> {
     let ds = map.datasources.get(&datasource).ok_or(StoreError::UnknownDatasource(datasource))?;
-    let (pg, sets, pool) =
+    let (pg, group, pool) =
         map.place(ds.pool, chunk).ok_or(StoreError::UnknownDatasource(datasource))?;
-    Ok((ds, pg, sets, pool))
-}
-
-#[expect(
-    clippy::too_many_arguments,
-    reason = "one for each field of the request, which borrows them all"
-)]
-fn write_request<'a>(
-    map: &'a ClusterMap,
-    ds: &DatasourceMap,
-    sets: &'a PgSets,
-    pool: &PoolMap,
-    preference: &'a [DeviceId],
-    failures: &'a std::collections::BTreeMap<DeviceId, DeviceFailure>,
-    length: usize,
-) -> PlacementRequest<'a> {
-    PlacementRequest {
-        profile: pool.profile,
-        length: u64::try_from(length).expect("usize fits u64"),
-        degraded_to_devices: ds.degraded_to_devices,
-        group: &sets.group,
-        preference,
-        view: &map.view,
-        failures,
-    }
+    Ok((ds, pg, group, pool))
 }
 
 impl ChunkWrite {
@@ -227,7 +205,7 @@ impl ChunkWrite {
             let wake = linger_until.unwrap_or(slow_at);
             tokio::select! {
                 arrival = self.arrivals.next() => match arrival {
-                    Some(arrival) => decisions.extend(self.arrived(arrival).await?),
+                    Some(arrival) => decisions.extend(self.arrived(arrival)),
                     None if linger_until.is_some() => return Ok(()),
                     None => {
                         return Err(StoreError::Unavailable("too few shards were stored".into()));
@@ -244,17 +222,13 @@ impl ChunkWrite {
 
     async fn execute(&mut self, decision: WriteDecision) -> Result<WriteProgress, StoreError> {
         match decision {
-            WriteDecision::Send { instance, index, device, epoch } => {
-                self.send(instance, index, device, epoch);
+            WriteDecision::Send { instance, index, device } => {
+                self.send(instance, index, device);
             }
             WriteDecision::Acknowledge(_placed) => return Ok(WriteProgress::Acknowledged),
             // The record is built from the plan's final state, which includes late shards.
             WriteDecision::Late { .. } => {}
-            WriteDecision::Discard { instance, device } => {
-                let mut replaced = OwnedInstances::new(&self.shared);
-                (0..self.encoded.writing.code.total())
-                    .for_each(|shard| replaced.note_sent(ShardKey { instance, shard }, device));
-            }
+            WriteDecision::Discard { instance, device } => self.discard(instance, device),
             WriteDecision::Restart { abandoned, instance, code, .. } => {
                 tracing::info!(
                     chunk = %self.chunk,
@@ -283,8 +257,8 @@ impl ChunkWrite {
         Ok(WriteProgress::InProgress)
     }
 
-    fn send(&mut self, instance: InstanceId, index: u8, device: DeviceId, epoch: Epoch) {
-        let Some(record) = self.encoded.record(index, epoch) else { return };
+    fn send(&mut self, instance: InstanceId, index: u8, device: DeviceId) {
+        let Some(record) = self.encoded.record(index, Revision(0)) else { return };
         self.waiting.retain(|(other, _)| *other != index);
         self.waiting.push((index, device));
         self.owner.note_sent(record.header.key(), device);
@@ -292,56 +266,41 @@ impl ChunkWrite {
         self.arrivals.push(Box::pin(async move {
             let begun = Instant::now();
             let result = transport.put(device, record).await;
-            ShardPutResult { instance, index, device, epoch, took: begun.elapsed(), result }
+            ShardPutResult { instance, index, device, took: begun.elapsed(), result }
         }));
     }
 
-    async fn arrived(&mut self, arrival: ShardPutResult) -> Result<Vec<WriteDecision>, StoreError> {
+    /// Deletes a shard from a device that was replaced during the write. If the deletion is late,
+    /// it spares a copy that has been moved there meanwhile.
+    fn discard(&self, instance: InstanceId, device: DeviceId) {
+        let transport = Arc::clone(&self.shared.transport);
+        let shards = 0..self.encoded.writing.code.total();
+        self.shared.background.spawn(async move {
+            for shard in shards {
+                let key = ShardKey { instance, shard };
+                let _left_to_the_sweep = transport.delete_up_to(device, key, Revision(0)).await;
+            }
+        });
+    }
+
+    fn arrived(&mut self, arrival: ShardPutResult) -> Vec<WriteDecision> {
         delete_if_abandoned(&self.shared, &arrival, Some(self.plan.instance()));
-        let ShardPutResult { instance, index, device, epoch, took, result } = arrival;
+        let ShardPutResult { instance, index, device, took, result } = arrival;
         self.waiting.retain(|waiting| *waiting != (index, device));
         let shared = Arc::clone(&self.shared);
         let mut fresh = || shared.ids.draw(self.registered);
         match result {
             Ok(()) => {
                 self.shared.health.note_latency(took);
-                Ok(self.plan.handle(Event::Durable { instance, index, device, epoch }, &mut fresh))
+                self.plan.handle(Event::Durable { instance, index, device }, &mut fresh)
             }
-            Err(TransportError::StaleEpoch { current }) => self.refresh(current).await,
             Err(error) => {
                 tracing::warn!(%device, %error, "a shard was not stored");
                 let failure =
                     self.shared.health.note(device, &error).unwrap_or(DeviceFailure::Down);
-                Ok(self.plan.handle(Event::Failed { device, failure }, &mut fresh))
+                self.plan.handle(Event::Failed { device, failure }, &mut fresh)
             }
         }
-    }
-
-    /// Waits for the cluster map to reach the device's epoch, then updates the plan.
-    async fn refresh(&mut self, current: Epoch) -> Result<Vec<WriteDecision>, StoreError> {
-        let mut maps = self.shared.maps.watch();
-        let (pool, chunk) = (self.pool, self.chunk);
-        let newer = maps.wait_for(|map| {
-            map.place(pool, &chunk).is_some_and(|(_, sets, _)| sets.group.epoch >= current)
-        });
-        let map = match timeout(MAP_WAIT_MAX, newer).await {
-            Ok(Ok(map)) => Arc::clone(&map),
-            Ok(Err(_)) | Err(_) => {
-                let why = format!(
-                    "placement group {} is at epoch {current}, but this node's map is older",
-                    self.pg
-                );
-                return Err(StoreError::Unavailable(why));
-            }
-        };
-        let (ds, pg, sets, pool) = locate(&map, self.datasource, &chunk)?;
-        let failures = self.shared.health.failures();
-        let preference = preference_list(&map.view, pg, pool.profile.domain);
-        let request =
-            write_request(&map, ds, sets, pool, &preference, &failures, self.plaintext.bytes.len());
-        let shared = Arc::clone(&self.shared);
-        let registered = self.registered;
-        Ok(self.plan.refresh(&request, &mut || shared.ids.draw(registered)))
     }
 
     fn mark_slow(&mut self) -> Vec<WriteDecision> {
@@ -370,39 +329,35 @@ impl ChunkWrite {
     /// repair worker confirms them later.
     fn finish(mut self) -> DurableChunk {
         fail::fail_point!("chunk-acknowledged");
-        let Placed { instance, code, epoch, devices, at_home, missing } = self.plan.placed();
+        let Placed { instance, code, devices, missing } = self.plan.placed();
         if let Some(late) = self.finish_in_background(Some(instance)) {
             self.owner.note_late(instance, late);
         }
-        let length = self.plaintext.bytes.len();
-        let map = self.shared.maps.current();
-        let wanted = map.pools.get(&self.pool).map(|pool| {
-            skep_placement::profile::Code::for_chunk(
-                pool.profile,
-                u64::try_from(length).expect("usize fits u64"),
-            )
-        });
-        let below_profile = wanted.is_some_and(|wanted| wanted != code);
+        let length = u32::try_from(self.plaintext.bytes.len()).expect("a chunk is at most 4 MiB");
+        let missing = missing.iter().fold(0, |mask, index| mask | 1 << index);
+        let placed = ChunkRecord { code, length: u64::from(length), devices, missing };
+        // The default is older than every topology, so the group would queue the chunk.
+        let (Assessment { away, below_profile, .. }, topology) = self
+            .shared
+            .maps
+            .current()
+            .assess(self.datasource, self.chunk, &placed)
+            .unwrap_or_default();
         metrics::counter!(CHUNKS_STORED).increment(1);
-        metrics::counter!(CHUNK_BYTES_STORED)
-            .increment(u64::try_from(length).expect("usize fits u64"));
+        metrics::counter!(CHUNK_BYTES_STORED).increment(placed.length);
         if below_profile {
             metrics::counter!(CHUNKS_SHRUNK).increment(1);
         }
         let chunk = meta::StoredChunk {
             chunk: Some(instance_record(self.chunk.0)),
-            length: u32::try_from(length).expect("a chunk is at most 4 MiB"),
+            length,
             instance: Some(instance_record(instance)),
             begun: self.began.0,
             code: Some(code_record(code)),
-            pool: self.pool.0,
-            epoch: epoch.0,
-            devices: if at_home {
-                Vec::new()
-            } else {
-                devices.iter().map(|device| device.0).collect()
-            },
-            missing: missing.iter().fold(0, |mask, index| mask | 1 << index),
+            away,
+            topology,
+            devices: placed.devices.iter().map(|device| device.0).collect(),
+            missing,
             key_version: 0,
             blake3: self.plaintext.blake3.to_bytes().into(),
             below_profile,

@@ -262,6 +262,7 @@ impl ContentWrite {
 
     async fn open_upload(&mut self) -> Result<(), WriteError> {
         let open = meta::OpenUpload {
+            claim: None,
             begun: self.begun_stamp,
             lease_seconds: self.shared.times.upload_lease.as_secs(),
             job: Bytes::new(),
@@ -309,7 +310,7 @@ impl ContentWrite {
         if let Some(upload) = &mut self.upload {
             upload.parts += 1;
             upload.appended_at = Instant::now();
-            upload.appended.note(&self.shared.maps.current(), &chunks);
+            upload.appended.note(&chunks);
         }
         Ok(())
     }
@@ -340,7 +341,7 @@ fn owner_of(
     (chunks.collect(), all)
 }
 
-fn unavailable(error: StoreError) -> WriteError {
+pub(super) fn unavailable(error: StoreError) -> WriteError {
     let why = error.to_string();
     match error {
         StoreError::NoSpace(_) => WriteError::NoSpace { why },

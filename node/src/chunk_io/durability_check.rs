@@ -16,10 +16,10 @@ use skep_placement::repair_plan::RepairPlan;
 
 use super::chunk_reader::{ChunkReadError, ChunkSource, fetch_record, read_source};
 use super::chunk_store::{DurableChunk, Plaintext, StoreError, store_as};
+use super::limits::REPAIR_ATTEMPTS_MAX;
 use super::repairer::{ChunkRepair, RepairError};
 use super::{ChunkIoContext, instance_id};
 use crate::cluster_map::{ClusterMap, code};
-use crate::device_store::ShardKey;
 
 /// The chunks appended to an upload, indexed by the devices that hold their shards.
 #[derive(Debug, Default)]
@@ -28,22 +28,29 @@ pub(super) struct AppendedChunks {
     counters: BTreeMap<DeviceId, Vec<u64>>,
     /// Any one of the ids, which supplies the node and boot number.
     like: InstanceId,
+    /// The oldest topology that one of the chunks was placed for.
+    topology: Option<u64>,
 }
 
 impl AppendedChunks {
     /// Records newly appended chunks.
-    pub(super) fn note(&mut self, map: &ClusterMap, chunks: &[meta::StoredChunk]) {
+    pub(super) fn note(&mut self, chunks: &[meta::StoredChunk]) {
         for stored in chunks {
             let chunk = chunk_of(stored);
             self.like = chunk.0;
-            for device in map.devices_of(&chunk, &meta::ChunkRecord::from(stored)) {
+            self.topology = Some(self.topology.unwrap_or(u64::MAX).min(stored.topology));
+            for device in stored.devices.iter().copied().map(DeviceId) {
                 self.counters.entry(device).or_default().push(chunk.0.counter);
             }
         }
     }
 
-    fn on(&self, devices: &BTreeSet<DeviceId>) -> BTreeSet<ChunkId> {
-        let counters = devices.iter().filter_map(|device| self.counters.get(device)).flatten();
+    /// Returns the chunks that may have a shard on one of the devices.
+    fn on(&self, map: &ClusterMap, devices: &BTreeSet<DeviceId>) -> BTreeSet<ChunkId> {
+        let may_have_moved = !devices.is_empty() && self.topology != Some(map.topology);
+        let concerned =
+            self.counters.iter().filter(|(id, _)| may_have_moved || devices.contains(id));
+        let counters = concerned.flat_map(|(_, counters)| counters);
         counters.map(|counter| ChunkId(InstanceId { counter: *counter, ..self.like })).collect()
     }
 }
@@ -67,20 +74,19 @@ pub(super) async fn check_stored(
     }
     for stored in chunks {
         let (chunk, record) = (chunk_of(&stored.chunk), meta::ChunkRecord::from(&stored.chunk));
-        let map = shared.maps.current();
-        let Some(gone) = too_many_gone(&map, chunk, &record, &out) else { continue };
-        let repair = ChunkRepair::new(shared, &map, datasource, chunk, &record, gone)
-            .ok_or(StoreError::UnknownDatasource(datasource))?;
-        match repair.plan(&map) {
-            Some(RepairPlan::Fill { instance, shards, sources })
-                if has_write_quorum(&record, gone, shards.len()) =>
-            {
-                shards.iter().for_each(|(shard, device)| {
-                    stored.owner.note_sent(ShardKey { instance, shard: *shard }, *device);
-                });
-                let (missing, devices) = repair.store_missing(&shards, &sources).await?;
-                (stored.chunk.devices, stored.chunk.epoch) = repair.recorded(&devices);
-                stored.chunk.missing = missing;
+        let Some(gone) = too_many_gone(&record, &out) else { continue };
+        let repair = ChunkRepair::new(shared, datasource, chunk, &record, gone)?;
+        match repair.plan()? {
+            RepairPlan::Fill(shards) if has_write_quorum(&record, gone, shards.len()) => {
+                for (shard, device) in &shards {
+                    stored.owner.note_sent(repair.key(*shard), *device);
+                }
+                repair.store(&shards).await?;
+                let meta::ShardRepaired { devices, missing, away, below_profile, topology, .. } =
+                    repair.recorded(&shards)?;
+                let was = std::mem::take(&mut stored.chunk);
+                stored.chunk =
+                    meta::StoredChunk { devices, missing, away, below_profile, topology, ..was };
             }
             _other => *stored = rewrite_chunk(shared, datasource, chunk, &record).await?,
         }
@@ -97,37 +103,62 @@ pub(super) async fn check_appended(
     datasource: DatasourceId,
     appended: &AppendedChunks,
 ) -> Result<(), StoreError> {
+    let affected = appended.on(&shared.maps.current(), &out_of_service(shared));
+    restore_quorums(shared, datasource, affected).await
+}
+
+/// Restores the write quorum of those recorded chunks that have lost it.
+pub(super) async fn restore_quorums(
+    shared: &Arc<ChunkIoContext>,
+    datasource: DatasourceId,
+    chunks: BTreeSet<ChunkId>,
+) -> Result<(), StoreError> {
     let out = out_of_service(shared);
-    for chunk in appended.on(&out) {
-        // A missing record means that the upload is gone. The commit will report that.
-        let Some(record) = fetch_record(shared, datasource, chunk).await? else { continue };
-        let map = shared.maps.current();
-        let Some(gone) = too_many_gone(&map, chunk, &record, &out) else { continue };
-        let repair = ChunkRepair::new(shared, &map, datasource, chunk, &record, gone)
-            .ok_or(StoreError::UnknownDatasource(datasource))?;
-        match repair.plan(&map) {
-            Some(RepairPlan::Fill { shards, sources, .. })
-                if has_write_quorum(&record, gone, shards.len()) =>
-            {
-                repair.fill(shards, sources).await?;
-            }
-            _other => {
-                let DurableChunk { chunk: new, owner } =
-                    rewrite_chunk(shared, datasource, chunk, &record).await?;
-                if new.missing != 0 {
-                    return Err(StoreError::Unavailable(
-                        "devices have failed during the upload, and others are too slow".to_owned(),
-                    ));
-                }
-                repair.replace_by(owner, new).await.map_err(RepairError::from)?;
-            }
+    for chunk in chunks {
+        let mut attempts = 1..REPAIR_ATTEMPTS_MAX;
+        while !check_recorded(shared, datasource, chunk, &out).await? {
+            let changing = || format!("chunk {chunk} changes faster than it can be repaired");
+            attempts.next().ok_or_else(|| StoreError::Unavailable(changing()))?;
         }
     }
     Ok(())
 }
 
+/// Restores the write quorum of a chunk. Returns false if its record has changed meanwhile.
+async fn check_recorded(
+    shared: &Arc<ChunkIoContext>,
+    datasource: DatasourceId,
+    chunk: ChunkId,
+    out: &BTreeSet<DeviceId>,
+) -> Result<bool, StoreError> {
+    // A missing record means that the upload is gone. The commit will report that.
+    let Some(record) = fetch_record(shared, datasource, chunk).await? else { return Ok(true) };
+    let Some(gone) = too_many_gone(&record, out) else { return Ok(true) };
+    let repair = ChunkRepair::new(shared, datasource, chunk, &record, gone)?;
+    let repaired = match repair.plan()? {
+        RepairPlan::Fill(shards) if has_write_quorum(&record, gone, shards.len()) => {
+            repair.fill(&shards).await
+        }
+        _other => {
+            let DurableChunk { chunk: new, owner } =
+                rewrite_chunk(shared, datasource, chunk, &record).await?;
+            if new.missing != 0 {
+                return Err(StoreError::Unavailable(
+                    "devices have failed during the upload, and others are too slow".to_owned(),
+                ));
+            }
+            repair.replace_by(owner, new).await
+        }
+    };
+    match repaired {
+        Ok(_done) => Ok(true),
+        Err(error) if error.is_overtaken() => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
 /// Returns the devices that are currently unreadable.
-fn out_of_service(shared: &ChunkIoContext) -> BTreeSet<DeviceId> {
+pub(super) fn out_of_service(shared: &ChunkIoContext) -> BTreeSet<DeviceId> {
     let map = shared.maps.current();
     let lost = map
         .view
@@ -145,13 +176,8 @@ fn out_of_service(shared: &ChunkIoContext) -> BTreeSet<DeviceId> {
 
 /// Returns a bit mask of the shards on devices in `out`, or `None` if the other shards still form a
 /// write quorum.
-fn too_many_gone(
-    map: &ClusterMap,
-    chunk: ChunkId,
-    record: &meta::ChunkRecord,
-    out: &BTreeSet<DeviceId>,
-) -> Option<u32> {
-    let devices = map.devices_of(&chunk, record);
+fn too_many_gone(record: &meta::ChunkRecord, out: &BTreeSet<DeviceId>) -> Option<u32> {
+    let devices = record.device_ids();
     let gone = (0..32)
         .zip(&devices)
         .filter(|(_, device)| out.contains(device))
@@ -176,7 +202,7 @@ async fn rewrite_chunk(
     chunk: ChunkId,
     record: &meta::ChunkRecord,
 ) -> Result<DurableChunk, StoreError> {
-    let source = ChunkSource::of_record(shared, datasource, chunk, record)?;
+    let source = ChunkSource::of_record(datasource, chunk, record)?;
     let bytes = read_source(shared, &source, 0..source.length).await?;
     let instance = shared.ids.draw(shared.ids.registered().await?);
     store_as(

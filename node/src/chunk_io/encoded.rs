@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use skep_placement::checksum::{ShardAddress, block_checksums};
 use skep_placement::erasure::{data_shard, encode_parity, shard_length};
-use skep_placement::ids::{ChunkId, DatasourceId, Epoch, InstanceId, PgId, Stamp};
+use skep_placement::ids::{ChunkId, DatasourceId, InstanceId, PgId, Revision, Stamp};
 use skep_placement::profile::Code;
 
 use crate::device_store::{ShardHeader, ShardRecord};
@@ -58,7 +58,7 @@ impl Encoded {
     }
 
     /// Returns one shard, ready to send, or `None` if `index` is out of range.
-    pub(super) fn record(&self, index: u8, epoch: Epoch) -> Option<ShardRecord> {
+    pub(super) fn record(&self, index: u8, revision: Revision) -> Option<ShardRecord> {
         let (payload, checksums) = self.shards.get(usize::from(index))?;
         let InstanceHeader { datasource, chunk, instance, code, began, pg } = self.writing;
         let header = ShardHeader {
@@ -69,7 +69,7 @@ impl Encoded {
             code,
             began,
             pg,
-            epoch,
+            revision,
             plaintext_length: self.plaintext_length,
             payload_length: u32::try_from(payload.len())
                 .expect("a shard is no longer than a chunk"),

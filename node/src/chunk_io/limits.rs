@@ -46,8 +46,11 @@ pub const LINGER: Duration = Duration::from_millis(30);
 /// How long a write waits for this process to be registered with the cluster.
 pub const REGISTRATION_WAIT_MAX: Duration = Duration::from_secs(4);
 
-/// How long to wait for a newer cluster map when a device or a chunk record has a newer epoch.
-pub const MAP_WAIT_MAX: Duration = Duration::from_secs(2);
+/// The total size of the chunks that one node repairs or moves at a time.
+pub const REPAIRS_MIB_MAX: usize = 16;
+
+/// How often a writer tries to repair a chunk whose record background work keeps changing.
+pub const REPAIR_ATTEMPTS_MAX: usize = 3;
 
 /// The timeout for commands and queries that a client waits for. It ensures that the client gets an
 /// error within five seconds if there is no quorum.
@@ -75,7 +78,7 @@ pub const HEDGE_AFTER: Duration = Duration::from_millis(250);
 /// How long a content without versions is kept.
 pub const GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The most times a read refetches a chunk record whose instance keeps changing.
+/// The most times a read refetches a chunk record that keeps changing.
 pub const REFETCHES_MAX: usize = 8;
 
 /// The most combinations of k shards to try after a hash mismatch. This covers every code up to

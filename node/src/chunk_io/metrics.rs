@@ -16,8 +16,12 @@ pub const HEDGED_READS: &str = "skep_hedged_chunk_reads_total";
 pub const CHUNKS_STORED: &str = "skep_chunks_stored_total";
 /// Chunks stored in a smaller code than the profile's.
 pub const CHUNKS_SHRUNK: &str = "skep_chunks_shrunk_total";
+/// Chunks that this node has repaired, moved or re-encoded.
+pub const CHUNKS_REPAIRED: &str = "skep_chunks_repaired_total";
 /// Plaintext bytes of stored chunks.
 pub const CHUNK_BYTES_STORED: &str = "skep_chunk_bytes_stored_total";
+/// Shards that the scrub has checked, by `result` (intact, damaged, absent, unread).
+pub const SCRUBBED_SHARDS: &str = "skep_scrub_shards_total";
 /// Shards found damaged or absent.
 pub const DAMAGED_SHARDS: &str = "skep_damaged_shards_total";
 /// Chunks whose shards passed their checksums but did not decode to the expected hash.
@@ -38,6 +42,10 @@ pub fn describe() {
         HEDGED_READS,
         "chunk reads that requested an extra shard because one was slow"
     );
+    metrics::describe_counter!(
+        CHUNKS_REPAIRED,
+        "chunks repaired, moved or re-encoded by this node"
+    );
     metrics::describe_counter!(CHUNKS_STORED, "chunks written to devices by this node");
     metrics::describe_counter!(
         CHUNKS_SHRUNK,
@@ -51,5 +59,6 @@ pub fn describe() {
         WRONG_CHUNKS,
         "chunks whose shards passed their checksums but did not match the chunk's hash"
     );
+    metrics::describe_counter!(SCRUBBED_SHARDS, "shards checked by the scrub, by result");
     metrics::describe_counter!(DAMAGED_SHARDS, "shards that readers found damaged or absent");
 }

@@ -435,8 +435,8 @@ impl<'a> RangeRead<'a> {
             return;
         }
         metrics::counter!(DAMAGED_SHARDS).increment(u64::from(missing.count_ones()));
-        let ChunkSource { datasource, chunk, instance, .. } = *self.source;
-        let damage = Damage { datasource, chunk, instance, missing };
+        let ChunkSource { datasource, chunk, instance, revision, .. } = *self.source;
+        let damage = Damage { datasource, chunk, instance, missing, revision: Some(revision) };
         tracing::warn!(%instance, shards = missing, "shards are damaged or absent");
         if self.shared.damages.try_send(damage).is_err() {
             tracing::debug!(%instance, "damage report queue is full; the next read will retry");

@@ -138,7 +138,13 @@ fn delete_and_report(
         "shards pass their checksums but do not match the chunk; deleting them for repair"
     );
     metrics::counter!(DAMAGED_SHARDS).increment(u64::try_from(wrong.len()).unwrap_or(u64::MAX));
-    let damage = Damage { datasource: source.datasource, chunk: source.chunk, instance, missing };
+    let damage = Damage {
+        datasource: source.datasource,
+        chunk: source.chunk,
+        instance,
+        missing,
+        revision: None,
+    };
     let background = Arc::clone(shared);
     shared.background.spawn(async move {
         for (shard, device) in wrong {

@@ -15,9 +15,7 @@ use bytes::Bytes;
 use meta::answer::What as Answer;
 use meta::query::What as Query;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{ChunkId, DeviceId, Epoch, GroupId, PoolId};
-use skep_placement::profile::Code;
-use skep_placement::read_order::read_order;
+use skep_placement::ids::{DeviceId, GroupId};
 use skep_raft::errors::{ProposeError, QueryError};
 use tokio::time::{Instant, timeout};
 
@@ -209,13 +207,13 @@ impl<'a> TailCheck<'a> {
         chunk: meta::InstanceId,
         record: meta::ChunkRecord,
     ) -> Result<Presence, TailError> {
-        let places = self.places(ChunkId(instance_id(&chunk)), &record);
-        let Some(((code, places), instance)) = places.zip(record.instance) else {
+        let Some((code, instance)) = record.code.as_ref().and_then(code).zip(record.instance)
+        else {
             return Ok(Presence::Unknown);
         };
         let (mut stored, mut gone) = (0, 0);
-        for (shard, devices) in (0..).zip(places) {
-            match self.shard(ShardKey { instance: instance_id(&instance), shard }, devices).await {
+        for (shard, device) in (0..).zip(record.device_ids()) {
+            match self.shard(ShardKey { instance: instance_id(&instance), shard }, device).await {
                 Presence::Stored => stored += 1,
                 Presence::Unknown => {}
                 Presence::Gone => gone += 1,
@@ -226,43 +224,35 @@ impl<'a> TailCheck<'a> {
         }
         // A repair may have moved or replaced the shards since the record was read.
         let now = self.query(Query::Chunk(meta::ChunkQuery { chunk: Some(chunk) })).await?;
-        let location = |record: meta::ChunkRecord| (record.instance, record.epoch, record.devices);
+        let location = |record: meta::ChunkRecord| (record.instance, record.revision);
         let Answer::Chunk(now) = now else { return Err(TailError::Absent) };
         Ok(if location(now) == location(record) { Presence::Gone } else { Presence::Unknown })
     }
 
-    /// Returns the code and the devices that may hold each shard, or `None` if the cluster map
-    /// lacks the record's placement set.
-    fn places(
-        &self,
-        chunk: ChunkId,
-        record: &meta::ChunkRecord,
-    ) -> Option<(Code, Vec<Vec<DeviceId>>)> {
-        let (map, code) = (self.maps.current(), code(record.code.as_ref()?)?);
-        if !record.devices.is_empty() {
-            return Some((code, record.devices.iter().map(|id| vec![DeviceId(*id)]).collect()));
+    async fn shard(&mut self, key: ShardKey, recorded: DeviceId) -> Presence {
+        let presence = self.copy(key, recorded).await;
+        if presence != Presence::Gone {
+            return presence;
         }
-        let (_, sets, _) = map.place(PoolId(record.pool), &chunk)?;
-        let epoch = Epoch(record.epoch);
-        let is_known = sets.group.epoch == epoch || sets.past.iter().any(|(at, _)| *at == epoch);
-        let mut group = sets.group.clone();
-        group.past = vec![sets.home_at(epoch).to_vec()];
-        is_known.then(|| (code, read_order(code, None, &group, &[])))
+        // A log entry that was lost may have moved the shard.
+        let devices: Vec<_> = self.maps.current().view.devices().map(|device| device.id).collect();
+        for device in devices {
+            if device != recorded && self.copy(key, device).await == Presence::Stored {
+                return Presence::Stored;
+            }
+        }
+        Presence::Gone
     }
 
-    async fn shard(&mut self, key: ShardKey, devices: Vec<DeviceId>) -> Presence {
-        let mut presence = if devices.is_empty() { Presence::Unknown } else { Presence::Gone };
-        for device in devices {
-            if !self.unreachable.contains(&device) {
-                match timeout(TAIL_STAT_TIME_MAX, self.transport.stat(device, key)).await {
-                    Ok(Ok(_header)) => return Presence::Stored,
-                    Ok(Err(TransportError::NotFound(_))) => continue,
-                    Ok(Err(_)) | Err(_) => self.unreachable.insert(device),
-                };
-            }
-            presence = Presence::Unknown;
+    async fn copy(&mut self, key: ShardKey, device: DeviceId) -> Presence {
+        if !self.unreachable.contains(&device) {
+            match timeout(TAIL_STAT_TIME_MAX, self.transport.stat(device, key)).await {
+                Ok(Ok(_header)) => return Presence::Stored,
+                Ok(Err(TransportError::NotFound(_))) => return Presence::Gone,
+                Ok(Err(_)) | Err(_) => self.unreachable.insert(device),
+            };
         }
-        presence
+        Presence::Unknown
     }
 
     async fn query(&self, what: Query) -> Result<Answer, TailError> {

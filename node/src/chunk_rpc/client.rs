@@ -14,7 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use skep_placement::checksum::verify_blocks;
-use skep_placement::ids::{DeviceId, Epoch, InstanceId, NodeId, PgId};
+use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, InstanceId, NodeId, Revision};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
@@ -32,6 +32,8 @@ const IDLE_CONNECTIONS_MAX: usize = 32;
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for a shard request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for a repair on another node, which may have to wait for its turn.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for a ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -76,6 +78,22 @@ impl ShardClient {
         dialer: Arc<dyn ShardDialer>,
     ) -> Self {
         Self { local, directory, dialer, idle: Mutex::new(Idle::new()) }
+    }
+
+    /// Asks the node of a device to repair a chunk. Returns false if that is this node, or if the
+    /// other node has not confirmed the repair.
+    pub async fn delegate_repair(
+        &self,
+        device: DeviceId,
+        datasource: DatasourceId,
+        chunk: ChunkId,
+    ) -> bool {
+        let node = self.directory.node_of(device).filter(|node| *node != self.local.node());
+        let Some(node) = node else { return false };
+        let chunk = Some(instance_to_wire(chunk.0));
+        let what = What::Repair(wire::RepairChunk { datasource: datasource.0, chunk });
+        let answer = self.call(node, what, &Bytes::new(), REPAIR_TIMEOUT).await;
+        answer.is_ok_and(|(reply, _empty)| reply.status() == Status::Ok)
     }
 
     fn take_idle(&self, node: NodeId) -> Option<Box<dyn ShardStream>> {
@@ -168,9 +186,6 @@ fn failure(device: DeviceId, node: NodeId, reply: &Reply) -> Option<TransportErr
         Status::Ok => None,
         Status::NotFound => Some(TransportError::NotFound(device)),
         Status::Corrupt => Some(TransportError::Corrupt { device, why }),
-        Status::StaleEpoch => {
-            Some(TransportError::StaleEpoch { current: Epoch(reply.current_epoch) })
-        }
         Status::Full => Some(TransportError::Full(device)),
         Status::Failed => Some(TransportError::Failed { device, why }),
         Status::NoDevice => Some(TransportError::UnknownDevice(device)),
@@ -279,16 +294,25 @@ impl ShardTransport for ShardClient {
         })
     }
 
-    fn delete(&self, device: DeviceId, key: ShardKey) -> BoxFuture<'_, Result<(), TransportError>> {
+    fn delete_up_to(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        up_to: Revision,
+    ) -> BoxFuture<'_, Result<(), TransportError>> {
         Box::pin(async move {
             if let Some(store) = self.local.get(device) {
                 return store
-                    .delete(key)
+                    .delete_up_to(key, up_to)
                     .await
                     .map(|_was_there| ())
                     .map_err(|error| local_failure(device, self.local.node(), &error.into()));
             }
-            let delete = wire::DeleteShard { device: device.0, name: Some(name_to_wire(key)) };
+            let delete = wire::DeleteShard {
+                device: device.0,
+                up_to: up_to.0,
+                name: Some(name_to_wire(key)),
+            };
             self.ask(device, What::Delete(delete), Bytes::new()).await.map(|_done| ())
         })
     }
@@ -315,7 +339,6 @@ impl ShardTransport for ShardClient {
     fn list(
         &self,
         device: DeviceId,
-        group: PgId,
         after: Option<ShardKey>,
         limit: u32,
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>> {
@@ -323,18 +346,12 @@ impl ShardTransport for ShardClient {
             if let Some(store) = self.local.get(device) {
                 let limit = usize::try_from(limit).expect("usize has at least 32 bits");
                 return store
-                    .list_pg(group, after, limit)
+                    .list(after, limit)
                     .await
                     .map_err(|error| local_failure(device, self.local.node(), &error.into()));
             }
             let after = after.map(name_to_wire);
-            let list = wire::ListGroup {
-                device: device.0,
-                pool: group.pool.0,
-                pg: group.index,
-                after,
-                limit,
-            };
+            let list = wire::ListShards { device: device.0, after, limit };
             let (reply, _empty) = self.ask(device, What::List(list), Bytes::new()).await?;
             headers(device, reply.shards)
         })

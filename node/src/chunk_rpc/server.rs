@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
-use skep_placement::ids::{BootNumber, DeviceId, NodeId, PgId, PoolId};
+use skep_placement::ids::{BootNumber, ChunkId, DatasourceId, DeviceId, NodeId, Revision};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::frame::{read_frame, write_frame};
@@ -16,7 +16,8 @@ use super::messages::{
     Malformed, header_from_wire, header_to_wire, instance_from_wire, name_from_wire,
 };
 use super::wire::request::What;
-use super::wire::{DeviceCondition, DeviceUsage, Reply, Request, Status};
+use super::wire::{DeviceCondition, DeviceUsage, RepairChunk, Reply, Request, Status};
+use crate::chunk_io::{Chunks, Repaired};
 use crate::device_store::{
     ChangeError, DeviceStore, DeviceStoreState, PutError, ReadError, ShardRecord,
 };
@@ -29,9 +30,14 @@ const LIST_LENGTH_MAX: u32 = 1_000;
 pub struct LocalDevices {
     node: NodeId,
     boot: BootNumber,
-    stores: Arc<BTreeMap<DeviceId, Arc<DeviceStore>>>,
+    devices: Arc<RwLock<DeviceTable>>,
+}
+
+#[derive(Debug)]
+struct DeviceTable {
+    stores: BTreeMap<DeviceId, Arc<DeviceStore>>,
     /// Devices that could not be opened, with the reason.
-    failed: Arc<BTreeMap<DeviceId, String>>,
+    failed: BTreeMap<DeviceId, String>,
 }
 
 impl LocalDevices {
@@ -41,14 +47,43 @@ impl LocalDevices {
         boot: BootNumber,
         stores: BTreeMap<DeviceId, Arc<DeviceStore>>,
     ) -> Self {
-        Self { node, boot, stores: Arc::new(stores), failed: Arc::default() }
+        let devices = Arc::new(RwLock::new(DeviceTable { stores, failed: BTreeMap::new() }));
+        Self { node, boot, devices }
     }
 
     /// Adds the devices of this node that could not be opened, each with the reason. They are
     /// reported as failed and refuse every request.
     #[must_use]
     pub fn with_failed(self, failed: BTreeMap<DeviceId, String>) -> Self {
-        Self { failed: Arc::new(failed), ..self }
+        self.table_mut().failed = failed;
+        self
+    }
+
+    /// Starts serving a device.
+    pub(crate) fn insert(&self, store: Arc<DeviceStore>) {
+        let mut table = self.table_mut();
+        table.failed.remove(&store.device());
+        table.stores.insert(store.device(), store);
+    }
+
+    /// Stops serving a device and returns its store. With a reason, it is reported as failed.
+    pub(crate) fn take(
+        &self,
+        device: DeviceId,
+        failure: Option<String>,
+    ) -> Option<Arc<DeviceStore>> {
+        let mut table = self.table_mut();
+        table.failed.remove(&device);
+        table.failed.extend(failure.map(|reason| (device, reason)));
+        table.stores.remove(&device)
+    }
+
+    fn table(&self) -> RwLockReadGuard<'_, DeviceTable> {
+        self.devices.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn table_mut(&self) -> RwLockWriteGuard<'_, DeviceTable> {
+        self.devices.write().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns this node's id.
@@ -57,19 +92,20 @@ impl LocalDevices {
     }
 
     /// Returns a device, or `None` if it is not open on this node.
-    pub fn get(&self, device: DeviceId) -> Option<&DeviceStore> {
-        self.stores.get(&device).map(Arc::as_ref)
+    pub fn get(&self, device: DeviceId) -> Option<Arc<DeviceStore>> {
+        self.table().stores.get(&device).cloned()
     }
 
     /// Iterates over the open devices in id order.
-    pub fn iter(&self) -> impl Iterator<Item = (DeviceId, &DeviceStore)> {
-        self.stores.iter().map(|(id, store)| (*id, store.as_ref()))
+    pub fn iter(&self) -> impl Iterator<Item = (DeviceId, Arc<DeviceStore>)> {
+        self.table().stores.clone().into_iter()
     }
 
     /// Returns the usage and condition of this node's devices.
     pub fn report(&self) -> super::NodeReport {
-        let opened = self.iter().map(|(id, store)| usage(id, store));
-        let failed = self.failed.iter().map(|(id, reason)| failed_usage(*id, reason.clone()));
+        let opened = self.iter().map(|(id, store)| usage(id, &store));
+        let failed = self.table().failed.clone();
+        let failed = failed.into_iter().map(|(id, reason)| failed_usage(id, reason));
         super::NodeReport { boot: self.boot.0, devices: opened.chain(failed).collect() }
     }
 
@@ -80,15 +116,16 @@ impl LocalDevices {
     pub async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send>(
         &self,
         mut stream: S,
+        chunks: &Chunks,
     ) -> io::Result<()> {
         while let Some((request, payload)) = read_frame::<_, Request>(&mut stream).await? {
-            let (reply, bytes) = self.answer(request, payload).await;
+            let (reply, bytes) = self.answer(request, payload, chunks).await;
             write_frame(&mut stream, &reply, &bytes).await?;
         }
         Ok(())
     }
 
-    async fn answer(&self, request: Request, payload: Bytes) -> (Reply, Bytes) {
+    async fn answer(&self, request: Request, payload: Bytes, chunks: &Chunks) -> (Reply, Bytes) {
         if request.to_node != self.node.0 {
             let detail =
                 format!("this is node {}, the request is for node {}", self.node, request.to_node);
@@ -97,13 +134,18 @@ impl LocalDevices {
                 Bytes::new(),
             );
         }
-        match self.execute(request, payload).await {
+        match self.execute(request, payload, chunks).await {
             Ok(answer) => answer,
             Err(refusal) => (refusal, Bytes::new()),
         }
     }
 
-    async fn execute(&self, request: Request, payload: Bytes) -> Result<(Reply, Bytes), Reply> {
+    async fn execute(
+        &self,
+        request: Request,
+        payload: Bytes,
+        chunks: &Chunks,
+    ) -> Result<(Reply, Bytes), Reply> {
         match request.what.ok_or(Malformed("it has no operation"))? {
             What::Put(put) => {
                 let header = header_from_wire(put.shard)?;
@@ -133,7 +175,8 @@ impl LocalDevices {
                 Ok(done(Reply { shard: Some(header_to_wire(&header)), ..Reply::default() }))
             }
             What::Delete(delete) => {
-                self.device(delete.device)?.delete(name_from_wire(delete.name)?).await?;
+                let key = name_from_wire(delete.name)?;
+                self.device(delete.device)?.delete_up_to(key, Revision(delete.up_to)).await?;
                 Ok(done(Reply::default()))
             }
             What::Find(find) => {
@@ -144,16 +187,16 @@ impl LocalDevices {
                     ..Reply::default()
                 }))
             }
+            What::Repair(request) => repair(chunks, request).await,
             What::Ping(_ping) => {
                 let report = self.report();
                 Ok(done(Reply { devices: report.devices, boot: report.boot, ..Reply::default() }))
             }
             What::List(list) => {
                 let after = list.after.map(|name| name_from_wire(Some(name))).transpose()?;
-                let group = PgId { pool: PoolId(list.pool), index: list.pg };
                 let limit =
                     usize::try_from(list.limit.min(LIST_LENGTH_MAX)).expect("a thousand at most");
-                let shards = self.device(list.device)?.list_pg(group, after, limit).await?;
+                let shards = self.device(list.device)?.list(after, limit).await?;
                 Ok(done(Reply {
                     shards: shards.iter().map(header_to_wire).collect(),
                     ..Reply::default()
@@ -163,18 +206,28 @@ impl LocalDevices {
     }
 
     #[expect(clippy::result_large_err, reason = "the reply is what is sent")]
-    fn device(&self, device: u64) -> Result<&DeviceStore, Reply> {
+    fn device(&self, device: u64) -> Result<Arc<DeviceStore>, Reply> {
         self.get(DeviceId(device)).ok_or_else(|| self.refusal(DeviceId(device)))
     }
 
     /// Returns the error reply for a device that is not open on this node.
     pub(super) fn refusal(&self, device: DeviceId) -> Reply {
-        let (status, detail) = match self.failed.get(&device) {
+        let (status, detail) = match self.table().failed.get(&device) {
             Some(reason) => (Status::Failed, reason.clone()),
             None => (Status::NoDevice, format!("node {} has no device {device}", self.node)),
         };
         Reply { status: status.into(), detail, ..Reply::default() }
     }
+}
+
+async fn repair(chunks: &Chunks, request: RepairChunk) -> Result<(Reply, Bytes), Reply> {
+    let chunk = ChunkId(instance_from_wire(request.chunk)?);
+    let detail = match chunks.repair(DatasourceId(request.datasource), chunk).await {
+        Ok(Repaired::Done) => return Ok(done(Reply::default())),
+        Ok(Repaired::Waits(reason)) => reason,
+        Err(error) => error.to_string(),
+    };
+    Err(Reply { status: Status::Failed.into(), detail, ..Reply::default() })
 }
 
 fn done(reply: Reply) -> (Reply, Bytes) {
@@ -221,15 +274,14 @@ fn failed_usage(id: DeviceId, reason: String) -> DeviceUsage {
 impl From<PutError> for Reply {
     fn from(error: PutError) -> Self {
         let detail = error.to_string();
-        let (status, current_epoch) = match error {
-            PutError::Header(_) | PutError::Length => (Status::Invalid, 0),
-            PutError::Checksum { .. } => (Status::Checksum, 0),
-            PutError::StaleEpoch { current } => (Status::StaleEpoch, current.0),
-            PutError::Conflict => (Status::Conflict, 0),
-            PutError::Full => (Status::Full, 0),
-            PutError::Failed { .. } | PutError::Closed => (Status::Failed, 0),
+        let status = match error {
+            PutError::Header(_) | PutError::Length => Status::Invalid,
+            PutError::Checksum { .. } => Status::Checksum,
+            PutError::Conflict => Status::Conflict,
+            PutError::Full => Status::Full,
+            PutError::Failed { .. } | PutError::Closed => Status::Failed,
         };
-        Reply { status: status.into(), detail, current_epoch, ..Reply::default() }
+        Reply { status: status.into(), detail, ..Reply::default() }
     }
 }
 

@@ -1,7 +1,9 @@
 //! `skep datasource`: manages datasources and lists versioning policies.
 
 use clap::{Args, Subcommand, ValueEnum};
+use skep_api::ports::ClusterAction;
 
+use super::action::MovingArguments;
 use super::client::TargetNode;
 use super::errors::CliError;
 use super::{amount, output};
@@ -15,6 +17,7 @@ Examples:
   skep datasource list --config skep.toml
   skep datasource create archive --config skep.toml --profile 4+2/zone
   skep datasource create inbox --config skep.toml --degraded-writes device
+  skep datasource set-profile inbox 2+1 --config skep.toml
   skep datasource policies --config skep.toml
   skep datasource set archive --policy regular-pruning --quota 2TiB --config skep.toml
   skep datasource set archive --history 30d --config skep.toml
@@ -55,6 +58,16 @@ enum DatasourceCommand {
     },
     /// Changes a datasource; omitted settings keep their values.
     Set(DatasourceSetArguments),
+    /// Changes the profile of a datasource, and re-encodes its files while clients keep working.
+    SetProfile {
+        /// Name of the datasource.
+        name: String,
+        /// The new profile: auto, K+M or K+M/DOMAIN.
+        #[arg(value_parser = profile_text)]
+        profile: String,
+        #[command(flatten)]
+        how: MovingArguments,
+    },
     /// Lists the versioning policies with their age and size limits. Administrators can create
     /// custom policies through the API.
     Policies {
@@ -152,6 +165,10 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
             ));
         }
         DatasourceCommand::Set(set) => change(set)?,
+        DatasourceCommand::SetProfile { name, profile, how } => {
+            let (datasource, profile) = (name.clone(), profile.clone());
+            how.run(&ClusterAction::SetProfile { datasource, profile })?;
+        }
         DatasourceCommand::Policies { target } => list_policies(target)?,
     }
     Ok(())

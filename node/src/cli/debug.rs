@@ -6,7 +6,7 @@ use super::client::TargetNode;
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::{
-    Chunk, DebugChunkRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
+    Chunk, DebugCheckRequest, DebugChunkRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
     DebugSegmentRequest,
 };
 
@@ -73,6 +73,12 @@ enum DebugCommand {
         #[command(flatten)]
         target: TargetNode,
     },
+    /// Recounts the references and indexes of the node's replicas, for tests: it loads whole trees.
+    #[command(hide = true)]
+    Check {
+        #[command(flatten)]
+        target: TargetNode,
+    },
     /// Lists the failpoints of a test build, one per line; release builds have none.
     #[command(hide = true)]
     Failpoints,
@@ -106,6 +112,12 @@ pub(super) fn run(arguments: &DebugArguments) -> Result<(), CliError> {
                 admin.ask(async |calls| calls.debug_segment(request).await).await
             })?);
         }
+        DebugCommand::Check { target } => {
+            let reply = target.with_admin(async |admin| {
+                admin.ask(async |calls| calls.debug_check(DebugCheckRequest {}).await).await
+            })?;
+            output::line(format!("the replicas of the groups {:?} are consistent", reply.groups));
+        }
         DebugCommand::Failpoints => {
             if crate::failpoints::are_compiled_in() {
                 crate::failpoints::all().into_iter().for_each(output::line);
@@ -121,16 +133,15 @@ pub(super) fn run(arguments: &DebugArguments) -> Result<(), CliError> {
 }
 
 fn show_chunk(chunk: &Chunk) {
-    let Chunk { chunk: id, length, instance, code, group, epoch, .. } = chunk;
+    let Chunk { chunk: id, length, instance, code, group, revision, .. } = chunk;
     output::heading(&format!("chunk {id}"));
-    let home =
-        if chunk.at_home { "at home" } else { "on substitute devices until repair moves it home" };
+    let home = if chunk.at_home { "at home" } else { "on other devices until it is moved home" };
     output::line(format!(
         "  {length} bytes in code {code}, instance {instance}, created {}",
         output::moment(chunk.begun)
     ));
     output::line(format!(
-        "  placement group {group} at epoch {epoch}, {home}; referenced by {} contents",
+        "  placement group {group}, revision {revision}, {home}; referenced by {} contents",
         chunk.contents
     ));
     let rows = chunk.shards.iter().map(|shard| {

@@ -71,6 +71,17 @@ pub(super) struct DevArguments {
     /// day; applies only to a new cluster.
     #[arg(long, value_name = "TIME", value_parser = grace)]
     collect_after: Option<u64>,
+    /// Rebuilds the data of a silent node or device after this time instead of 15m; applies only
+    /// to a new cluster.
+    #[arg(long, value_name = "TIME", value_parser = silence)]
+    rebuild_after: Option<u64>,
+}
+
+fn silence(text: &str) -> Result<u64, String> {
+    match super::amount::age(text)? {
+        seconds @ 1..=31_536_000 => Ok(seconds),
+        _ => Err("the time must be between 1s and 365d".to_owned()),
+    }
 }
 
 fn grace(text: &str) -> Result<u64, String> {
@@ -95,6 +106,7 @@ pub(super) fn run(arguments: &DevArguments) -> Result<(), CliError> {
         devices_per_node: arguments.devices_per_node,
         profile: arguments.profile.clone(),
         collect_after_seconds: arguments.collect_after,
+        rebuild_after_seconds: arguments.rebuild_after,
     };
     // This must run on the main thread, because the kernel terminates the nodes when the thread
     // that spawned them exits.

@@ -1,22 +1,24 @@
-//! `skep device`: declares a single disk lost.
+//! `skep device`: adds, drains, removes and replaces single disks.
 
 use clap::{Args, Subcommand};
+use skep_api::ports::ClusterAction;
 
-use super::client::TargetNode;
+use super::action::{MovingArguments, RemovalArguments};
 use super::errors::CliError;
-use super::node::print_lost;
-use crate::admin_rpc::wire::DeclareDeviceLostRequest;
 
 const AFTER_HELP: &str = "\
-Declaring a device lost cannot be undone. Its shards are rebuilt on other devices, and a
-repaired or replacement disk joins the cluster as a new device. The command fails if the device
-still responds.
+None of these commands needs a restart. Removing or replacing a device cannot be undone, and is a
+dry run without --yes. An empty disk that is mounted in place of a dead one is recognised and
+refilled without any command.
 
 Examples:
-  skep device lost 7 --config /etc/skep/skep.toml
-  skep device lost 7 --yes --config /etc/skep/skep.toml";
+  skep device add /mnt/disk2 --config /etc/skep/skep.toml
+  skep device set-weight 7 2000 --config /etc/skep/skep.toml
+  skep device drain 7 --config /etc/skep/skep.toml
+  skep device remove 7 --yes --config /etc/skep/skep.toml
+  skep device replace 7 --path /mnt/disk3 --yes --config /etc/skep/skep.toml";
 
-/// Declares a device lost.
+/// Adds, drains, removes and replaces the disks of running nodes.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct DeviceArguments {
@@ -26,24 +28,77 @@ pub(super) struct DeviceArguments {
 
 #[derive(Debug, Subcommand)]
 enum DeviceCommand {
-    /// Declares an unresponsive device permanently lost, so that its shards are rebuilt elsewhere.
-    Lost {
-        #[command(flatten)]
-        target: TargetNode,
-        /// Id of the device, as shown by `skep status`.
-        device: u64,
-        /// Applies the change; without this flag, the command is a dry run.
+    /// Adds an empty folder as a device. The node remembers it, so its configuration can stay.
+    Add {
+        /// Absolute path of the folder on the node's machine.
+        path: String,
+        /// The device's share of the data; by default the size of its file system.
+        #[arg(long, value_name = "GIB")]
+        weight: Option<u64>,
+        /// Name or id of the node; by default the one that is contacted.
         #[arg(long)]
-        yes: bool,
+        node: Option<String>,
+        #[command(flatten)]
+        how: MovingArguments,
     },
+    /// Moves all data off a device, which stays in the cluster.
+    Drain(ChosenDevice<MovingArguments>),
+    /// Returns a drained device to service, or cancels its removal.
+    Undrain(ChosenDevice<MovingArguments>),
+    /// Changes a device's share of the data.
+    SetWeight {
+        #[command(flatten)]
+        chosen: ChosenDevice<MovingArguments>,
+        /// The new weight, which is usually the capacity.
+        #[arg(value_name = "GIB")]
+        weight: u64,
+    },
+    /// Removes a device for good. A working one is emptied first, and a dead one is rebuilt.
+    Remove(ChosenDevice<RemovalArguments>),
+    /// Removes a device, and adds an empty folder that takes over its data under a new id.
+    Replace {
+        #[command(flatten)]
+        chosen: ChosenDevice<RemovalArguments>,
+        /// Absolute path of the new folder; by default that of the old device.
+        #[arg(long)]
+        path: Option<String>,
+    },
+    /// Removes a dead device like `remove`, but fails if it still responds.
+    Lost(ChosenDevice<RemovalArguments>),
+}
+
+#[derive(Debug, Args)]
+struct ChosenDevice<How: Args> {
+    /// Id of the device, as shown by `skep status`.
+    id: u64,
+    #[command(flatten)]
+    how: How,
 }
 
 pub(super) fn run(arguments: &DeviceArguments) -> Result<(), CliError> {
-    let DeviceCommand::Lost { target, device, yes } = &arguments.command;
-    let request = DeclareDeviceLostRequest { device: *device, confirmed: *yes };
-    let reply = target.with_admin(async |admin| {
-        admin.ask(async |calls| calls.declare_device_lost(request).await).await
-    })?;
-    print_lost(&format!("device {device} of node {}", reply.name), *yes);
-    Ok(())
+    match &arguments.command {
+        DeviceCommand::Add { path, weight, node, how } => {
+            let (node, path) = (node.clone(), path.clone());
+            how.run(&ClusterAction::AddDevice { node, path, weight: *weight })
+        }
+        DeviceCommand::Drain(ChosenDevice { id, how }) => {
+            how.run(&ClusterAction::DrainDevice { device: *id })
+        }
+        DeviceCommand::Undrain(ChosenDevice { id, how }) => {
+            how.run(&ClusterAction::UndrainDevice { device: *id })
+        }
+        DeviceCommand::SetWeight { chosen: ChosenDevice { id, how }, weight } => {
+            how.run(&ClusterAction::SetWeight { device: *id, weight: *weight })
+        }
+        DeviceCommand::Remove(ChosenDevice { id, how }) => {
+            how.run(&ClusterAction::RemoveDevice { device: *id, force: how.force })
+        }
+        DeviceCommand::Replace { chosen: ChosenDevice { id, how }, path } => {
+            let (device, path) = (*id, path.clone());
+            how.run(&ClusterAction::ReplaceDevice { device, path, force: how.force })
+        }
+        DeviceCommand::Lost(ChosenDevice { id, how }) => {
+            how.run(&ClusterAction::DeclareDeviceLost { device: *id, force: how.force })
+        }
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::backup::BackupError;
 use crate::config::Faults;
 use crate::durable_file::FileError;
 use crate::identity::IdentityError;
@@ -81,4 +82,4 @@ macro_rules! failed_by {
     };
 }
 
-failed_by!(IdentityError, MasterKeyError, TlsError, FileError);
+failed_by!(BackupError, IdentityError, MasterKeyError, TlsError, FileError);

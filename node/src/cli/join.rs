@@ -10,6 +10,7 @@ use super::errors::CliError;
 use super::init::read_secret;
 use super::{ConfigSource, block_on, output};
 use crate::admin_rpc::wire::CreateJoinTokenRequest;
+use crate::disks::folder::check_unused;
 use crate::join::JoinToken;
 use crate::join::client::{JoinError, join};
 
@@ -72,6 +73,12 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
     let token: JoinToken = text
         .parse()
         .map_err(|error: crate::join::token::InvalidToken| CliError::usage(error.to_string()))?;
+    // The disks are checked first, so that a copied one does not use up the token.
+    if crate::identity::require_member(&config.node.data_dir).is_err() {
+        for device in &config.devices {
+            check_unused(&device.path).map_err(|refusal| CliError::failed(refusal.to_string()))?;
+        }
+    }
     let identity = block_on(async {
         join(&config, &token).await.map_err(|error| match error {
             JoinError::NoneAnswered(_) => CliError::unreachable(error.to_string()),

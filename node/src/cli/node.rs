@@ -1,13 +1,12 @@
-//! `skep node`: runs a node until it receives a signal, or declares another node lost.
+//! `skep node`: runs a node until it receives a signal.
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::Args;
 
-use super::client::TargetNode;
 use super::errors::CliError;
-use super::{ConfigSource, key_value, output};
-use crate::admin_rpc::wire::DeclareNodeLostRequest;
+use super::node_change::{self, NodeCommand};
+use super::{ConfigSource, key_value};
 use crate::node::{Node, RunError};
 
 const AFTER_HELP: &str = "\
@@ -19,24 +18,14 @@ Examples:
   skep node --config /etc/skep/skep.toml
   skep node --config /etc/skep/skep.toml --log-level debug --log-format json
   SKEP_MEMORY_BUDGET_MIB=512 skep node --config /etc/skep/skep.toml
-  skep node lost n4 --config /etc/skep/skep.toml";
-
-const LOST_AFTER_HELP: &str = "\
-The lost node's data is rebuilt on the remaining nodes, which also take over its groups. From
-then on, the number of remaining nodes determines how files are spread. This cannot be undone:
-to reuse the machine, join it as a new node. The command fails if the node still responds.
-
-If a majority of the nodes is gone, recover the groups first: see `skep recover --help`.
-
-Examples:
-  skep node lost n4 --config /etc/skep/skep.toml
-  skep node lost n4 --yes --config /etc/skep/skep.toml";
+  skep node drain n4 --config /etc/skep/skep.toml
+  skep node remove n4 --yes --config /etc/skep/skep.toml";
 
 /// The stack size of runtime threads. Unoptimised builds need more than the default 2 MiB, and
 /// unused stack costs no memory.
 const STACK_BYTES: usize = 16 << 20;
 
-/// Runs a node that was set up by `skep init` or `skep join`, or declares another node lost.
+/// Runs a node that was set up by `skep init` or `skep join`, or drains or removes a node.
 #[derive(Debug, Args)]
 #[command(
     after_help = AFTER_HELP,
@@ -48,23 +37,6 @@ pub(super) struct NodeArguments {
     command: Option<NodeCommand>,
     #[command(flatten)]
     run: RunArguments,
-}
-
-#[derive(Debug, Subcommand)]
-enum NodeCommand {
-    /// Declares an unresponsive node permanently lost, so that the cluster stops waiting for it and
-    /// rebuilds its shards elsewhere.
-    #[command(after_help = LOST_AFTER_HELP)]
-    Lost {
-        #[command(flatten)]
-        target: TargetNode,
-        /// Name or id of the lost node, as shown by `skep status`.
-        #[arg(value_name = "NAME")]
-        node: String,
-        /// Applies the change; without this flag, the command is a dry run.
-        #[arg(long)]
-        yes: bool,
-    },
 }
 
 #[derive(Debug, Args)]
@@ -88,32 +60,8 @@ struct RunArguments {
 
 pub(super) fn run(arguments: &NodeArguments) -> Result<(), CliError> {
     match &arguments.command {
-        Some(NodeCommand::Lost { target, node, yes }) => declare_lost(target, node, *yes),
+        Some(command) => node_change::run(command),
         None => run_node(&arguments.run),
-    }
-}
-
-fn declare_lost(target: &TargetNode, node: &str, yes: bool) -> Result<(), CliError> {
-    let request = DeclareNodeLostRequest { node: node.to_owned(), confirmed: yes };
-    let reply = target.with_admin(async |admin| {
-        admin.ask(async |calls| calls.declare_node_lost(request).await).await
-    })?;
-    let devices = reply.devices.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    print_lost(&format!("node {} ({}) with its devices ({devices})", reply.node, reply.name), yes);
-    Ok(())
-}
-
-/// Prints what was declared lost, or what would be in a dry run.
-pub(super) fn print_lost(what: &str, is_done: bool) {
-    if is_done {
-        output::line(format!(
-            "{what} is declared lost; `skep status` shows the progress of the repair"
-        ));
-    } else {
-        output::line(format!("{what} would be declared permanently lost"));
-        output::note(
-            "nothing was changed; if it is permanently gone, run the command again with --yes",
-        );
     }
 }
 

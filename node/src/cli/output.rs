@@ -44,6 +44,12 @@ pub(super) fn permille_bar() -> ProgressBar {
     ProgressBar::new(1_000).with_style(style)
 }
 
+/// Returns a progress bar that leaves room for sizes, a rate and a time within 80 columns.
+pub(super) fn short_bar() -> ProgressBar {
+    let style = ProgressStyle::with_template("{bar:20.cyan/blue} {percent:>3} % {wide_msg}");
+    permille_bar().with_style(style.expect("the template is valid"))
+}
+
 /// Prints a non-fatal note to standard error.
 pub(super) fn note(text: &str) {
     let mark = if std::io::stderr().is_terminal() {

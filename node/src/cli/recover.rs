@@ -29,7 +29,7 @@ Steps:
   1. Make sure that the nodes shown as unreachable are down, and keep them down until recovery is
      complete. Otherwise they may keep acknowledging writes, and those writes will be lost.
   2. Recover the group `system`, then the datasources.
-  3. Run `skep node lost NAME` for each node that is permanently gone, so that erasure coding and
+  3. Run `skep node remove NAME` for each node that is permanently gone, so that erasure coding and
      placement adapt to the remaining nodes.
 
 Votes are shown as term-member, and log entries as term-member:index. If the command is
@@ -147,13 +147,13 @@ fn next_steps(survey: &Value) -> String {
         Some(name) if !name.is_empty() => name.to_owned(),
         _ => node["node"].to_string(),
     });
-    let commands: Vec<String> = silent.map(|name| format!("  skep node lost {name}")).collect();
+    let commands: Vec<String> = silent.map(|name| format!("  skep node remove {name}")).collect();
     let recover = "next: recover the other groups that have lost their quorum, system first";
     if commands.is_empty() {
         return recover.to_owned();
     }
     format!(
-        "{recover}; then declare each permanently failed node lost:\n\
+        "{recover}; then remove each permanently failed node:\n\
          {}\n\
          until then, writes may be rejected and the data of those nodes is not rebuilt",
         commands.join("\n")
@@ -238,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn suggests_declaring_unreachable_nodes_lost() {
+    fn suggests_removing_unreachable_nodes() {
         let node = |node, unreachable: Option<&str>| SurveyedNode {
             node,
             unreachable: unreachable.map(str::to_owned),
@@ -249,13 +249,13 @@ mod tests {
         survey["nodes"][1]["name"] = json!("n2");
         let text = next_steps(&survey);
         assert!(
-            text.contains("skep node lost n2\n")
-                && text.contains("skep node lost 3\n")
-                && !text.contains("lost 1"),
+            text.contains("skep node remove n2\n")
+                && text.contains("skep node remove 3\n")
+                && !text.contains("remove 1"),
             "{text}"
         );
         survey["nodes"] = json!([node(1, None)]);
-        assert!(!next_steps(&survey).contains("node lost"), "every node is reachable");
+        assert!(!next_steps(&survey).contains("node remove"), "every node is reachable");
     }
 
     /// Checks that the table uses the field names that a survey serializes.

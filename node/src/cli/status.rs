@@ -150,7 +150,7 @@ fn show(status: &Value) {
         line.extend(
             ["live_bytes", "reclaimable_bytes", "allocated_bytes"].map(|name| row.bytes(name)),
         );
-        line.extend([row.text("shards"), row.text("label")]);
+        line.extend([row.text("shards"), row.text("weight"), row.text("label")]);
         line
     });
     let header = [
@@ -162,12 +162,15 @@ fn show(status: &Value) {
         "reclaimable",
         "on disk",
         "shards",
+        "weight",
         "folder",
     ];
     output::table(&header, devices, "no device");
     show_groups(status);
     show_storage(status);
     show_jobs(status);
+    super::scrub::show(status);
+    super::worker::show(status);
     for warning in status["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         output::note(warning);
     }

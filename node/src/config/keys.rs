@@ -237,6 +237,27 @@ pub(super) const SECTIONS: &[Section] = &[
         ],
     },
     Section {
+        name: "healing",
+        repeated: false,
+        comment: "Rebuilding the data of silent devices. Use the same value on all nodes.",
+        keys: &[optional(
+            "grace_seconds",
+            "900",
+            "How long a device or node may be silent before its data is rebuilt on the others,\n\
+             in seconds (1 to 31536000).",
+        )],
+    },
+    Section {
+        name: "scrub",
+        repeated: false,
+        comment: "The periodic check of all stored data. Use the same value on all nodes.",
+        keys: &[optional(
+            "period_seconds",
+            "2592000",
+            "The period in which every stored byte is read once, in seconds (2 to 31536000).",
+        )],
+    },
+    Section {
         name: "collection",
         repeated: false,
         comment: "Garbage collection of data that is no longer needed. Use the same values on \
@@ -254,7 +275,7 @@ pub(super) const SECTIONS: &[Section] = &[
                 "3600",
                 "How long to keep data that never became part of a file, for example after a \
                  crash, in seconds\n\
-                 (30 to 31536000). An upload is rejected if its parts take longer than this to \
+                 (10 to 31536000). An upload is rejected if its parts take longer than this to \
                  store.",
             ),
         ],

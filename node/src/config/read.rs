@@ -28,6 +28,10 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
     let raft = raft(&mut source);
     let memory = memory(&mut source);
     let collection = collection(&mut source);
+    let healing_grace =
+        Duration::from_secs(source.number("healing.grace_seconds", 1..=31_536_000, 900));
+    let scrub_period =
+        Duration::from_secs(source.number("scrub.period_seconds", 2..=31_536_000, 2_592_000));
     let log = log(&mut source);
     let limits = limits(&mut source);
     if let Some(node) = &node {
@@ -48,6 +52,8 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
             raft,
             memory,
             collection,
+            healing_grace,
+            scrub_period,
             log,
             limits,
         }),
@@ -215,7 +221,7 @@ fn collection(source: &mut Source) -> CollectionConfig {
         )),
         orphan_after: Duration::from_secs(source.number(
             "collection.orphan_seconds",
-            30..=31_536_000,
+            10..=31_536_000,
             3_600,
         )),
     }

@@ -50,6 +50,8 @@ pub(super) struct NodePlan {
     pub(super) devices: Vec<PathBuf>,
     #[serde(default)]
     pub(super) collect_after_seconds: Option<u64>,
+    #[serde(default)]
+    pub(super) rebuild_after_seconds: Option<u64>,
 }
 
 impl NodePlan {
@@ -85,6 +87,9 @@ impl NodePlan {
              block_cache_mib = {BLOCK_CACHE_MIB}\n\
              write_buffer_mib = {WRITE_BUFFER_MIB}\n\n"
         );
+        if let Some(grace) = self.rebuild_after_seconds {
+            text += &format!("[healing]\ngrace_seconds = {grace}\n\n");
+        }
         if let Some(grace) = self.collect_after_seconds {
             text += &format!(
                 "[collection]\ngrace_seconds = {grace}\norphan_seconds = {}\n\n",
@@ -157,6 +162,7 @@ impl DevPlan {
                     .map(|device| folder.join(format!("d{device}")))
                     .collect(),
                 collect_after_seconds: options.collect_after_seconds,
+                rebuild_after_seconds: options.rebuild_after_seconds,
                 name,
             });
         }
@@ -253,6 +259,7 @@ mod tests {
             devices_per_node: 2,
             profile: "auto".to_owned(),
             collect_after_seconds: Some(2),
+            rebuild_after_seconds: Some(5),
         }
     }
 
@@ -272,6 +279,7 @@ mod tests {
             let config = Config::load(&node.config_file, &Overrides::default()).unwrap();
             assert_eq!(config.devices.len(), 2);
             assert_eq!(config.node.name, node.name);
+            assert_eq!(config.healing_grace.as_secs(), 5);
             assert_eq!(config.collection.grace, std::time::Duration::from_secs(2));
         }
         let again = DevPlan::of(dir.path(), &options(dir.path())).unwrap();

@@ -32,6 +32,12 @@ pub(super) fn first_unsettled(status: &[u8], nodes: usize, devices: usize) -> Op
     late.map(|pool| format!("pool {} is not at {wanted} yet", shown(&pool["id"])))
 }
 
+/// Returns a description until the placement includes the nodes that have just joined.
+pub(super) fn unplaced(status: &[u8]) -> Option<String> {
+    let status = serde_json::from_slice::<Value>(status).unwrap_or_default();
+    (status["settled"] != true).then(|| "its devices are not all in use yet".to_owned())
+}
+
 fn shown(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

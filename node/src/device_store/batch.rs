@@ -1,7 +1,5 @@
 //! A batch of requests that share one fdatasync, and the work to do after that sync.
 
-use skep_placement::ids::Epoch;
-
 use super::errors::{ChangeError, PutError};
 use super::index::{IndexChange, IndexEntry};
 use super::requests::ReplySender;
@@ -11,7 +9,6 @@ use super::requests::ReplySender;
 pub(super) enum PendingReply {
     Put(ReplySender<Result<(), PutError>>),
     Delete(ReplySender<Result<bool, ChangeError>>, bool),
-    Fence(ReplySender<Result<Epoch, ChangeError>>, Epoch),
     Compact(ReplySender<Result<bool, ChangeError>>, bool),
     Close(ReplySender<Result<(), ChangeError>>),
 }
@@ -26,8 +23,6 @@ pub(super) struct WriterBatch {
     pub(super) written: u64,
     /// Shards deleted.
     pub(super) deleted: u64,
-    /// True if the batch raised the lowest epoch that the device accepts.
-    pub(super) is_fenced: bool,
     /// True if the store closes after this batch.
     pub(super) is_last: bool,
 }
@@ -54,7 +49,6 @@ impl PendingReply {
             PendingReply::Put(answer) => drop(answer.send(Ok(()))),
             PendingReply::Delete(answer, was_there) => drop(answer.send(Ok(was_there))),
             PendingReply::Compact(answer, is_done) => drop(answer.send(Ok(is_done))),
-            PendingReply::Fence(answer, epoch) => drop(answer.send(Ok(epoch))),
             PendingReply::Close(answer) => drop(answer.send(Ok(()))),
         }
     }
@@ -65,9 +59,6 @@ impl PendingReply {
         match self {
             PendingReply::Put(answer) => drop(answer.send(Err(PutError::Failed { reason }))),
             PendingReply::Delete(answer, _) | PendingReply::Compact(answer, _) => {
-                drop(answer.send(Err(ChangeError::Failed { reason })));
-            }
-            PendingReply::Fence(answer, _) => {
                 drop(answer.send(Err(ChangeError::Failed { reason })));
             }
             PendingReply::Close(answer) => drop(answer.send(Err(ChangeError::Failed { reason }))),

@@ -31,6 +31,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use skep_raft::workers::WorkerHandle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::errors::{ChangeError, IndexError};
@@ -43,6 +44,9 @@ use super::shard::ShardRecord;
 use super::shared::DeviceContext;
 use choice::SegmentPicker;
 use plan::CompactionPlan;
+
+/// The interval at which a paused or throttled compaction asks whether it may continue.
+const ADMISSION_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A record of a segment that is being emptied.
 #[derive(Debug)]
@@ -92,6 +96,7 @@ pub(super) struct Compactor {
     pub(super) writes: mpsc::WeakSender<WriterRequest>,
     /// Disconnects when the store closes.
     pub(super) open: Receiver<Infallible>,
+    pub(super) worker: WorkerHandle,
     pub(super) interval: Duration,
     pub(super) segment_bytes: u64,
 }
@@ -107,6 +112,7 @@ impl Compactor {
                     Ok(false) => break,
                     Err(CompactionError::Closed) => return,
                     Err(stop) => {
+                        self.worker.failed(&stop);
                         tracing::warn!(
                             folder = %self.shared.folder.display(),
                             error = %stop,
@@ -122,7 +128,9 @@ impl Compactor {
     /// Compacts one segment. Returns `false` if none is worth compacting.
     fn work(&self, choice: &mut SegmentPicker) -> Result<bool, CompactionError> {
         self.shared.measure_allocation()?;
-        let Some(number) = choice.next(&self.shared)? else { return Ok(false) };
+        let next = choice.next(&self.shared)?.filter(|_| !self.worker.is_paused());
+        let Some(number) = next else { return Ok(false) };
+        let _busy = self.worker.busy();
         self.compact(number, choice).inspect_err(|_stop| choice.postpone(number))?;
         Ok(true)
     }
@@ -273,7 +281,12 @@ impl Compactor {
     /// Sleeps as long as the work took, or longer if the rate limit requires it.
     fn pause(&self, bytes: u64, started: Instant) -> Result<(), CompactionError> {
         let by_rate = Duration::from_micros(bytes * 1_000_000 / COMPACTION_BYTES_PER_SECOND);
-        self.wait(by_rate.max(started.elapsed()))
+        self.worker.done(bytes);
+        self.wait(by_rate.max(started.elapsed()))?;
+        while !self.worker.try_admit(bytes) {
+            self.wait(ADMISSION_INTERVAL)?;
+        }
+        Ok(())
     }
 
     fn wait(&self, time: Duration) -> Result<(), CompactionError> {

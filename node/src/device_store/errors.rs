@@ -3,8 +3,6 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use skep_placement::ids::Epoch;
-
 use super::identity::{DeviceIdentity, IDENTITY_FILE};
 use super::options::OptionFault;
 use super::segment::RecordFault;
@@ -32,7 +30,7 @@ pub enum OpenError {
     /// The folder has no identity file, and initialization was not requested.
     #[error(
         "the folder {} is not a device of Skep ({IDENTITY_FILE} is missing): mount the disk that \
-         belongs there, or add the folder as a new device",
+         belongs there, or an empty one to replace it",
         .folder.display()
     )]
     NotADevice {
@@ -61,8 +59,8 @@ pub enum OpenError {
     },
     /// The folder belongs to a different device.
     #[error(
-        "the folder {} is {found}, but {expected} belongs there: correct the configuration or \
-         mount the right disk",
+        "the folder {} is {found}, but {expected} belongs there: mount the right disk, or empty \
+         the folder if it is a copy",
         .folder.display()
     )]
     Foreign {
@@ -76,7 +74,7 @@ pub enum OpenError {
     /// The folder is a copy of the original device folder.
     #[error(
         "the folder {} is a copy of {identity}: start with the original; if the original is gone \
-         for good, accept the copy once (accept-moved)",
+         for good, empty the folder, and the cluster will refill it",
         .folder.display()
     )]
     Cloned {
@@ -95,22 +93,10 @@ pub enum OpenError {
     },
     /// The identity file is corrupt.
     #[error(
-        "{IDENTITY_FILE} in {} is damaged: declare the device lost and add an emptied folder as \
-         a new device",
+        "{IDENTITY_FILE} in {} is damaged: empty the folder, and the cluster will refill it",
         .folder.display()
     )]
     IdentityDamaged {
-        /// The folder.
-        folder: PathBuf,
-    },
-    /// The fence file is missing or corrupt.
-    #[error(
-        "the fences of the device in {} are missing or damaged, so it no longer knows which \
-         writes it promised to refuse: declare the device lost and add an emptied folder as a new \
-         device",
-        .folder.display()
-    )]
-    FencesDamaged {
         /// The folder.
         folder: PathBuf,
     },
@@ -170,12 +156,6 @@ pub enum PutError {
         /// The index of the first corrupt block.
         block: u32,
     },
-    /// The writer's view of the placement group is stale. Refresh it and retry.
-    #[error("the placement group is at epoch {current}")]
-    StaleEpoch {
-        /// The lowest epoch that the device accepts.
-        current: Epoch,
-    },
     /// A shard with the same key but different content exists. It is left unchanged.
     #[error("the shard is already stored with different content")]
     Conflict,
@@ -193,7 +173,7 @@ pub enum PutError {
     Closed,
 }
 
-/// An error from raising a fence or deleting a shard.
+/// An error from deleting a shard, compacting or closing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// Even the reserved space is used up.

@@ -222,13 +222,3 @@ impl SegmentFile for SystemFile {
 pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
-
-/// Replaces a file atomically and durably by renaming a synced temporary file over it.
-pub(super) fn replace_file(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let temporary = folder.join(format!("{name}.tmp"));
-    let file = OpenOptions::new().write(true).create(true).truncate(true).open(&temporary)?;
-    file.write_all_at(bytes, 0)?;
-    file.sync_all()?;
-    std::fs::rename(&temporary, folder.join(name))?;
-    sync_folder(folder)
-}

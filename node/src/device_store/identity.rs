@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use skep_placement::ids::{ClusterId, DeviceId, NodeId};
 
 use super::errors::OpenError;
-use super::fences::FENCE_FILE;
 use super::files::sync_folder;
+use super::recovery::REBUILD_MARK;
 use super::segment_set::SEGMENT_FOLDER;
 use crate::folder_format::FORMAT;
 
@@ -97,10 +97,9 @@ pub(super) fn lock(folder: &Path) -> Result<File, OpenError> {
 }
 
 /// Returns whether the folder is empty, ignoring leftovers of an interrupted initialization.
-pub(super) fn is_vacant(folder: &Path) -> io::Result<bool> {
-    let fences_unfinished = format!("{FENCE_FILE}.tmp");
+pub(crate) fn is_vacant(folder: &Path) -> io::Result<bool> {
     // A new file system has `lost+found`.
-    let ours = ["lost+found", LOCK_FILE, TEMPORARY, FENCE_FILE, &fences_unfinished];
+    let ours = ["lost+found", LOCK_FILE, TEMPORARY, REBUILD_MARK];
     for file in std::fs::read_dir(folder)? {
         let file = file?;
         let name = file.file_name();

@@ -218,6 +218,20 @@ impl ShardIndex {
         self.ledger().segments.get(&segment).copied().unwrap_or_default()
     }
 
+    /// Lists the shards that follow `after`, in key order.
+    pub(super) fn list_all(
+        &self,
+        after: Option<ShardKey>,
+        limit: usize,
+    ) -> Result<Vec<ShardHeader>, IndexError> {
+        let (start, end) = entry::shard_range();
+        let from = after.map_or(start, entry::shard_key);
+        let page = self.backend.scan(Bound::Excluded(&from), &end, limit)?;
+        page.iter()
+            .map(|(key, value)| entry::decode_pair(key, value).ok_or(IndexError::Damaged))
+            .collect()
+    }
+
     /// Returns all entries that point into a segment. This scans the whole index.
     pub(super) fn in_segment(&self, segment: u64) -> Result<Vec<IndexEntry>, IndexError> {
         let (mut from, end) = entry::shard_range();

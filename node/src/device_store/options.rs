@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::sync::mpsc;
 
 use super::events::DeviceEvent;
@@ -48,6 +49,8 @@ pub struct DeviceOptions {
     pub index_flush_bytes: u64,
     /// The interval between checks for segments to compact.
     pub compaction_interval: Duration,
+    /// The handle through which compaction reports, and is paused and throttled.
+    pub compaction: WorkerHandle,
     /// The file system.
     pub files: Arc<dyn DeviceFiles>,
 }
@@ -94,6 +97,7 @@ impl DeviceOptions {
             open_files_max: 512,
             index_flush_bytes: INDEX_FLUSH_BYTES,
             compaction_interval: COMPACTION_INTERVAL,
+            compaction: WorkerHandle::unregistered(WorkerName::Compaction),
             files: Arc::new(SystemFiles),
         }
     }

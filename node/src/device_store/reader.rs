@@ -45,7 +45,11 @@ fn answer(shared: &DeviceContext, request: ReaderRequest) {
             let _gone = answer.send(found.map_err(|error| index_failed(shared, error)));
         }
         ReaderRequest::List { pg, after, limit, answer } => {
-            let found = shared.index.list(pg, after, limit.min(LIST_LIMIT_MAX));
+            let limit = limit.min(LIST_LIMIT_MAX);
+            let found = match pg {
+                Some(pg) => shared.index.list(pg, after, limit),
+                None => shared.index.list_all(after, limit),
+            };
             let _gone = answer.send(found.map_err(|error| index_failed(shared, error)));
         }
     }

@@ -9,7 +9,7 @@
 //! Recovery verifies only the payloads after the highest such offset.
 
 use skep_placement::ids::{
-    BootNumber, ChunkId, DatasourceId, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId, Stamp,
+    BootNumber, ChunkId, DatasourceId, DeviceId, InstanceId, NodeId, PgId, PoolId, Revision, Stamp,
 };
 use skep_placement::profile::Code;
 
@@ -99,7 +99,7 @@ impl RecordHeader {
         }
         put(&mut bytes, self.shard.began.0.to_le_bytes());
         put(&mut bytes, pg.pool.0.to_le_bytes());
-        put(&mut bytes, self.shard.epoch.0.to_le_bytes());
+        put(&mut bytes, self.shard.revision.0.to_le_bytes());
         put(&mut bytes, pg.index.to_le_bytes());
         put(&mut bytes, [self.shard.shard, code.data(), code.parity(), 0]);
         put(&mut bytes, self.shard.plaintext_length.to_le_bytes());
@@ -138,7 +138,7 @@ impl RecordHeader {
         let (chunk, instance) = (ChunkId(id()?), id()?);
         let began = Stamp(fields.u64()?);
         let pool = PoolId(fields.u64()?);
-        let epoch = Epoch(fields.u64()?);
+        let revision = Revision(fields.u64()?);
         let pg = PgId { pool, index: fields.u32()? };
         let [shard, data, parity, _reserved] = fields.take()?;
         let plaintext_length = fields.u32()?;
@@ -155,7 +155,7 @@ impl RecordHeader {
             code: Code::new(data, parity).ok()?,
             began,
             pg,
-            epoch,
+            revision,
             plaintext_length,
             payload_length,
             key_version: (flags & FLAG_ENCRYPTED != 0).then_some(key_version),

@@ -23,7 +23,7 @@ use super::segment_set::SegmentSet;
 use intake::Intake;
 
 const INDEX_FOLDER: &str = "index";
-const REBUILD_MARK: &str = "skep-index-rebuild";
+pub(super) const REBUILD_MARK: &str = "skep-index-rebuild";
 
 /// The state of a device after recovery.
 #[derive(Debug)]
@@ -34,8 +34,15 @@ pub(super) struct RecoveredDevice {
     pub(super) corrupt: u64,
 }
 
-/// Marks a failed index to be rebuilt at the next start.
+/// Returns true if a device has to be opened again, so that its index is rebuilt.
+pub(crate) fn needs_rebuild(folder: &Path) -> bool {
+    folder.join(REBUILD_MARK).exists()
+}
+
+/// Marks a failed index to be rebuilt when the device is next opened.
 pub(super) fn mark_for_rebuild(folder: &Path) -> std::io::Result<()> {
+    // Nothing may be written to the bare mount point of a disk that has vanished.
+    std::fs::metadata(folder.join(super::IDENTITY_FILE))?;
     std::fs::write(folder.join(REBUILD_MARK), b"")
 }
 

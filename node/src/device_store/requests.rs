@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use skep_placement::ids::{Epoch, InstanceId, PgId};
+use skep_placement::ids::{InstanceId, PgId, Revision};
 use tokio::sync::oneshot;
 
 use super::compaction::CompactionStep;
@@ -21,12 +21,8 @@ pub(super) enum WriterRequest {
     },
     Delete {
         key: ShardKey,
+        up_to: Revision,
         answer: ReplySender<Result<bool, ChangeError>>,
-    },
-    Fence {
-        pg: PgId,
-        epoch: Epoch,
-        answer: ReplySender<Result<Epoch, ChangeError>>,
     },
     /// Runs a compaction step. The reply is `true` if the step was performed.
     Compact {
@@ -44,9 +40,7 @@ impl WriterRequest {
         match self {
             WriterRequest::Put { record, .. } => Some(record.header.key()),
             WriterRequest::Delete { key, .. } => Some(*key),
-            WriterRequest::Fence { .. }
-            | WriterRequest::Compact { .. }
-            | WriterRequest::Close { .. } => None,
+            WriterRequest::Compact { .. } | WriterRequest::Close { .. } => None,
         }
     }
 
@@ -61,7 +55,6 @@ impl WriterRequest {
         match self {
             WriterRequest::Put { record, .. } => record.payload.len() as u64,
             WriterRequest::Delete { .. }
-            | WriterRequest::Fence { .. }
             | WriterRequest::Compact { .. }
             | WriterRequest::Close { .. } => 0,
         }
@@ -85,7 +78,7 @@ pub(super) enum ReaderRequest {
         answer: ReplySender<Result<Vec<ShardHeader>, ReadError>>,
     },
     List {
-        pg: PgId,
+        pg: Option<PgId>,
         after: Option<ShardKey>,
         limit: usize,
         answer: ReplySender<Result<Vec<ShardHeader>, ReadError>>,

@@ -16,8 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use skep_placement::checksum::block_checksums;
 use skep_placement::ids::{
-    BootNumber, ChunkId, ClusterId, DatasourceId, DeviceId, Epoch, InstanceId, NodeId, PgId,
-    PoolId, Stamp,
+    BootNumber, ChunkId, ClusterId, DatasourceId, DeviceId, InstanceId, NodeId, PgId, PoolId,
+    Revision, Stamp,
 };
 use skep_placement::profile::Code;
 use tokio::sync::mpsc;
@@ -132,7 +132,7 @@ fn shard(number: u64, length: u32) -> ShardRecord {
         code: Code::new(2, 1).expect("a code"),
         began: Stamp(1_000_000 + number),
         pg: pg(u32::try_from(number % 4).expect("below 4")),
-        epoch: Epoch(10),
+        revision: Revision(10),
         plaintext_length: 2 * length,
         payload_length: length,
         key_version: (number % 2 == 1).then_some(9),

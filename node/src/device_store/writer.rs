@@ -10,13 +10,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use skep_placement::checksum::verify_blocks;
-use skep_placement::ids::{Epoch, PgId};
+use skep_placement::ids::Revision;
 use tokio::sync::mpsc;
 
-use super::appender::{AppendError, Appender, is_full};
+use super::appender::{AppendError, Appender};
 use super::batch::{PendingReply, WriterBatch};
 use super::errors::{ChangeError, PutError};
-use super::fences::Fences;
 use super::index::{IndexChange, IndexEntry};
 use super::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
 use super::metrics;
@@ -70,7 +69,6 @@ impl From<AppendError> for StageChangeError {
 pub(super) struct DeviceWriter {
     shared: Arc<DeviceContext>,
     appender: Appender,
-    fences: Fences,
     index_flush_bytes: u64,
     unflushed_bytes: u64,
     /// A request that conflicted with the previous batch and starts the next one.
@@ -83,13 +81,11 @@ impl DeviceWriter {
     pub(super) fn new(
         shared: Arc<DeviceContext>,
         appender: Appender,
-        fences: Fences,
         options: &DeviceOptions,
     ) -> Self {
         Self {
             shared,
             appender,
-            fences,
             index_flush_bytes: options.index_flush_bytes,
             unflushed_bytes: 0,
             carried: None,
@@ -138,9 +134,6 @@ impl DeviceWriter {
     }
 
     fn work(&mut self, requests: Vec<WriterRequest>, batch: &mut WriterBatch) -> Result<(), Fatal> {
-        let has_fence =
-            requests.iter().any(|request| matches!(request, WriterRequest::Fence { .. }));
-        let fences_before = has_fence.then(|| self.fences.clone());
         self.measure_space()?;
         let mut stopped = None;
         for request in requests {
@@ -163,9 +156,6 @@ impl DeviceWriter {
         let synced = self.appender.sync();
         self.count_appends();
         synced.map_err(|error| Fatal::Device(format!("an fdatasync failed: {error}")))?;
-        if let Some(before) = fences_before.filter(|_before| batch.is_fenced) {
-            self.write_fences(before, batch)?;
-        }
         self.index_batch(batch)?;
         fail::fail_point!(super::failpoints::BEFORE_ACKNOWLEDGE);
         self.shared.count(&self.shared.counts.writes, metrics::SHARDS_WRITTEN, batch.written);
@@ -196,17 +186,15 @@ impl DeviceWriter {
                     return Err(fatal);
                 }
             },
-            WriterRequest::Delete { key, answer } => match self.stage_delete(key, batch) {
-                Ok(was_there) => batch.waiting.push(PendingReply::Delete(answer, was_there)),
-                Err(StageChangeError::Full) => drop(answer.send(Err(ChangeError::Full))),
-                Err(StageChangeError::Fatal(fatal)) => {
-                    batch.waiting.push(PendingReply::Delete(answer, false));
-                    return Err(fatal);
+            WriterRequest::Delete { key, up_to, answer } => {
+                match self.stage_delete(key, up_to, batch) {
+                    Ok(was_there) => batch.waiting.push(PendingReply::Delete(answer, was_there)),
+                    Err(StageChangeError::Full) => drop(answer.send(Err(ChangeError::Full))),
+                    Err(StageChangeError::Fatal(fatal)) => {
+                        batch.waiting.push(PendingReply::Delete(answer, false));
+                        return Err(fatal);
+                    }
                 }
-            },
-            WriterRequest::Fence { pg, epoch, answer } => {
-                let in_force = self.stage_fence(pg, epoch, batch);
-                batch.waiting.push(PendingReply::Fence(answer, in_force));
             }
             WriterRequest::Compact { step, answer } => match self.compact(step, batch) {
                 Ok(is_done) => batch.waiting.push(PendingReply::Compact(answer, is_done)),
@@ -230,29 +218,31 @@ impl DeviceWriter {
         batch: &mut WriterBatch,
     ) -> Result<(), StagePutError> {
         check(record).map_err(StagePutError::Refused)?;
-        let current = self.fences.lowest(record.header.pg);
-        if record.header.epoch < current {
-            return Err(StagePutError::Refused(PutError::StaleEpoch { current }));
-        }
         let key = record.header.key();
         let known = self
             .shared
             .index
             .get(key)
             .map_err(|error| StagePutError::Fatal(Fatal::Index(error.to_string())))?;
-        let replaced = match known {
-            Some(known) if self.is_stored(&known, record).map_err(StagePutError::Refused)? => {
+        let mut is_intact = false;
+        if let Some(known) = &known {
+            is_intact = self.is_stored(known, record).map_err(StagePutError::Refused)?;
+            // A copy for a lower revision is written again, because its deletion may be in flight.
+            if is_intact && known.header.revision >= record.header.revision {
                 return Ok(());
             }
-            known => known,
-        };
+        }
         let length = record.payload.len() as u64;
         if self.available < length {
             return Err(StagePutError::Refused(PutError::Full));
         }
         let entry = self.appender.append_shard(record)?;
         self.available -= length;
-        if let Some(old) = replaced {
+        if is_intact {
+            // A power cut must not keep the old copy's tombstone and lose the new copy.
+            self.appender.sync().map_err(AppendError::Io)?;
+        }
+        if let Some(old) = known {
             self.appender.append_tombstone(&old)?;
             batch.changes.push(IndexChange::Remove(old));
             batch.freed.push(old);
@@ -279,6 +269,7 @@ impl DeviceWriter {
     fn stage_delete(
         &mut self,
         key: ShardKey,
+        up_to: Revision,
         batch: &mut WriterBatch,
     ) -> Result<bool, StageChangeError> {
         let known = self
@@ -286,37 +277,14 @@ impl DeviceWriter {
             .index
             .get(key)
             .map_err(|error| StageChangeError::Fatal(Fatal::Index(error.to_string())))?;
-        let Some(entry) = known else { return Ok(false) };
+        let Some(entry) = known.filter(|known| known.header.revision <= up_to) else {
+            return Ok(false);
+        };
         self.appender.append_tombstone(&entry)?;
         batch.changes.push(IndexChange::Remove(entry));
         batch.freed.push(entry);
         batch.deleted += 1;
         Ok(true)
-    }
-
-    fn stage_fence(&mut self, pg: PgId, epoch: Epoch, batch: &mut WriterBatch) -> Epoch {
-        let (in_force, is_raised) = self.fences.raise(pg, epoch);
-        batch.is_fenced |= is_raised;
-        in_force
-    }
-
-    fn write_fences(&mut self, before: Fences, batch: &mut WriterBatch) -> Result<(), Fatal> {
-        match self.fences.write(&self.shared.folder) {
-            Ok(()) => Ok(()),
-            Err(error) if is_full(&error) => {
-                self.fences = before;
-                for waiting in std::mem::take(&mut batch.waiting) {
-                    match waiting {
-                        PendingReply::Fence(answer, _epoch) => {
-                            drop(answer.send(Err(ChangeError::Full)));
-                        }
-                        other => batch.waiting.push(other),
-                    }
-                }
-                Ok(())
-            }
-            Err(error) => Err(Fatal::Device(format!("the fences can't be written: {error}"))),
-        }
     }
 
     /// Makes the batch visible in the index, frees deleted payloads, and advances the index
@@ -379,9 +347,6 @@ fn refuse(request: WriterRequest, reason: &str, batch: &mut WriterBatch) {
         WriterRequest::Delete { answer, .. } | WriterRequest::Compact { answer, .. } => {
             drop(answer.send(Err(ChangeError::Failed { reason })));
         }
-        WriterRequest::Fence { answer, .. } => {
-            drop(answer.send(Err(ChangeError::Failed { reason })));
-        }
         WriterRequest::Close { answer } => {
             batch.is_last = true;
             drop(answer.send(Err(ChangeError::Failed { reason })));
@@ -389,10 +354,10 @@ fn refuse(request: WriterRequest, reason: &str, batch: &mut WriterBatch) {
     }
 }
 
-/// Returns whether two headers describe the same shard. Group and epoch may differ, because a write
-/// rejected for a stale epoch is resent with the same instance id.
+/// Returns whether two headers describe the same shard. Group and revision may differ, because a
+/// shard can move away and back.
 fn same_content(stored: &ShardHeader, sent: &ShardHeader) -> bool {
-    let group_of_sent = ShardHeader { pg: sent.pg, epoch: sent.epoch, ..*stored };
+    let group_of_sent = ShardHeader { pg: sent.pg, revision: sent.revision, ..*stored };
     group_of_sent == *sent
 }
 

@@ -3,10 +3,16 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use skep_api::convert::Conversion;
 use skep_api::error_code::Failure;
-use skep_api::ports::{ClusterAction, ClusterStatus, NodePort, PreparedAction};
+use skep_api::peer_requests::{LiveNodes, PeerRequest};
+use skep_api::ports::{
+    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, PreparedAction,
+};
 use skep_metadata::system_view::SystemView;
+use skep_placement::ids::NodeId;
 
 use crate::cluster_actions::ClusterActions;
 use crate::master_key::MasterKey;
@@ -132,7 +138,26 @@ impl NodePort for Port {
         self.master.derive_for_api()
     }
 
+    fn convert(
+        &self,
+        conversion: Conversion,
+        source: ByteStream,
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        Box::pin(crate::converter::convert(conversion, source))
+    }
+
+    fn live_nodes(&self) -> LiveNodes {
+        let (own, mut alive) = (self.status.node, self.status.health.alive());
+        alive.retain(|node, is_alive| *is_alive && *node != own);
+        LiveNodes { own, others: alive.into_keys().collect() }
+    }
+
+    fn ask_peer(&self, node: NodeId, request: PeerRequest) -> BoxFuture<'_, Option<Bytes>> {
+        Box::pin(crate::admin_rpc::peer_requests::ask(&self.status.peers, node, request))
+    }
+
     fn metrics_text(&self) -> String {
+        self.status.metadata.workers().export_metrics();
         self.metrics.render()
     }
 
@@ -162,8 +187,9 @@ impl NodePort for Port {
         &'a self,
         view: &'a SystemView,
         action: ClusterAction,
+        mode: ActionMode,
     ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
-        Box::pin(self.actions.prepare(view, action))
+        Box::pin(self.actions.prepare(view, action, mode))
     }
 }
 

@@ -9,19 +9,20 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
+use crate::chunk_io::Chunks;
 use crate::chunk_rpc::server::LocalDevices;
 use crate::rpc_server::ShardConnectionHandler;
 
 /// Serves shards once it is given the devices.
 #[derive(Debug, Default)]
 pub(super) struct DeferredShardHandler {
-    devices: OnceLock<LocalDevices>,
+    devices: OnceLock<(LocalDevices, Chunks)>,
 }
 
 impl DeferredShardHandler {
     /// Supplies the devices and starts serving them.
-    pub(super) fn provide(&self, devices: LocalDevices) {
-        if self.devices.set(devices).is_err() {
+    pub(super) fn provide(&self, devices: LocalDevices, chunks: Chunks) {
+        if self.devices.set((devices, chunks)).is_err() {
             tracing::error!("the shard service was initialised twice");
         }
     }
@@ -36,11 +37,13 @@ impl ShardConnectionHandler for DeferredShardHandler {
     ) -> BoxFuture<'static, ()> {
         let devices = self.devices.get().cloned();
         Box::pin(async move {
-            let Some(devices) = devices else {
+            let Some((devices, chunks)) = devices else {
                 tracing::debug!(%peer, "a shard connection arrived before the devices were open");
                 return;
             };
-            if let Some(Err(error)) = stop.run_until_cancelled(devices.serve(connection)).await {
+            if let Some(Err(error)) =
+                stop.run_until_cancelled(devices.serve(connection, &chunks)).await
+            {
                 tracing::debug!(%peer, %error, "a shard connection closed");
             }
         })

@@ -23,11 +23,14 @@ use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
 use crate::clock::System;
 use crate::cluster_actions::ClusterActions;
+use crate::disks::Disks;
+use crate::disks::watch::DiskWatcher;
 use crate::join::service::JoinService;
 use crate::rpc_server::{RpcRouter, RpcServer};
 use crate::status::StatusSource;
 use crate::storage::{Storage, StorageOptions};
 use crate::tasks::Tasks;
+use crate::workers::removal::RemovalWorker;
 
 /// A partly started node: its metadata groups are running and served on the RPC port.
 pub(super) struct StartingNode {
@@ -98,7 +101,12 @@ impl StartingNode {
         let stop = tasks.stopping();
         tasks.spawn(
             "addresses",
-            upkeep::follow_addresses(metadata.clone(), base.book.clone(), stop.clone()),
+            upkeep::follow_addresses(
+                metadata.clone(),
+                base.book.clone(),
+                Arc::clone(&base.folder),
+                stop.clone(),
+            ),
         );
         let registration = Registration {
             metadata: metadata.clone(),
@@ -129,10 +137,11 @@ impl StartingNode {
     /// Opens the devices and starts the components that depend on them.
     pub(super) async fn finish(&self, base: &NodeBase) -> Result<NodeServices, NodeStartError> {
         let opened = devices::open(base, &self.metadata).await?;
-        let folders = opened.folders.clone();
+        let disks = Arc::clone(&opened.disks);
         let storage = self.start_storage(base, opened).await?;
-        self.shards.provide(storage.local.clone());
-        let port = Arc::new(self.start_port(base, &storage));
+        storage.spawn_scrub(&self.metadata, base.config.scrub_period, &self.tasks);
+        self.shards.provide(storage.local.clone(), storage.chunks.clone());
+        let port = Arc::new(self.start_port(base, &storage, disks));
         let parts = AppParts {
             metadata: self.metadata.clone(),
             chunks: Arc::new(storage.chunks.clone()),
@@ -150,6 +159,7 @@ impl StartingNode {
         };
         let app = App::new(parts, options);
         self.tasks.spawn("mail", app.service().clone().deliver_mail(self.tasks.stopping()));
+        self.tasks.spawn("errands", app.clone().run_errands(self.tasks.stopping()));
         self.tasks.spawn(
             "jobs",
             Worker::new(app.service().clone(), base.identity.node).run(self.tasks.stopping()),
@@ -165,13 +175,12 @@ impl StartingNode {
             port,
             maps: storage.maps.clone(),
             transport: storage.transport.clone(),
-            devices: folders,
             log_folder: super::metadata::log_folder(&base.config),
         });
         Ok(NodeServices { storage, app })
     }
 
-    fn start_port(&self, base: &NodeBase, storage: &Storage) -> Port {
+    fn start_port(&self, base: &NodeBase, storage: &Storage, disks: Arc<Disks>) -> Port {
         let status = StatusSource {
             node: base.identity.node,
             boot: base.identity.boot,
@@ -188,7 +197,14 @@ impl StartingNode {
             cluster: base.identity.cluster,
             maps: storage.maps.clone(),
             transport: storage.transport.clone(),
+            metadata: self.metadata.clone(),
+            health: storage.health.clone(),
+            peers: base.peers.clone(),
+            disks,
         };
+        let watcher = DiskWatcher::new(actions.clone(), storage.local.clone());
+        self.tasks.spawn("disks", watcher.run(self.tasks.stopping()));
+        self.tasks.spawn("removal", RemovalWorker::new(actions.clone()).run(self.tasks.stopping()));
         Port::new(
             self.readiness.clone(),
             base.metrics.clone(),
@@ -214,6 +230,7 @@ impl StartingNode {
             dialer: Arc::new(base.peers.clone()),
             budget_bytes: base.config.memory.files_bytes(),
             collection: base.config.collection,
+            healing_grace: base.config.healing_grace,
         };
         let storage = Storage::start(options, &self.metadata, &self.tasks).await;
         storage.map_err(|error| {

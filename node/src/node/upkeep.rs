@@ -17,8 +17,9 @@ use super::port::ReadinessTracker;
 use crate::clock::System;
 use crate::config::Config;
 use crate::identity::{DataFolder, StoredIdentity};
+use crate::known_nodes;
 use crate::peers::AddressBook;
-use crate::rpc_server::Admission;
+use crate::rpc_server::{Admission, REMOVED};
 use crate::telemetry::{self, Metrics, UPKEEP_INTERVAL};
 use crate::tls::{NodeTls, renewal};
 
@@ -47,24 +48,39 @@ pub(super) fn admission(metadata: &Metadata) -> Admission {
             *known = Some((index, removed.map(|node| NodeId(node.id)).collect()));
         }
         match known.as_ref().is_some_and(|(_index, removed)| removed.contains(&node)) {
-            true => Err(format!("node {node} was removed from the cluster")),
+            true => Err(format!("node {node} {REMOVED}")),
             false => Ok(()),
         }
     })
 }
 
-/// Keeps the address book in sync with the local replica of the cluster map.
+/// Keeps the address book in sync with the local replica of the cluster map. It also stores the
+/// addresses, because a node whose replica is damaged needs them to ask for help.
 pub(super) async fn follow_addresses(
     metadata: Metadata,
     book: Arc<AddressBook>,
+    folder: Arc<DataFolder>,
     stop: CancellationToken,
 ) {
     let mut applied = metadata.watch_system();
+    let mut stored = Vec::new();
     loop {
         applied.borrow_and_update();
         match metadata.system_stale().nodes() {
             Ok(nodes) => {
+                let members = nodes.iter().filter(|node| node.state() != meta::NodeState::Removed);
+                let known: Vec<_> =
+                    members.map(|node| (NodeId(node.id), node.rpc_address.clone())).collect();
                 book.learn(nodes.into_iter().map(|node| (NodeId(node.id), node.rpc_address)));
+                if !known.is_empty() && known != stored {
+                    stored.clone_from(&known);
+                    let path = folder.path().to_owned();
+                    let written =
+                        tokio::task::spawn_blocking(move || known_nodes::store(&path, &known));
+                    if let Ok(Err(error)) = written.await {
+                        tracing::warn!(%error, "cannot store the addresses of the other nodes");
+                    }
+                }
             }
             Err(error) => tracing::error!(%error, "the cluster map cannot be read"),
         }

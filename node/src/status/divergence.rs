@@ -1,7 +1,7 @@
 //! Detects replicas that applied the same entries but reached different states.
 //!
 //! This must never happen, because such replicas return different results from then on. This module
-//! only reports divergence; it does not repair it.
+//! reports it. A replica in the minority rebuilds itself after the next comparison of all rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,22 +11,28 @@ use skep_raft::wire::raft::v1::ReplicaStatus;
 use tokio_util::sync::CancellationToken;
 
 use super::StatusSource;
+use crate::workers::scrub;
 
 /// The interval between comparisons.
 const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Returns a warning for each group whose replicas differ.
 pub(super) fn diverged(replicas: &[ReplicaStatus]) -> Vec<String> {
-    let mut checksums: BTreeMap<(u64, u64, u64), BTreeMap<u32, BTreeSet<u64>>> = BTreeMap::new();
+    differences(replicas).into_iter().map(|(_group, warning)| warning).collect()
+}
+
+/// Compares the running checksums of the changes, and the hashes of the stored rows.
+fn differences(replicas: &[ReplicaStatus]) -> Vec<(GroupId, String)> {
+    let mut checksums: BTreeMap<_, BTreeMap<Vec<u8>, BTreeSet<u64>>> = BTreeMap::new();
     for replica in replicas {
-        for mark in &replica.marks {
-            let place = (replica.group, replica.generation, mark.index);
-            checksums
-                .entry(place)
-                .or_default()
-                .entry(mark.checksum)
-                .or_default()
-                .insert(replica.node);
+        let changes = replica
+            .marks
+            .iter()
+            .map(|mark| (mark.index, "changes", mark.checksum.to_be_bytes().to_vec()));
+        let rows = replica.state_hash.iter().map(|rows| (rows.index, "rows", rows.hash.to_vec()));
+        for (index, kind, checksum) in changes.chain(rows) {
+            let place = (replica.group, (replica.generation, kind), index);
+            checksums.entry(place).or_default().entry(checksum).or_default().insert(replica.node);
         }
     }
     let mut reported = BTreeSet::new();
@@ -38,11 +44,12 @@ pub(super) fn diverged(replicas: &[ReplicaStatus]) -> Vec<String> {
                 nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
             };
             let factions = nodes.values().map(list).collect::<Vec<_>>().join(" against ");
-            format!(
-                "THE REPLICAS OF GROUP {group} DIFFER at entry {index}: nodes {factions}. They \
-                 return different results. Stop the nodes in the minority, keep their data \
-                 folders, and report this as a bug in skep"
-            )
+            let warning = format!(
+                "THE REPLICAS OF GROUP {group} DIFFER at entry {index}: nodes {factions}. A \
+                 minority is rebuilt from the majority. Test the memory of these nodes; if it is \
+                 sound, report this as a bug in skep"
+            );
+            (GroupId(group), warning)
         })
         .collect()
 }
@@ -50,10 +57,20 @@ pub(super) fn diverged(replicas: &[ReplicaStatus]) -> Vec<String> {
 impl StatusSource {
     /// Periodically compares the replicas of all groups while this node leads the system group.
     pub async fn compare_replicas(self, stop: CancellationToken) {
+        let mut escalated = BTreeSet::new();
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             if self.metadata.is_leader(GroupId::SYSTEM).await {
                 let replicas = self.replicas(&self.maps.current()).await;
-                diverged(&replicas).iter().for_each(|message| tracing::error!("{message}"));
+                let found = differences(&replicas);
+                escalated.retain(|group| found.iter().any(|(other, _)| other == group));
+                for (group, message) in found {
+                    tracing::error!("{message}");
+                    if !escalated.contains(&group)
+                        && scrub::compare_replicas(&self.metadata, group, 0).await.is_ok()
+                    {
+                        escalated.insert(group);
+                    }
+                }
             }
         }
     }

@@ -14,6 +14,8 @@ use skep_raft::wire::raft::v1::ReplicaStatus;
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 use crate::cluster_map::{ClusterMap, DatasourceMap, code};
 
+/// The state of a node or device that is draining in order to be removed.
+pub(super) const LEAVING: &str = "leaving";
 /// The clock offset above which a node does not lead if another node can.
 const CLOCK_OFF_MS_MAX: u64 = 2_000;
 
@@ -34,11 +36,12 @@ fn classes(totals: &meta::GroupTotals) -> (StoredClass, StoredClass, StoredClass
 pub(super) fn is_below_profile(placed: &meta::PlacedChunk, profile: Profile) -> bool {
     let Some(record) = &placed.record else { return false };
     let wanted = Code::for_chunk(profile, u64::from(record.length));
-    record.code.as_ref().and_then(code) != Some(wanted)
+    record.below_profile || record.code.as_ref().and_then(code) != Some(wanted)
 }
 
 pub(super) fn node_row(node: meta::NodeRecord, alive: bool) -> NodeStatus {
     let state = match node.state() {
+        meta::NodeState::Draining if node.leaving_since != 0 => LEAVING,
         meta::NodeState::Draining => "draining",
         meta::NodeState::Removed => "removed",
         meta::NodeState::Active | meta::NodeState::Unspecified => "active",
@@ -84,6 +87,11 @@ pub(super) fn device_row(
 ) -> DeviceStatus {
     let state = match (alive, usage.map(DeviceUsage::condition)) {
         (false, _) | (true, None) => "silent",
+        (true, Some(DeviceCondition::Working | DeviceCondition::Full))
+            if record.leaving_since != 0 =>
+        {
+            LEAVING
+        }
         (true, Some(DeviceCondition::Full)) => "full",
         (true, Some(DeviceCondition::Failed | DeviceCondition::Unspecified)) => "failed",
         (true, Some(DeviceCondition::Working)) if record.state() == meta::DeviceState::Draining => {
@@ -96,6 +104,7 @@ pub(super) fn device_row(
         id: record.id,
         node: record.node,
         label: record.label.clone(),
+        weight: record.weight,
         state: state.into(),
         total_bytes: usage.total_bytes,
         free_bytes: usage.free_bytes,
@@ -195,7 +204,7 @@ pub(super) fn disk_usage(devices: &[DeviceStatus], condemned_bytes: u64) -> Disk
     }
 }
 
-/// Returns the bytes that unreferenced contents and the delete list take on devices.
+/// Returns the bytes that unreferenced contents and the lists of deletions take on devices.
 ///
 /// Condemning a content does not read its chunks, so its redundancy is estimated from the
 /// datasource's average.
@@ -203,7 +212,8 @@ pub(super) fn awaiting_collection(totals: &meta::GroupTotals) -> u64 {
     let shard_bytes = totals.stored_bytes.saturating_sub(totals.inline_bytes);
     let condemned = u128::from(totals.condemned_bytes) * u128::from(shard_bytes)
         / u128::from(totals.chunk_bytes.max(1));
-    u64::try_from(condemned).unwrap_or(shard_bytes).saturating_add(totals.delete_list_stored_bytes)
+    let listed = totals.delete_list_stored_bytes + totals.surplus_bytes;
+    u64::try_from(condemned).unwrap_or(shard_bytes).saturating_add(listed)
 }
 
 /// Adds the counters of a datasource's own group to its row.
@@ -234,7 +244,7 @@ pub(super) fn pool_row(
     pool: &crate::cluster_map::PoolMap,
 ) -> PoolStatus {
     let total = usize::from(profile.code.total());
-    let incomplete = pool.groups.iter().filter(|sets| sets.group.acting.len() < total).count();
+    let incomplete = pool.groups.iter().filter(|group| group.acting.len() < total).count();
     PoolStatus {
         id,
         code: profile.code.to_string(),

@@ -13,11 +13,14 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId};
+use skep_placement::cluster_view::DeviceState;
+use skep_placement::ids::{DatasourceId, DeviceId, GroupId, Revision};
 use skep_raft::handle::Metadata;
+use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::calls::GroupCalls;
 use crate::chunk_io::{Groups, clock_stamp, instance_id, instance_record};
 use crate::chunk_rpc::ShardTransport;
 use crate::cluster_map::ClusterMaps;
@@ -26,9 +29,9 @@ use crate::device_store::ShardKey;
 /// The polling interval for the delete lists.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The number of instances fetched, deleted and removed from the list as one batch.
-const PAGE: u32 = 1_000;
+pub(super) const PAGE: u32 = 1_000;
 /// The number of concurrent deletions. Concurrency lets devices share a sync among them.
-const CONCURRENCY: usize = 32;
+pub(super) const CONCURRENCY: usize = 32;
 /// Deadline of a command or a query.
 const DEADLINE: Duration = Duration::from_secs(4);
 /// How long an instance stays listed while one of its devices is unreachable. The orphan sweep
@@ -41,6 +44,7 @@ pub struct CollectWorker {
     metadata: Arc<dyn Groups>,
     maps: ClusterMaps,
     transport: Arc<dyn ShardTransport>,
+    worker: WorkerHandle,
 }
 
 impl CollectWorker {
@@ -50,18 +54,29 @@ impl CollectWorker {
         maps: ClusterMaps,
         transport: Arc<dyn ShardTransport>,
     ) -> Self {
-        Self { metadata, maps, transport }
+        let worker = WorkerHandle::unregistered(WorkerName::Collection);
+        Self { metadata, maps, transport, worker }
     }
 
     /// Runs until `stop` is cancelled, for the groups that `raft` leads.
-    pub async fn run(self, raft: Metadata, stop: CancellationToken) {
+    pub async fn run(mut self, raft: Metadata, stop: CancellationToken) {
+        self.worker = raft.worker(WorkerName::Collection);
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
+            let mut queue = 0;
             for datasource in datasources {
                 let group = GroupId::from(datasource);
                 let work = async {
                     let Some(replicated) = raft.replicated_index(group).await else { return Ok(0) };
+                    let totals = GroupCalls::new(&*self.metadata, group).totals().await;
+                    let totals = totals.map_err(|error| error.to_string())?;
+                    let listed = totals.delete_list + totals.surplus_copies;
+                    queue += listed;
+                    if listed == 0 || self.worker.is_paused() {
+                        return Ok(0);
+                    }
+                    self.worker.set_queue(queue);
                     self.process(group, replicated).await
                 };
                 match stop.run_until_cancelled(work).await {
@@ -75,17 +90,28 @@ impl CollectWorker {
                             %error,
                             "failed to process the delete list; will retry"
                         );
+                        self.worker.failed(error);
                     }
                     None => return,
                 }
             }
+            self.worker.set_queue(queue);
         }
     }
 
-    /// Deletes the instances listed up to the index `replicated`, which every voter has, and
-    /// returns their number.
+    /// Deletes the instances and copies listed up to the index `replicated`, which every voter has,
+    /// and returns their number.
     pub(crate) async fn process(&self, group: GroupId, replicated: u64) -> Result<usize, String> {
         let (mut after, mut deleted) = (None, 0);
+        let calls = GroupCalls::new(&*self.metadata, group);
+        let totals = calls.totals().await.map_err(|error| error.to_string())?;
+        if totals.surplus_copies > 0 {
+            deleted =
+                self.free_surplus(calls, replicated).await.map_err(|error| error.to_string())?;
+        }
+        if totals.delete_list == 0 {
+            return Ok(deleted);
+        }
         loop {
             let page = self.page(group, after).await?;
             let mut deletions: Vec<BoxFuture<'_, Option<meta::InstanceId>>> = Vec::new();
@@ -108,25 +134,35 @@ impl CollectWorker {
     async fn delete(&self, record: &meta::DeleteRecord) -> Option<meta::InstanceId> {
         let stored = record.instance.as_ref()?;
         let instance = instance_id(stored.instance.as_ref()?);
-        let chunk = ChunkId(instance_id(stored.chunk.as_ref()?));
-        let waited = Duration::from_micros(clock_stamp().0.saturating_sub(record.since));
         let mut is_gone = true;
-        for (shard, device) in
-            (0..).zip(self.maps.current().devices_of(&chunk, &meta::ChunkRecord::from(stored)))
-        {
-            is_gone &= self.delete_shard(device, ShardKey { instance, shard }).await
-                || waited > WAITED_FOR_MAX;
+        for (shard, device) in (0..).zip(&stored.devices) {
+            let key = ShardKey { instance, shard };
+            is_gone &= self.delete_shard(DeviceId(*device), key, Revision::MAX, record.since).await;
         }
         is_gone.then(|| instance_record(instance))
     }
 
-    async fn delete_shard(&self, device: DeviceId, key: ShardKey) -> bool {
-        let deleted = self.transport.delete(device, key).await;
-        deleted
-            .inspect_err(
-                |error| tracing::debug!(%device, %key, %error, "a shard is still to be deleted"),
-            )
-            .is_ok()
+    /// Returns true if a shard listed at the stamp `since` is deleted or left to the sweep.
+    pub(super) async fn delete_shard(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        up_to: Revision,
+        since: u64,
+    ) -> bool {
+        let state = self.maps.current().view.state(device);
+        if !state.is_gone() {
+            self.worker.admit(1).await;
+            match self.transport.delete_up_to(device, key, up_to).await {
+                Ok(()) => {
+                    self.worker.done(1);
+                    return true;
+                }
+                Err(error) => tracing::debug!(%device, %key, %error, "a shard is not deleted yet"),
+            }
+        }
+        let waited = Duration::from_micros(clock_stamp().0.saturating_sub(since));
+        state == DeviceState::Lost || waited > WAITED_FOR_MAX
     }
 
     async fn page(

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{GroupId, InstanceId};
 use skep_raft::handle::Metadata;
+use skep_raft::workers::WorkerName;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -26,8 +27,10 @@ pub async fn report(
     mut damages: mpsc::Receiver<Damage>,
     stop: CancellationToken,
 ) {
-    let mut reported: BTreeMap<(InstanceId, u32), Instant> = BTreeMap::new();
+    let mut reported: BTreeMap<(InstanceId, u32, Option<u64>), Instant> = BTreeMap::new();
+    let worker = metadata.worker(WorkerName::Damage);
     loop {
+        worker.set_queue(damages.len() as u64);
         let damage = tokio::select! {
             () = stop.cancelled() => return,
             damage = damages.recv() => match damage {
@@ -38,15 +41,16 @@ pub async fn report(
         let now = Instant::now();
         reported.retain(|_, at| now.duration_since(*at) < REPORT_AGAIN_AFTER);
         if reported.len() >= REMEMBERED_MAX
-            || reported.contains_key(&(damage.instance, damage.missing))
+            || reported.contains_key(&(damage.instance, damage.missing, damage.revision))
         {
             continue;
         }
-        reported.insert((damage.instance, damage.missing), now);
+        reported.insert((damage.instance, damage.missing, damage.revision), now);
         let report = meta::ReportDamage {
             chunk: Some(instance_record(damage.chunk.0)),
             instance: Some(instance_record(damage.instance)),
             missing: damage.missing,
+            revision: damage.revision,
         };
         let content =
             meta::ContentCommand { what: Some(meta::content_command::What::ReportDamage(report)) };
@@ -54,6 +58,9 @@ pub async fn report(
             what: Some(meta::command::What::Content(content)),
             ..meta::Command::default()
         };
+        if stop.run_until_cancelled(worker.admit(1)).await.is_none() {
+            return;
+        }
         let deadline = tokio::time::Instant::now() + DEADLINE;
         if let Err(error) =
             metadata.propose(GroupId::from(damage.datasource), command, deadline).await
@@ -63,6 +70,9 @@ pub async fn report(
                 %error,
                 "failed to report damage; the next read will retry"
             );
+            worker.failed(error);
+        } else {
+            worker.done(1);
         }
     }
 }

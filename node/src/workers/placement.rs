@@ -1,190 +1,143 @@
 //! Adapts pools to the cluster's devices.
 //!
-//! On the leader of the system group, the worker resolves the `auto` profile and updates the set of
-//! each placement group. After a profile change, each datasource's leader queues the chunks that
-//! are below the profile for repair.
-//!
-//! A new set only determines where *new* instances go. Older sets are kept with their epochs, so
-//! existing instances stay readable.
+//! On the leader of the system group, the worker marks devices as out when they have been silent
+//! for the grace period, resolves the `auto` profile and updates the set of each placement group.
+//! The [scan](super::scan) then finds the data that must follow.
 //!
 //! Invariant: a set is proposed with the epoch it was computed from, and is rejected if that epoch
 //! has changed.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{DatasourceId, DeviceId, GroupId, InstanceId, PgId, PoolId};
-use skep_placement::placement_map::{ideal_set, next_set};
+use skep_metadata::wire::meta::v1::cluster_command::What;
+use skep_placement::cluster_view::DeviceState;
+use skep_placement::ids::{GroupId, PgId, PoolId};
+use skep_placement::placement_map::{PlacementGroup, ideal_set, next_set};
 use skep_placement::profile::{FailureDomain, Profile};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
+use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
+use super::silence::SilentDevices;
+use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::cluster_map::{ClusterMap, ClusterMaps, PoolMap, code_record};
+use crate::device_health::DeviceHealth;
 
 /// The polling interval for the cluster map.
-const INTERVAL: Duration = Duration::from_secs(1);
-/// How long the devices must be unchanged before sets are computed, so that nodes that join
+const INTERVAL: Duration = Duration::from_millis(500);
+/// How long the topology must be unchanged before sets are computed, so that nodes that join
 /// together cause only one change.
-const SETTLED_AFTER: Duration = Duration::from_secs(2);
-/// Placement groups changed by one command.
-const CHANGES_MAX: usize = 256;
-/// Chunk records walked by one command.
-const WALK_MAX: u32 = 1_000;
-/// Deadline of a command.
-const DEADLINE: Duration = Duration::from_secs(8);
+const SETTLED_AFTER: Duration = Duration::from_secs(1);
 
 /// The worker that updates placement sets when devices change.
 #[derive(Debug)]
 pub struct PlacementWorker {
     metadata: Metadata,
     maps: ClusterMaps,
-    /// The profile at each datasource's last walk. A new leader repeats the walk.
-    walked: BTreeMap<DatasourceId, Profile>,
-    seen: Vec<(DeviceId, u32)>,
-    seen_since: Instant,
+    health: DeviceHealth,
+    grace: Duration,
+    worker: WorkerHandle,
+    /// Every node watches the devices, so that a new leader does not restart the grace period.
+    silent: SilentDevices,
 }
 
 impl PlacementWorker {
     /// Creates the worker without starting it.
-    pub fn new(metadata: Metadata, maps: ClusterMaps) -> Self {
-        Self {
-            metadata,
-            maps,
-            walked: BTreeMap::new(),
-            seen: Vec::new(),
-            seen_since: Instant::now(),
-        }
+    pub fn new(
+        metadata: Metadata,
+        maps: ClusterMaps,
+        health: DeviceHealth,
+        grace: Duration,
+    ) -> Self {
+        let worker = metadata.worker(WorkerName::Placement);
+        Self { metadata, maps, health, grace, worker, silent: SilentDevices::default() }
     }
 
-    /// Runs until `stop` is cancelled.
-    pub async fn run(mut self, stop: CancellationToken) {
-        let mut ticks = tokio::time::interval(INTERVAL);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    /// Runs until the future is dropped.
+    pub async fn run(mut self) {
+        let (mut topology, mut since) = (0, Instant::now());
         loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                _tick = ticks.tick() => {}
-            }
+            tokio::time::sleep(INTERVAL).await;
             let map = self.maps.current();
-            if self.is_settled(&map) && self.metadata.is_leader(GroupId::SYSTEM).await {
-                self.place_pools(&map).await;
+            self.silent.observe(&map, &self.health);
+            if map.topology != topology {
+                (topology, since) = (map.topology, Instant::now());
             }
-            self.walk_datasources(&map).await;
-        }
-    }
-
-    fn is_settled(&mut self, map: &ClusterMap) -> bool {
-        let placed = map.view.devices().filter(|device| device.state.keeps_places());
-        let devices: Vec<(DeviceId, u32)> =
-            placed.map(|device| (device.id, device.weight)).collect();
-        if devices != self.seen {
-            self.seen = devices;
-            self.seen_since = Instant::now();
-        }
-        self.seen_since.elapsed() >= SETTLED_AFTER
-    }
-
-    async fn place_pools(&self, map: &ClusterMap) {
-        for (id, pool) in &map.pools {
-            let profile = if pool.automatic { map.view.auto_profile() } else { pool.profile };
-            let changes = changes(map, *id, pool, profile);
-            if changes.is_empty() && profile == pool.profile {
-                continue;
-            }
-            tracing::info!(
-                pool = %id,
-                code = %profile.code,
-                groups = changes.len(),
-                "updating the pool's placement for the current devices"
-            );
-            // Send at least one command, so that a new profile is recorded even if no set changes.
-            let mut parts: Vec<Vec<meta::PgChange>> =
-                changes.chunks(CHANGES_MAX).map(<[meta::PgChange]>::to_vec).collect();
-            if parts.is_empty() {
-                parts.push(Vec::new());
-            }
-            for changes in parts {
-                let record = profile_record(profile, pool.automatic);
-                let set = meta::SetPlacement { pool: id.0, profile: Some(record), changes };
-                let cluster = meta::ClusterCommand {
-                    what: Some(meta::cluster_command::What::SetPlacement(set)),
-                };
-                if let Err(error) =
-                    self.propose(GroupId::SYSTEM, meta::command::What::Cluster(cluster)).await
-                {
-                    tracing::warn!(
-                        pool = %id,
-                        %error,
-                        "failed to update the placement; will retry"
-                    );
-                    return;
-                }
+            if since.elapsed() >= SETTLED_AFTER
+                && !self.worker.is_paused()
+                && self.metadata.is_leader(GroupId::SYSTEM).await
+                && let Err(error) = self.adapt(map).await
+            {
+                tracing::warn!(%error, "failed to update the placement; will retry");
+                self.worker.failed(error);
             }
         }
     }
 
-    /// Queues chunks below the profile for repair, in each datasource that this node leads and has
-    /// not yet walked for the current profile.
-    async fn walk_datasources(&mut self, map: &ClusterMap) {
-        for (id, datasource) in &map.datasources {
-            let Some(pool) = map.pools.get(&datasource.pool) else { continue };
-            if !self.metadata.is_leader(GroupId::from(*id)).await {
-                self.walked.remove(id);
-                continue;
-            }
-            if self.walked.get(id) == Some(&pool.profile) {
-                continue;
-            }
-            match self.walk(*id, pool.profile).await {
-                Ok(()) => {
-                    self.walked.insert(*id, pool.profile);
-                }
-                Err(error) => {
-                    tracing::info!(
-                        datasource = %id,
-                        %error,
-                        "failed to scan for chunks below the profile; will retry"
-                    );
-                }
+    async fn adapt(&self, map: Arc<ClusterMap>) -> Result<(), ProposeError> {
+        let marks = self.marks(&map);
+        if !map.is_placed() {
+            let computed = tokio::task::spawn_blocking(move || placements(&map)).await;
+            for set in computed.unwrap_or_default() {
+                fail::fail_point!("move-before-placement");
+                let (pool, groups) = (set.pool, set.changes.len());
+                self.propose(What::SetPlacement(set)).await?;
+                tracing::info!(
+                    pool,
+                    groups,
+                    "updated the pool's placement for the current devices"
+                );
             }
         }
-    }
-
-    async fn walk(&self, datasource: DatasourceId, profile: Profile) -> Result<(), ProposeError> {
-        let mut after = None;
-        loop {
-            let queue = meta::QueueRepairs {
-                after,
-                limit: WALK_MAX,
-                profile: Some(code_record(profile.code)),
-                epoch_floor: 0,
-            };
-            let content = meta::ContentCommand {
-                what: Some(meta::content_command::What::QueueRepairs(queue)),
-            };
-            let done = self
-                .propose(GroupId::from(datasource), meta::command::What::Content(content))
-                .await?;
-            // An empty cursor does not parse as an id and marks the end of the walk.
-            let Ok(last) = InstanceId::try_from(done.cursor.as_ref()) else { return Ok(()) };
-            after = Some(last.into());
+        for mark in marks {
+            self.propose(What::SetDeviceOut(mark)).await?;
+            match mark.out {
+                true => tracing::warn!(device = mark.device, "rebuilding a device that is silent"),
+                false => tracing::info!(device = mark.device, "a silent device is back in service"),
+            }
         }
+        Ok(())
     }
 
-    async fn propose(
-        &self,
-        group: GroupId,
-        what: meta::command::What,
-    ) -> Result<meta::Done, ProposeError> {
+    /// Returns the devices that have used up their grace period, or are out and answer again.
+    fn marks(&self, map: &ClusterMap) -> Vec<meta::SetDeviceOut> {
+        let overdue = self.silent.for_at_least(self.grace);
+        let marks = map.view.devices().filter_map(|device| {
+            let out = device.state != DeviceState::Out;
+            let is_due =
+                if out { overdue.contains(&device.id) } else { self.health.answers(device.id) };
+            is_due.then_some(meta::SetDeviceOut { device: device.id.0, out })
+        });
+        marks.collect()
+    }
+
+    async fn propose(&self, what: What) -> Result<(), ProposeError> {
+        let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
         let command = meta::Command { what: Some(what), ..meta::Command::default() };
-        self.metadata
-            .propose(group, command, Instant::now() + DEADLINE)
-            .await
-            .map(|proposed| proposed.done)
+        self.worker.admit(1).await;
+        let deadline = Instant::now() + BACKGROUND_DEADLINE;
+        self.metadata.propose(GroupId::SYSTEM, command, deadline).await?;
+        self.worker.done(1);
+        Ok(())
     }
+}
+
+/// Returns one command for each pool whose sets were computed for an older topology.
+fn placements(map: &ClusterMap) -> Vec<meta::SetPlacement> {
+    let outdated = map.pools.iter().filter(|(_, pool)| pool.topology != map.topology);
+    let placements = outdated.map(|(id, pool)| {
+        let profile = if pool.automatic { map.view.auto_profile() } else { pool.profile };
+        meta::SetPlacement {
+            pool: id.0,
+            profile: Some(profile_record(profile, pool.automatic)),
+            changes: changes(map, *id, pool, profile),
+            topology: map.topology,
+        }
+    });
+    placements.collect()
 }
 
 /// Returns the set changes that the current devices and the profile require.
@@ -194,13 +147,13 @@ fn changes(
     sets: &PoolMap,
     profile: Profile,
 ) -> Vec<meta::PgChange> {
-    let change = |(index, pg): (u32, &crate::cluster_map::PgSets)| {
-        let current = &pg.group.acting;
+    let change = |(index, pg): (u32, &PlacementGroup)| {
+        let current = &pg.acting;
         // Recompute the set from scratch if the code changed (every chunk is re-encoded anyway) or
         // the set was never full (it holds no complete chunks). Keeping positions would leave a
         // device at the same position in every group.
         let is_kept =
-            profile.code == sets.profile.code && current.len() >= usize::from(profile.code.total());
+            profile.code == sets.profile.code && current.len() == usize::from(profile.code.total());
         let acting = match is_kept {
             true => next_set(&map.view, PgId { pool, index }, profile, current),
             false => ideal_set(&map.view, PgId { pool, index }, profile),
@@ -210,7 +163,7 @@ fn changes(
             && acting.len() >= current.len().min(usize::from(profile.code.total()));
         worth.then(|| meta::PgChange {
             index,
-            epoch_was: pg.group.epoch.0,
+            epoch_was: pg.epoch.0,
             acting: acting.iter().map(|device| device.0).collect(),
         })
     };

@@ -1,189 +1,194 @@
-//! Processes the repair queues of the datasources that this node leads, most endangered chunks
-//! first.
+//! Works through the repair queues of the datasources that this node leads.
+//!
+//! The leader only chooses the order and the pace. It hands each chunk to the node that is to
+//! receive a shard, so all nodes rebuild in parallel and a moved shard crosses the network once.
 //!
 //! Invariant: the queue is replicated and the worker has no essential state, so any other node can
 //! take over.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
+use futures_util::{StreamExt, stream};
+use skep_metadata::keys::DamagedKey;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{DatasourceId, GroupId};
+use skep_metadata::wire::meta::v1::query::What;
+use skep_placement::ids::{ChunkId, DatasourceId};
+use skep_placement::repair_plan::{RepairPlan, WaitReason};
 use skep_raft::handle::Metadata;
+use skep_raft::workers::{WorkerHandle, WorkerName};
+use tokio::sync::watch;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
-use crate::chunk_io::{Chunks, Repaired};
-use crate::cluster_map::ClusterMaps;
-use crate::workers::repair_order::most_endangered_first;
+use super::backlog::Backlog;
+use super::calls::{GroupCallError, GroupCalls, end_of};
+use crate::chunk_io::{Chunks, RepairError, Repaired};
+use crate::chunk_rpc::client::ShardClient;
 
-/// The polling interval for the queues.
-const INTERVAL: Duration = Duration::from_secs(1);
 /// The number of chunks requested per query.
-const PAGE: u32 = 1_000;
-/// The number of queued chunks that are sorted by urgency as one batch.
-const BATCH_CHUNKS_MAX: usize = 4_000;
-/// The number of concurrent repairs.
-const CONCURRENCY: usize = 4;
-/// Deadline of a query.
-const DEADLINE: Duration = Duration::from_secs(4);
+const PAGE: u32 = 500;
+/// The number of chunks that one worker has in flight, on all nodes together.
+const CONCURRENCY: usize = 32;
+/// How long repairs continue before the worker looks for more urgent chunks.
+const REORDER_AFTER: Duration = Duration::from_secs(30);
+/// The longest pause after a pass in which every chunk had to wait.
+const BACK_OFF_MAX: Duration = Duration::from_secs(10);
 
-/// The status of the repair worker.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RepairReport {
-    /// Chunks repaired since the process started.
-    pub repaired: u64,
-    /// The number of chunks that could not be repaired in the last round.
-    pub waiting: u64,
-    /// The reason why one of those chunks is waiting.
-    pub reason: String,
-    /// The last error.
-    pub last_error: String,
+/// A part of the repair queue that has its own worker, so that no rebuild waits behind moves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lane {
+    /// The chunks that lack shards, most endangered first.
+    Repair,
+    /// The chunks that only need other devices or another code.
+    Move,
 }
 
-/// The worker that repairs queued chunks.
-#[derive(Clone, Debug)]
+impl Lane {
+    pub(super) fn worker(self) -> WorkerName {
+        match self {
+            Lane::Repair => WorkerName::Repair,
+            Lane::Move => WorkerName::Move,
+        }
+    }
+
+    pub(super) fn chunks(self, totals: &meta::GroupTotals) -> u64 {
+        match self {
+            Lane::Repair => totals.damaged_chunks,
+            Lane::Move => totals.repair_queue - totals.damaged_chunks,
+        }
+    }
+}
+
+/// The worker of one lane.
+#[derive(Debug)]
 pub struct RepairWorker {
+    lane: Lane,
     metadata: Metadata,
-    maps: ClusterMaps,
     chunks: Chunks,
-    report: Arc<Mutex<RepairReport>>,
+    nodes: Arc<ShardClient>,
+    worker: WorkerHandle,
+}
+
+/// The results of one pass through the queues.
+#[derive(Debug, Default)]
+struct QueuePass {
+    first_done_at: Option<Instant>,
+    waiting: Option<String>,
+    error: Option<String>,
 }
 
 impl RepairWorker {
     /// Creates the worker without starting it.
-    pub fn new(metadata: Metadata, maps: ClusterMaps, chunks: Chunks) -> Self {
-        Self { metadata, maps, chunks, report: Arc::default() }
+    pub fn new(lane: Lane, metadata: Metadata, chunks: Chunks, nodes: Arc<ShardClient>) -> Self {
+        Self { lane, worker: metadata.worker(lane.worker()), metadata, chunks, nodes }
     }
 
-    /// Returns the worker's status.
-    pub fn report(&self) -> RepairReport {
-        self.report.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Runs until `stop` is cancelled. Repairs in flight finish first.
-    pub async fn run(self, stop: CancellationToken) {
-        let mut ticks = tokio::time::interval(INTERVAL);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                _tick = ticks.tick() => {}
+    /// Runs until the future is dropped.
+    pub async fn run(self, mut backlog: watch::Receiver<Backlog>) {
+        let mut waited_for = None;
+        while backlog.changed().await.is_ok() {
+            let mut led = backlog.borrow().clone();
+            led.retain(|_, totals| self.lane.chunks(totals) > 0);
+            if self.worker.is_paused() {
+                continue;
             }
-            let datasources: Vec<DatasourceId> =
-                self.maps.current().datasources.keys().copied().collect();
-            let mut round = RepairReport::default();
-            for datasource in datasources {
-                if stop.is_cancelled() {
-                    return;
-                }
-                if self.metadata.is_leader(GroupId::from(datasource)).await {
-                    self.process(datasource, &stop, &mut round).await;
-                }
+            let begun = Instant::now();
+            let QueuePass { first_done_at, waiting, error } = self.pass(&led).await;
+            // A reason to wait is reported once, and only if it stops all work.
+            let waiting = waiting.filter(|_| first_done_at.is_none());
+            let is_new = waiting != waited_for;
+            waited_for.clone_from(&waiting);
+            if let Some(reason) = error.or_else(|| waiting.filter(|_| is_new)) {
+                tracing::info!(worker = %self.lane.worker(), %reason, "chunks stay queued");
+                self.worker.failed(reason);
             }
-            let mut report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
-            report.repaired += round.repaired;
-            report.waiting = round.waiting;
-            report.reason = round.reason;
-            if !round.last_error.is_empty() {
-                report.last_error = round.last_error;
+            if first_done_at.is_none() {
+                tokio::time::sleep((4 * begun.elapsed()).min(BACK_OFF_MAX)).await;
             }
         }
+    }
+
+    async fn pass(&self, led: &Backlog) -> QueuePass {
+        let mut pass = QueuePass::default();
+        let spare_max = if self.lane == Lane::Repair { DamagedKey::SPARE_MAX } else { 0 };
+        for spare in 0..=spare_max {
+            for datasource in led.keys() {
+                if let Err(error) = self.process(*datasource, spare, &mut pass).await {
+                    pass.error = Some(error.to_string());
+                }
+            }
+        }
+        pass
     }
 
     async fn process(
         &self,
         datasource: DatasourceId,
-        stop: &CancellationToken,
-        report: &mut RepairReport,
-    ) {
+        spare: u32,
+        pass: &mut QueuePass,
+    ) -> Result<(), GroupCallError> {
         let mut after = None;
-        loop {
-            let mut batch = match self.next_batch(datasource, after).await {
-                Ok(batch) => batch,
-                Err(error) => {
-                    report.last_error = error;
-                    return;
-                }
-            };
-            let Some(last) = batch.chunks.last().map(|placed| placed.chunk) else { return };
-            most_endangered_first(&mut batch.chunks);
-            self.repair_all(datasource, batch.chunks, stop, report).await;
-            if !batch.more || stop.is_cancelled() {
-                return;
-            }
-            after = last;
-        }
-    }
-
-    async fn repair_all(
-        &self,
-        datasource: DatasourceId,
-        chunks: Vec<meta::PlacedChunk>,
-        stop: &CancellationToken,
-        report: &mut RepairReport,
-    ) {
-        let repairs = chunks.into_iter().map(|placed| {
-            let chunks = self.chunks.clone();
-            async move { chunks.repair(datasource, &placed).await }
-        });
-        // On shutdown, finish the repairs in flight but start no new ones.
-        let begun = futures_util::stream::iter(repairs)
-            .take_while(|_next| std::future::ready(!stop.is_cancelled()));
-        let mut results = begun.buffer_unordered(CONCURRENCY);
-        let mut errors: BTreeMap<String, u64> = BTreeMap::new();
-        while let Some(result) = results.next().await {
-            match result {
-                Ok(Repaired::Done) => report.repaired += 1,
-                Ok(Repaired::Waits(reason)) => {
-                    report.waiting += 1;
-                    report.reason = reason;
-                }
-                Err(error) => {
-                    report.waiting += 1;
-                    *errors.entry(error.to_string()).or_default() += 1;
-                }
-            }
-        }
-        for (error, times) in errors {
-            tracing::info!(%datasource, times, %error, "repairs failed; will retry");
-            report.last_error = error;
-        }
-    }
-
-    /// Fetches the next batch of a queue, in chunk id order.
-    async fn next_batch(
-        &self,
-        datasource: DatasourceId,
-        after: Option<meta::InstanceId>,
-    ) -> Result<meta::RepairPage, String> {
-        let mut batch = self.page(datasource, after).await?;
-        while let Some(last) =
-            batch.chunks.last().filter(|_| batch.more && batch.chunks.len() < BATCH_CHUNKS_MAX)
+        while (spare == 0 || pass.first_done_at.is_none_or(|at| at.elapsed() < REORDER_AFTER))
+            && self.metadata.is_leader(datasource.into()).await
         {
-            let next = self.page(datasource, last.chunk).await?;
-            batch.chunks.extend(next.chunks);
-            batch.more = next.more;
+            let query = match self.lane {
+                Lane::Repair => What::Damaged(meta::DamagedQuery { spare, after, limit: PAGE }),
+                Lane::Move => What::Repair(meta::RepairQuery { after, limit: PAGE }),
+            };
+            let page = GroupCalls::new(&self.metadata, datasource).chunks(query).await?;
+            after = end_of(&page);
+            let repairs = stream::iter(page.chunks).map(|placed| self.repair(datasource, placed));
+            let mut results = pin!(repairs.buffer_unordered(CONCURRENCY));
+            while let Some(result) = results.next().await {
+                match result {
+                    Ok(Some(Repaired::Done)) => {
+                        pass.first_done_at.get_or_insert_with(Instant::now);
+                    }
+                    Ok(Some(Repaired::Waits(reason))) => pass.waiting = Some(reason),
+                    Err(error) if !error.is_overtaken() => pass.error = Some(error.to_string()),
+                    Ok(None) | Err(_) => {}
+                }
+            }
+            if after.is_none() {
+                break;
+            }
         }
-        Ok(batch)
+        Ok(())
     }
 
-    async fn page(
+    /// Takes the next step for a chunk. Returns `None` if that is up to another worker.
+    async fn repair(
         &self,
         datasource: DatasourceId,
-        after: Option<meta::InstanceId>,
-    ) -> Result<meta::RepairPage, String> {
-        let query = meta::Query {
-            what: Some(meta::query::What::Repair(meta::RepairQuery { after, limit: PAGE })),
-            reach: None,
-        };
-        let answer =
-            self.metadata.query(GroupId::from(datasource), query, Instant::now() + DEADLINE).await;
-        match answer.map_err(|error| error.to_string())?.what {
-            Some(meta::answer::What::Repair(page)) => Ok(page),
-            _other => Err("the group returned an unexpected reply type".into()),
+        placed: meta::PlacedChunk,
+    ) -> Result<Option<Repaired>, RepairError> {
+        let chunk = ChunkId(placed.chunk.unwrap_or_default().into());
+        let record = placed.record.ok_or(RepairError::Record(chunk))?;
+        let leads = || self.metadata.is_leader(datasource.into());
+        if (self.lane == Lane::Move && record.missing != 0) || !leads().await {
+            return Ok(None);
         }
+        let receiver = match self.chunks.plan_repair(datasource, chunk, &record)? {
+            RepairPlan::Fill(shards) => shards.first().map(|(_, device)| *device),
+            RepairPlan::ReEncode { devices, .. } => devices.first().copied(),
+            RepairPlan::Nothing | RepairPlan::Wait(WaitReason::TooFewShards { .. }) => None,
+            RepairPlan::Wait(reason) => return Ok(Some(Repaired::Waits(reason.to_string()))),
+        };
+        let bytes = receiver.map_or(0, |_| record.repair_bytes());
+        self.worker.admit(bytes).await;
+        if !leads().await {
+            return Ok(None);
+        }
+        let _busy = self.worker.busy();
+        let repaired = match receiver {
+            Some(to) if self.nodes.delegate_repair(to, datasource, chunk).await => Repaired::Done,
+            // This node may reach devices that the receiver cannot.
+            Some(_) | None => self.chunks.repair(datasource, chunk).await?,
+        };
+        if repaired == Repaired::Done {
+            self.worker.done(bytes);
+        }
+        Ok(Some(repaired))
     }
 }

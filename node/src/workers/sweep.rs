@@ -10,15 +10,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{DatasourceId, DeviceId, GroupId, PgId, PoolId, Stamp};
+use skep_placement::ids::{DatasourceId, DeviceId, GroupId, Stamp};
 use skep_raft::handle::Metadata;
+use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::calls::GroupCalls;
+use super::surplus::release_stray;
 use crate::chunk_io::{Groups, clock_stamp, instance_record};
 use crate::chunk_rpc::{ShardTransport, TransportError};
-use crate::cluster_map::{ClusterMap, ClusterMaps};
-use crate::device_store::ShardHeader;
+use crate::cluster_map::ClusterMaps;
+use crate::device_store::{ShardHeader, ShardKey};
 
 /// The number of shards listed per request.
 const PAGE: u32 = 1_000;
@@ -33,6 +36,7 @@ pub struct SweepWorker {
     transport: Arc<dyn ShardTransport>,
     /// The age at which an unreferenced instance is an orphan. Also the interval between sweeps.
     orphan_after: Duration,
+    worker: WorkerHandle,
 }
 
 impl SweepWorker {
@@ -43,17 +47,20 @@ impl SweepWorker {
         transport: Arc<dyn ShardTransport>,
         orphan_after: Duration,
     ) -> Self {
-        Self { metadata, maps, transport, orphan_after }
+        let worker = WorkerHandle::unregistered(WorkerName::Sweep);
+        Self { metadata, maps, transport, orphan_after, worker }
     }
 
     /// Sweeps periodically until `stop` is cancelled, for the groups that `raft` leads.
-    pub async fn run(self, raft: Metadata, stop: CancellationToken) {
+    pub async fn run(mut self, raft: Metadata, stop: CancellationToken) {
+        self.worker = raft.worker(WorkerName::Sweep);
         while stop.run_until_cancelled(tokio::time::sleep(self.orphan_after)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
             for datasource in datasources {
                 let work = async {
-                    if raft.is_leader(GroupId::from(datasource)).await {
+                    if !self.worker.is_paused() && raft.is_leader(GroupId::from(datasource)).await {
+                        let _busy = self.worker.busy();
                         self.sweep(datasource).await
                     } else {
                         Ok(0)
@@ -70,6 +77,7 @@ impl SweepWorker {
                             %error,
                             "the orphan sweep failed; the next one starts over"
                         );
+                        self.worker.failed(error);
                     }
                     None => return,
                 }
@@ -81,50 +89,58 @@ impl SweepWorker {
     pub(crate) async fn sweep(&self, datasource: DatasourceId) -> Result<u64, String> {
         let horizon = self.advance_horizon(GroupId::from(datasource)).await?;
         let map = self.maps.current();
-        let Some(pool) = map.datasources.get(&datasource).map(|datasource| datasource.pool) else {
-            return Ok(0);
-        };
         let mut deleted = 0;
-        for device in map.view.devices().map(|device| device.id) {
-            for group in placement_groups(&map, pool) {
-                match self.sweep_group(datasource, device, group, horizon).await {
-                    Ok(orphans) => deleted += orphans,
-                    // A later sweep cleans up this device.
-                    Err(SweepError::Device(error)) => {
-                        tracing::debug!(%device, %error, "a device was not swept");
-                        break;
-                    }
-                    Err(SweepError::Group(error)) => return Err(error),
+        let present = map.view.devices().filter(|device| !device.state.is_gone());
+        for device in present.map(|device| device.id).collect::<Vec<_>>() {
+            match self.sweep_device(datasource, device, horizon).await {
+                Ok(orphans) => deleted += orphans,
+                // A later sweep cleans up this device.
+                Err(SweepError::Device(error)) => {
+                    tracing::debug!(%device, %error, "a device was not swept");
                 }
+                Err(SweepError::Group(error)) => return Err(error),
             }
         }
         Ok(deleted)
     }
 
-    async fn sweep_group(
+    async fn sweep_device(
         &self,
         datasource: DatasourceId,
         device: DeviceId,
-        group: PgId,
         horizon: Stamp,
     ) -> Result<u64, SweepError> {
         let (mut after, mut deleted) = (None, 0);
         loop {
-            let page = self
-                .transport
-                .list(device, group, after, PAGE)
-                .await
-                .map_err(SweepError::Device)?;
+            let page =
+                self.transport.list(device, after, PAGE).await.map_err(SweepError::Device)?;
             after = page.last().map(ShardHeader::key);
             let is_last = page.len() < usize::try_from(PAGE).unwrap_or(usize::MAX);
             let old: Vec<ShardHeader> = page
                 .into_iter()
                 .filter(|shard| shard.datasource == datasource && shard.began < horizon)
                 .collect();
-            for place in
-                self.orphans(GroupId::from(datasource), &old).await.map_err(SweepError::Group)?
-            {
-                let Some(shard) = old.get(place) else { continue };
+            self.worker.admit(old.len() as u64).await;
+            self.worker.done(old.len() as u64);
+            let answer = self.orphans(datasource.into(), device, &old).await;
+            let meta::OrphansAnswer { places, strays } = answer.map_err(SweepError::Group)?;
+            let at = |place: u32| old.get(usize::try_from(place).ok()?);
+            for stray in strays {
+                let Some(shard) = at(stray.place) else { continue };
+                let calls = GroupCalls::new(&*self.metadata, datasource);
+                let released = release_stray(calls, &*self.transport, device, shard, stray).await;
+                released.map_err(|error| SweepError::Group(error.to_string()))?;
+            }
+            for place in places {
+                let Some(shard) = at(place) else { continue };
+                if self.may_be_last_instance(shard).await.map_err(SweepError::Group)? {
+                    tracing::warn!(
+                        chunk = %shard.chunk,
+                        %device,
+                        "an orphan is kept, because its chunk's recorded shards were not found"
+                    );
+                    continue;
+                }
                 self.transport.delete(device, shard.key()).await.map_err(SweepError::Device)?;
                 deleted += 1;
             }
@@ -132,6 +148,23 @@ impl SweepWorker {
                 return Ok(deleted);
             }
         }
+    }
+
+    /// Returns true if an orphan's chunk is in use, and too few of its recorded shards are found.
+    /// A group that was recovered from an old replica does not know of later re-encodings.
+    async fn may_be_last_instance(&self, orphan: &ShardHeader) -> Result<bool, String> {
+        let query = meta::ChunkQuery { chunk: Some(instance_record(orphan.chunk.0)) };
+        let calls = GroupCalls::new(&*self.metadata, orphan.datasource);
+        let answer = calls.ask(meta::query::What::Chunk(query)).await;
+        let meta::answer::What::Chunk(record) = answer.map_err(|error| error.to_string())? else {
+            return Ok(false);
+        };
+        let mut found = 0_u32;
+        for (shard, device) in (0_u8..).zip(record.device_ids()) {
+            let key = ShardKey { instance: record.instance.unwrap_or_default().into(), shard };
+            found += u32::from(self.transport.stat(device, key).await.is_ok());
+        }
+        Ok(found < record.code.unwrap_or_default().data)
     }
 
     /// Commits and returns a new horizon. The group then rejects instances started before it.
@@ -148,37 +181,35 @@ impl SweepWorker {
         done.map(|proposed| Stamp(proposed.done.number)).map_err(|error| error.to_string())
     }
 
-    /// Returns the indexes in `shards` of those whose instance no record references.
-    async fn orphans(&self, group: GroupId, shards: &[ShardHeader]) -> Result<Vec<usize>, String> {
+    /// Asks which of a device's shards no record references.
+    async fn orphans(
+        &self,
+        group: GroupId,
+        device: DeviceId,
+        shards: &[ShardHeader],
+    ) -> Result<meta::OrphansAnswer, String> {
         if shards.is_empty() {
-            return Ok(Vec::new());
+            return Ok(meta::OrphansAnswer::default());
         }
         let found = |shard: &ShardHeader| meta::FoundInstance {
             chunk: Some(instance_record(shard.chunk.0)),
             instance: Some(instance_record(shard.instance)),
             begun: shard.began.0,
+            shard: u32::from(shard.shard),
+            device: device.0,
         };
         let query = meta::OrphansQuery { instances: shards.iter().map(found).collect() };
         let query = meta::Query { what: Some(meta::query::What::Orphans(query)), reach: None };
         let answer = self.metadata.query(group, query, Instant::now() + DEADLINE).await;
         match answer.map_err(|error| error.to_string())?.what {
-            Some(meta::answer::What::Orphans(orphans)) => Ok(orphans
-                .places
-                .into_iter()
-                .filter_map(|place| usize::try_from(place).ok())
-                .collect()),
+            Some(meta::answer::What::Orphans(orphans)) => Ok(orphans),
             _other => Err("the group returned an unexpected reply type".into()),
         }
     }
 }
 
-/// An error from sweeping one placement group on one device.
+/// An error from sweeping one device.
 enum SweepError {
     Device(TransportError),
     Group(String),
-}
-
-fn placement_groups(map: &ClusterMap, pool: PoolId) -> impl Iterator<Item = PgId> {
-    let count = map.pools.get(&pool).map_or(0, |pool| pool.count.get());
-    (0..count).map(move |index| PgId { pool, index })
 }

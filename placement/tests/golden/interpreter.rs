@@ -4,19 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
-use skep_placement::balance_plan::{misplaced_count, plan_moves};
 use skep_placement::choose::{
     DeviceFailure, Event, Placed, PlacementRequest, WriteDecision, WritePlan,
 };
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
-use skep_placement::ids::{BootNumber, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId};
+use skep_placement::ids::{BootNumber, DeviceId, InstanceId, NodeId, PgId, PoolId};
 use skep_placement::invariants::check_placed;
 use skep_placement::placement_map::{
     PlacementGroup, ideal_set, initial_map, next_set, preference_list,
 };
 use skep_placement::profile::{Code, Profile, SizeClass};
-use skep_placement::read_order::read_order;
-use skep_placement::repair_plan::{ChunkRecord, RepairPlan, plan_repair, spare_shards};
+use skep_placement::repair_plan::{ChunkRecord, RepairPlan, plan_repair};
 use skep_placement::testing::ClusterBuilder;
 
 type Lines = Result<Vec<String>, String>;
@@ -119,6 +117,7 @@ fn state(word: &str) -> Result<DeviceState, String> {
         DeviceState::Down,
         DeviceState::Full,
         DeviceState::Draining,
+        DeviceState::Out,
         DeviceState::Lost,
     ];
     states
@@ -146,16 +145,15 @@ impl Interpreter {
             "profile" => self.profile(&words),
             "auto" => Ok(vec![Profile::auto(words.at(1)?, words.named("devices", 1)?).to_string()]),
             "code" => self.code(&words),
-            "group" => self.group(&words),
+            "group" => Ok(self.group(&words)),
             "preference" => Ok(vec![list(&self.preference())]),
-            "move" => self.begin_move(&words),
-            "finish" => {
-                self.group = self.group.finish_move();
+            "move" => {
+                self.group.acting =
+                    next_set(&self.view, self.group_id, self.profile, &self.group.acting);
                 Ok(self.show_group())
             }
             "map" => Ok(self.map()),
             "moved" => Ok(self.moved()),
-            "balance" => Ok(self.balance(words.named("max", 4)?)),
             "believe" => {
                 self.failures.insert(words.at(1)?, failure(&words.at::<String>(2)?)?);
                 Ok(Vec::new())
@@ -169,9 +167,7 @@ impl Interpreter {
                 };
                 self.event(event)
             }
-            "refresh" => self.refresh(),
             "placed" => Ok(vec![placed(&self.plan.as_ref().ok_or("no plan")?.placed())]),
-            "read-order" => self.read_order(&words),
             "repair" => self.repair(&words),
             other => Err(format!("no command {other}")),
         }
@@ -202,12 +198,7 @@ impl Interpreter {
         self.profile = if words.has("auto") { self.view.auto_profile() } else { words.at(1)? };
         self.group = PlacementGroup::new(ideal_set(&self.view, self.group_id, self.profile));
         let code = self.profile.code;
-        Ok(vec![format!(
-            "{} w={} fence={}",
-            self.profile,
-            code.write_quorum(),
-            code.fence_quorum()
-        )])
+        Ok(vec![format!("{} w={}", self.profile, code.write_quorum())])
     }
 
     fn code(&self, words: &Words<'_>) -> Lines {
@@ -221,48 +212,19 @@ impl Interpreter {
         )])
     }
 
-    fn group(&mut self, words: &Words<'_>) -> Lines {
+    fn group(&mut self, words: &Words<'_>) -> Vec<String> {
         if let Ok(index) = words.at(1) {
             self.group_id.index = index;
             self.group = PlacementGroup::new(ideal_set(&self.view, self.group_id, self.profile));
         }
         if let Some(acting) = words.list("acting") {
-            let past = words
-                .named("past", String::new())?
-                .split(';')
-                .filter(|set| !set.is_empty())
-                .map(numbers)
-                .collect();
-            self.group = PlacementGroup {
-                epoch: words.named("epoch", Epoch(1))?,
-                acting,
-                target: words.list("target"),
-                past,
-            };
+            self.group = PlacementGroup::new(acting);
         }
-        Ok(self.show_group())
+        self.show_group()
     }
 
     fn show_group(&self) -> Vec<String> {
-        let target = self
-            .group
-            .target
-            .as_deref()
-            .map_or_else(String::new, |target| format!(" target {}", list(target)));
-        let past: String =
-            self.group.past.iter().map(|set| format!(" past {}", list(set))).collect();
-        vec![format!(
-            "epoch {} acting {}{target}{past}",
-            self.group.epoch,
-            list(&self.group.acting)
-        )]
-    }
-
-    fn begin_move(&mut self, words: &Words<'_>) -> Lines {
-        let next = || next_set(&self.view, self.group_id, self.profile, self.group.write_set());
-        let target = words.list("target").unwrap_or_else(next);
-        self.group = self.group.begin_move(target).map_err(|fault| fault.to_string())?;
-        Ok(self.show_group())
+        vec![format!("acting {}", list(&self.group.acting))]
     }
 
     fn preference(&self) -> Vec<DeviceId> {
@@ -303,18 +265,6 @@ impl Interpreter {
         vec![format!("{moved} of {places} places move: {}", gains.join(" "))]
     }
 
-    fn balance(&self, moves_max: usize) -> Vec<String> {
-        let misplaced = misplaced_count(&self.view, self.group_id.pool, self.profile, &self.map);
-        let moves = plan_moves(&self.view, self.group_id.pool, self.profile, &self.map, moves_max);
-        let mut lines = vec![format!("{misplaced} misplaced")];
-        lines.extend(
-            moves
-                .iter()
-                .map(|planned| format!("move {} to {}", planned.group, list(&planned.target))),
-        );
-        lines
-    }
-
     fn with_request<T>(&self, work: impl FnOnce(&PlacementRequest<'_>) -> T) -> T {
         let preference = self.preference();
         work(&PlacementRequest {
@@ -339,7 +289,7 @@ impl Interpreter {
     }
 
     /// Marks shards as durable. `durable 0 2` uses their planned devices; `durable 0 device=5
-    /// write=1 epoch=1` overrides the device, instance and epoch.
+    /// write=1` overrides the device and the instance.
     fn durable(&mut self, words: &Words<'_>) -> Lines {
         let mut lines = Vec::new();
         for place in 1..words.positional.len() {
@@ -350,12 +300,7 @@ impl Interpreter {
                 None => *placed.devices.get(usize::from(index)).ok_or("no such shard")?,
             };
             let instance = instance_id(words.named("write", placed.instance.counter)?);
-            let event = Event::Durable {
-                instance,
-                index,
-                device,
-                epoch: words.named("epoch", placed.epoch)?,
-            };
+            let event = Event::Durable { instance, index, device };
             lines.extend(self.event(event)?);
         }
         Ok(lines)
@@ -372,19 +317,6 @@ impl Interpreter {
         Ok(self.decisions(&decisions))
     }
 
-    fn refresh(&mut self) -> Lines {
-        let mut plan = self.plan.take().ok_or("no plan")?;
-        let mut counter = self.counter;
-        let mut fresh = || {
-            counter += 1;
-            instance_id(counter)
-        };
-        let decisions = self.with_request(|request| plan.refresh(request, &mut fresh));
-        self.counter = counter;
-        self.plan = Some(plan);
-        Ok(self.decisions(&decisions))
-    }
-
     fn decisions(&self, decisions: &[WriteDecision]) -> Vec<String> {
         if decisions.is_empty() {
             return vec!["wait".to_owned()];
@@ -394,8 +326,8 @@ impl Interpreter {
 
     fn decision(&self, decision: &WriteDecision) -> String {
         match decision {
-            WriteDecision::Send { instance, index, device, epoch } => {
-                format!("send w{} shard {index} to {device} at epoch {epoch}", instance.counter)
+            WriteDecision::Send { instance, index, device } => {
+                format!("send w{} shard {index} to {device}", instance.counter)
             }
             WriteDecision::Acknowledge(named) => {
                 let domain = self.plan.as_ref().map_or(self.profile.domain, WritePlan::domain);
@@ -430,41 +362,21 @@ impl Interpreter {
         }
     }
 
-    fn read_order(&self, words: &Words<'_>) -> Lines {
-        let listed: Option<Vec<DeviceId>> = words.list("list");
-        let code = words.named("code", self.profile.code)?;
-        let order = read_order(code, listed.as_deref(), &self.group, &self.preference());
-        Ok((0..)
-            .zip(&order)
-            .map(|(index, devices): (u8, _)| format!("shard {index}: {}", list(devices)))
-            .collect())
-    }
-
     fn repair(&self, words: &Words<'_>) -> Lines {
+        let missing: Vec<u8> = words.list("missing").unwrap_or_default();
         let record = ChunkRecord {
-            instance: instance_id(words.named("write", 1)?),
             code: words.named("code", self.profile.code)?,
-            epoch: words.named("epoch", self.group.epoch)?,
             length: self.length,
-            devices: words.list("devices"),
-            missing: words.list("missing").unwrap_or_default(),
+            devices: words.list("devices").unwrap_or_else(|| self.group.acting.clone()),
+            missing: missing.iter().fold(0, |mask, shard| mask | (1 << shard)),
         };
-        let (plan, spare) = self.with_request(|request| {
-            (plan_repair(request, &record), spare_shards(request, &record))
-        });
-        let spare = spare.map_or_else(|| "unreadable".to_owned(), |spare| format!("spare {spare}"));
-        Ok(vec![format!("{spare}: {}", repair(&plan))])
+        Ok(vec![repair(&self.with_request(|request| plan_repair(request, &record)))])
     }
 }
 
 fn placed(placed: &Placed) -> String {
-    let home = if placed.at_home { "at home" } else { "listed" };
-    let Placed { instance, code, epoch, devices, missing, .. } = placed;
-    format!(
-        "w{} {code} epoch {epoch} on {} {home} missing {missing:?}",
-        instance.counter,
-        list(devices)
-    )
+    let Placed { instance, code, devices, missing } = placed;
+    format!("w{} {code} on {} missing {missing:?}", instance.counter, list(devices))
 }
 
 fn repair(plan: &RepairPlan) -> String {
@@ -477,23 +389,9 @@ fn repair(plan: &RepairPlan) -> String {
     };
     match plan {
         RepairPlan::Nothing => "nothing".to_owned(),
-        RepairPlan::Fill { instance, shards, sources } => {
-            format!("fill w{} {} from {}", instance.counter, pairs(shards), pairs(sources))
-        }
-        RepairPlan::ReEncode { replaces, code, devices, sources } => {
-            format!(
-                "re-encode w{} as {code} on {} from {}",
-                replaces.counter,
-                list(devices),
-                pairs(sources)
-            )
-        }
-        RepairPlan::BringHome { instance, shards } => {
-            let moves: Vec<String> = shards
-                .iter()
-                .map(|shard| format!("{}:{}>{}", shard.index, shard.from, shard.to))
-                .collect();
-            format!("bring home w{} {}", instance.counter, moves.join(" "))
+        RepairPlan::Fill(shards) => format!("fill {}", pairs(shards)),
+        RepairPlan::ReEncode { code, devices } => {
+            format!("re-encode as {code} on {}", list(devices))
         }
         RepairPlan::Wait(reason) => format!("wait: {reason}"),
     }

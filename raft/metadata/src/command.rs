@@ -31,6 +31,7 @@ mod namespace;
 mod node;
 mod note;
 mod note_index;
+mod operator;
 mod owned;
 mod people_described;
 mod placement;
@@ -43,9 +44,12 @@ mod recycle;
 mod repair;
 mod rights_revision;
 mod role;
+mod scan;
+mod scrub;
 mod session;
 mod share;
 mod sign_in;
+mod surplus;
 mod token;
 mod upload;
 mod user;
@@ -59,10 +63,12 @@ pub(crate) use described::{
     AuditDescription, about, about_refused_step, about_step, about_upload, hex,
 };
 pub(crate) use note::by_value;
+pub use operator::dry_run;
 pub(crate) use prune::policy_versions;
 
 use crate::state::GroupKind;
 use crate::state::rejection::{Stop, invalid, refuse, required};
+use crate::state::topology;
 use crate::state::transaction::Transaction;
 use crate::state::{audit, idempotent, reach, root};
 use crate::wire::meta::v1::command::What;
@@ -78,7 +84,7 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
     let what = required(command.what.as_ref(), "content")?;
     let is_system = transaction.kind() == GroupKind::System;
     let belongs_here = match what {
-        What::OpenSession(_) | What::CloseSessions(_) | What::PruneMeta(_) => true,
+        What::OpenSession(_) | What::CloseSessions(_) | What::PruneMeta(_) | What::Scrub(_) => true,
         // Reads are audited in the group that stores the file.
         What::Identity(IdentityCommand { what: Some(identity_command::What::NoteRefusal(_)) }) => {
             true
@@ -99,11 +105,14 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
         What::CloseSessions(close) => return session::close(transaction, close),
         What::Tree(command) => tree(transaction, command),
         What::Content(command) => content(transaction, command),
-        What::Cluster(command) => cluster(transaction, command),
+        What::Cluster(command) => {
+            topology::tracked(transaction, |transaction| cluster(transaction, command))
+        }
         What::Identity(command) => identity(transaction, command),
         What::Workspace(command) => workspace(transaction, command),
         What::People(command) => chat::apply(transaction, command),
         What::Job(command) => job(transaction, command),
+        What::Scrub(command) => scrub::apply(transaction, command),
         What::PruneMeta(command) => {
             let count =
                 idempotent::prune(transaction, command)? + audit::prune(transaction, command)?;
@@ -158,7 +167,10 @@ fn content(transaction: &mut Transaction<'_>, command: &ContentCommand) -> Resul
         What::Reencoded(command) => repair::reencoded(transaction, command),
         What::ReportDamage(command) => repair::report_damage(transaction, command),
         What::AdvanceHorizon(command) => repair::advance_horizon(transaction, command),
-        What::QueueRepairs(command) => repair::queue_repairs(transaction, command),
+        What::BeginScan(command) => scan::begin(transaction, command),
+        What::ContinueScan(command) => scan::advance(transaction, command),
+        What::ReleaseCopy(command) => surplus::release(transaction, command),
+        What::SurplusDeleted(command) => surplus::deleted(transaction, command),
         What::TakeContentsApart(command) => collect::take_apart(transaction, command),
         What::DeletesDone(command) => collect::deletes_done(transaction, command),
         What::PinContent(command) => collect::pin(transaction, command),
@@ -174,6 +186,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::RegisterBoot(command) => node::register_boot(transaction, command),
         What::AddDevice(command) => device::add(transaction, command),
         What::SetDeviceState(command) => device::set_state(transaction, command),
+        What::SetDeviceOut(command) => device::set_out(transaction, command),
         What::PlaceMember(command) => member::place(transaction, command),
         What::SetMemberRole(command) => member::set_role(transaction, command),
         What::DropMember(command) => member::drop_member(transaction, command),
@@ -188,6 +201,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::DeletePolicy(command) => policy::delete(transaction, command),
         What::ChangeDatasource(command) => datasource::change(transaction, command),
         What::DeclareNodeLost(command) => node::declare_lost(transaction, command),
+        What::Operator(command) => operator::apply(transaction, command),
         What::PutSharingRules(command) => share::put_rules(transaction, command),
     }
 }
@@ -214,6 +228,8 @@ fn identity(transaction: &mut Transaction<'_>, command: &IdentityCommand) -> Res
         What::SignIn(command) => sign_in::apply(transaction, command),
         What::NoteRefusal(command) => audit::refusals(transaction, command),
         What::PutAuditSettings(command) => audit::put_settings(transaction, command),
+        What::PutAuditArchive(archive) => audit::put_archive(transaction, archive),
+        What::AdvanceAuditArchive(until) => audit::advance_archive(transaction, *until),
         What::PutPolicyGroup(command) => policy_group::put(transaction, command),
         What::DeletePolicyGroup(command) => policy_group::delete(transaction, command),
     }

@@ -2,6 +2,7 @@
 //! rows. Used by tests and to verify a live replica. It reads the entire state.
 
 mod contents;
+mod moves;
 mod people;
 mod rights;
 mod shares;

@@ -54,11 +54,13 @@ mod recycled;
 mod repair;
 mod rights_rate;
 mod root_within;
+mod scrub;
 mod security;
 mod session;
 mod sign_in;
 mod singleton;
 mod sums;
+mod surplus;
 mod token;
 mod upload_expiry;
 mod user;
@@ -79,8 +81,8 @@ pub use audit::AuditKey;
 pub use by_id::ByIdKey;
 pub use change::ChangeKey;
 pub use chat::{
-    ActivityPositionKey, DeletedMessageKey, InboxKey, MessageByIdKey, MessageKey, ParticipantKey,
-    Room, RoomKey, SignalKey, WatchByUserKey, WatchKey,
+    ActivityPositionKey, DeletedMessageKey, InboxKey, MailDueKey, MessageByIdKey, MessageKey,
+    ParticipantKey, Room, RoomKey, SignalKey, WatchByUserKey, WatchKey,
 };
 pub use chunk::ChunkKey;
 pub use cluster::ClusterKey;
@@ -122,10 +124,11 @@ pub use pool::PoolKey;
 pub use prune_due::PruneDueKey;
 pub use reap::ReapKey;
 pub use recycled::RecycledKey;
-pub use repair::RepairKey;
+pub use repair::{DamagedKey, RepairKey};
 pub use rights_rate::RightsRateKey;
 pub use root_within::RootWithinKey;
-pub use security::{AuditSettingsKey, PolicyDigestKey, PolicyGroupKey};
+pub use scrub::ScrubKey;
+pub use security::{AuditArchiveKey, AuditSettingsKey, PolicyDigestKey, PolicyGroupKey};
 pub use session::SessionKey;
 pub use sign_in::{FactorsKey, OidcKey, SignInRulesKey};
 pub use singleton::{
@@ -133,6 +136,7 @@ pub use singleton::{
     LimitsKey, RightsIndexKey, RightsRevisionKey, StampKey, TotalsKey, applied,
 };
 pub use sums::SumsKey;
+pub use surplus::SurplusKey;
 pub use token::{TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
 pub use upload_expiry::UploadExpiryKey;
 pub use user::{UserByLoginKey, UserKey};
@@ -194,6 +198,9 @@ pub enum KeyKind {
     Pin = 43,
     FolderName = 45,
     RootWithin = 46,
+    Scrub = 47,
+    Damaged = 62,
+    Surplus = 63,
     Inline = 48,
     Room = 49,
     Message = 50,
@@ -205,6 +212,7 @@ pub enum KeyKind {
     Participant = 56,
     ActivityPosition = 57,
     Signal = 58,
+    MailDue = 59,
     DownloadCount = 60,
     Cluster = 64,
     Node = 65,
@@ -248,6 +256,7 @@ pub enum KeyKind {
     RightsRate = 101,
     PolicyDigest = 120,
     AuditSettings = 121,
+    AuditArchive = 122,
     SignInRules = 115,
     MailSettings = 116,
     Mail = 117,

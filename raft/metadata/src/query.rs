@@ -10,6 +10,7 @@ mod content;
 mod diff;
 mod feed;
 mod list;
+mod locate;
 mod locks;
 mod meta;
 mod orphans;
@@ -26,16 +27,14 @@ use skep_placement::ids::{ChunkId, EntryId};
 use crate::keys::{
     AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, StampKey, TotalsKey,
 };
-use crate::state::path::{self, Located, Lookup};
+use crate::state::path::{Located, Lookup};
 use crate::state::reach::{self, Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::{GroupKind, entry, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
 use crate::wire::meta::v1::query::What;
-use crate::wire::meta::v1::{
-    Absence, Answer, ChunkQuery, EntryPath, LocateAnswer, LocateQuery, Query, StatQuery,
-};
+use crate::wire::meta::v1::{Absence, Answer, ChunkQuery, EntryPath, Query, StatQuery};
 
 /// Answers a query.
 ///
@@ -50,7 +49,9 @@ pub fn answer(state: &dyn ReadState, kind: GroupKind, query: &Query) -> Result<A
     let found = match kind {
         GroupKind::Datasource(_) => {
             let reach = reach::in_force(state, query.reach.as_ref(), stamp)?;
-            find(&Sight { state, reach }, query)?
+            let sight = Sight::new(state, reach.as_deref());
+            let is_on_a_file = matches!(query.what, Some(What::Content(_) | What::Versions(_)));
+            find(&if is_on_a_file { sight } else { sight.with_totals()? }, query)?
         }
         GroupKind::System => match &query.what {
             Some(What::Audit(query)) => feed::audit(state, query)?,
@@ -85,8 +86,11 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::People(query)) => people::answer(state, query).map(Found::People),
         Some(What::Chunk(query)) => chunk(state, query),
         Some(What::Repair(query)) => queues::repair(state, query),
-        Some(What::Locate(query)) => locate(sight, query),
+        Some(What::Locate(query)) => locate::one(sight, query),
+        Some(What::LocateMany(query)) => locate::many(sight, query),
         Some(What::Walk(query)) => walk::walk(sight, query),
+        Some(What::Damaged(query)) => queues::damaged(state, query),
+        Some(What::Surplus(query)) => queues::surplus(state, query),
         Some(What::Placed(query)) => queues::placed(state, query),
         Some(What::Condemned(query)) => queues::delete_list(state, query),
         Some(What::Orphans(query)) => orphans::orphans(state, query),
@@ -115,7 +119,10 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
     }
     let located = match look_up(sight, query.path.as_ref())? {
         Ok(located) => located,
-        Err(absence) => return Ok(Found::Absence(absence)),
+        Err(absence) => match sight.look_up_way(query.path.as_ref())? {
+            Some(way) => way,
+            None => return Ok(Found::Absence(absence)),
+        },
     };
     let mut shown = entry::show(state, &located, false)?;
     let by_id = read::get(state, &ByIdKey { entry: located.entry })?;
@@ -125,27 +132,6 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
     }
     shown.created_at = by_id.map_or(0, |record| record.created_at);
     Ok(Found::Entry(sight.present(shown, &sight.trail(&located)?)))
-}
-
-fn locate(sight: &Sight<'_>, query: &LocateQuery) -> Result<Found, StateError> {
-    let state = sight.state;
-    let Ok(entry) = EntryId::try_from(query.entry.as_ref()) else { return Ok(absent(0)) };
-    let Some(located) = path::locate(state, entry)? else { return Ok(absent(0)) };
-    let trail = sight.trail(&located)?;
-    if !located.is_within(EntryId::ROOT) || !trail.allows(bits::READ) {
-        return Ok(absent(0));
-    }
-    let mut names = Vec::with_capacity(located.chain.len());
-    for folder in located.chain.iter().skip(1) {
-        names.push(read::expect(state, &ByIdKey { entry: *folder })?.name);
-    }
-    names.extend(located.place.as_ref().map(|(_, name)| name.clone()));
-    let ancestors = located.chain.iter().map(|folder| folder.0.to_vec().into()).collect();
-    Ok(Found::Locate(LocateAnswer {
-        names,
-        ancestors,
-        entry: Some(sight.present(entry::show(state, &located, false)?, &trail)),
-    }))
 }
 
 fn chunk(state: &dyn ReadState, query: &ChunkQuery) -> Result<Found, StateError> {

@@ -11,10 +11,11 @@ use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use skep_placement::cluster_view::ClusterView;
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId, NodeId, PgId, PoolId, RecordId};
 
 use crate::keys::{
-    AppliedIndexKey, ClusterKey, DatasourceByNameKey, DatasourceKey, DeviceKey,
+    AppliedIndexKey, ClusterKey, DatasourceByNameKey, DatasourceKey, DeviceKey, DeviceNonceKey,
     GrantByWorkspaceKey, GrantKey, GroupKey, JobByStateKey, JobKey, JoinTokenKey, KeyKind, KeyPart,
     NamespaceKey, NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey, TokenKey,
     TrailingName, UserByLoginKey, UserKey, WorkspaceBySlugKey, WorkspaceKey,
@@ -146,9 +147,19 @@ impl SystemView {
         self.one(&DeviceKey { device })
     }
 
+    /// Looks up the id of the device that was added with a nonce.
+    pub fn device_by_nonce(&self, nonce: [u8; 16]) -> Result<Option<DeviceId>, StateError> {
+        Ok(self.one(&DeviceNonceKey { nonce })?.map(DeviceId))
+    }
+
     /// Returns all devices ever added, ordered by id.
     pub fn devices(&self) -> Result<Vec<DeviceRecord>, StateError> {
         self.all::<DeviceKey>(&[])
+    }
+
+    /// Returns the devices as placement sees them.
+    pub fn cluster_view(&self) -> Result<ClusterView, StateError> {
+        crate::state::topology::view(&*self.0)
     }
 
     /// Looks up a group by id.

@@ -9,11 +9,12 @@
 //! 2. Entries that did not exist at the instant are deleted.
 //! 3. Entries that did exist are restored, folders before their members.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
 
+use crate::state::lineage;
 use crate::wire::meta::v1::batch_step::What;
 use crate::wire::meta::v1::{
     CreateFolder, CurrentRecord, DeleteEntry, Difference, EntryKind, EntryPath, MoveEntry,
@@ -25,8 +26,6 @@ use crate::wire::meta::v1::{
 pub struct UndoPlan {
     /// The steps, in execution order.
     pub steps: Vec<What>,
-    /// For each entry that is not moved back, the id of the entry that takes its place.
-    pub successors: BTreeMap<Bytes, Bytes>,
     /// The number of files and folders to recreate.
     pub made: u64,
     /// The number of files whose old content becomes a new version.
@@ -61,6 +60,28 @@ pub fn undo(
         }
     }
     planner.plan
+}
+
+/// Returns the step that recreates the missing folders above `path`, as successors of `former`.
+/// That has one id for each name before the last.
+pub fn recreate_parents(
+    path: &EntryPath,
+    former: &[Bytes],
+    draw: &mut dyn FnMut() -> [u8; 16],
+) -> Option<What> {
+    let successor = |folder: &Bytes| Bytes::copy_from_slice(&lineage::successor(folder, draw()));
+    let mut parents: Vec<Bytes> = former.iter().map(successor).collect();
+    let entry = parents.pop()?;
+    let path = EntryPath { base: path.base.clone(), names: path.names.split_last()?.1.to_vec() };
+    Some(What::CreateFolder(CreateFolder {
+        path: Some(path),
+        entry,
+        recursive: true,
+        parents,
+        parents_by_name: true,
+        existing_ok: true,
+        ..CreateFolder::default()
+    }))
 }
 
 struct UndoPlanner<'a> {
@@ -118,6 +139,7 @@ impl UndoPlanner<'_> {
     /// Plans the steps that restore `was` at its old path.
     fn put(&mut self, difference: &Difference, was: &CurrentRecord) {
         let path = self.path(&difference.names);
+        self.plan.steps.extend(recreate_parents(&path, &difference.former_parents, self.draw));
         let stays = difference.is.as_ref().filter(|is| {
             !difference.moved && !self.moved.contains(&is.entry) && is.kind == was.kind
         });
@@ -132,25 +154,17 @@ impl UndoPlanner<'_> {
             }
         } else if !is_folder(was) {
             let use_version = self.file(difference, was, stays);
-            let successor = stays.map_or(&use_version.entry, |is| &is.entry);
-            self.plan.successors.insert(was.entry.clone(), successor.clone());
             self.plan.steps.push(What::UseVersion(use_version));
             if stays.is_some() { self.plan.reverted += 1 } else { self.plan.made += 1 }
         } else if let Some(stays) = stays {
-            self.plan.successors.insert(was.entry.clone(), stays.entry.clone());
             self.plan.steps.push(What::SetTimes(SetTimes {
                 path: Some(by_id(&stays.entry)),
                 mtime: was.mtime,
             }));
         } else {
-            let (recursive, parents) = self.parents(difference);
-            let entry = self.id();
-            self.plan.successors.insert(was.entry.clone(), entry.clone());
             let folder = CreateFolder {
                 path: Some(path),
-                entry,
-                recursive,
-                parents,
+                entry: self.successor(&was.entry),
                 mtime: was.mtime,
                 ..CreateFolder::default()
             };
@@ -176,28 +190,21 @@ impl UndoPlanner<'_> {
             },
             None => Precondition { must_not_exist: true, ..Precondition::default() },
         };
-        let (recursive, parents) = self.parents(difference);
         UseVersion {
             path: Some(self.path(&difference.names)),
-            entry: self.id(),
+            entry: self.successor(&was.entry),
             version: self.id(),
             of_entry: was.entry.clone(),
             of_version: was.version.clone(),
             condition: Some(condition),
             keep_mtime: true,
             mtime: was.mtime,
-            recursive,
-            parents,
             ..UseVersion::default()
         }
     }
 
-    /// Generates ids for recreating the ancestors of the base path, which may have been deleted
-    /// too.
-    fn parents(&mut self, difference: &Difference) -> (bool, Vec<Bytes>) {
-        let is_path_itself = difference.names.is_empty() && difference.is.is_none();
-        let above = if is_path_itself { self.base.names.len().saturating_sub(1) } else { 0 };
-        (above > 0, (0..above).map(|_| self.id()).collect())
+    fn successor(&mut self, predecessor: &[u8]) -> Bytes {
+        Bytes::copy_from_slice(&lineage::successor(predecessor, (self.draw)()))
     }
 
     fn path(&self, names: &[String]) -> EntryPath {

@@ -1,6 +1,6 @@
 //! The messages generated from `raft/metadata/proto`, by package and version.
 
-use skep_placement::ids::{BootNumber, InstanceId, NodeId};
+use skep_placement::ids::{BootNumber, DeviceId, InstanceId, NodeId};
 
 /// Stored values and records, commands, outcomes and queries.
 #[expect(missing_docs, clippy::all, reason = "generated code, documented in the proto files")]
@@ -25,8 +25,8 @@ impl From<&meta::v1::StoredChunk> for meta::v1::ChunkRecord {
             begun: stored.begun,
             length: stored.length,
             code: stored.code,
-            pool: stored.pool,
-            epoch: stored.epoch,
+            away: stored.away,
+            topology: stored.topology,
             devices: stored.devices.clone(),
             missing: stored.missing,
             key_version: stored.key_version,
@@ -35,6 +35,7 @@ impl From<&meta::v1::StoredChunk> for meta::v1::ChunkRecord {
             below_profile: stored.below_profile,
             nonce: stored.nonce.clone(),
             damage_reports: 0,
+            revision: 0,
         }
     }
 }
@@ -42,5 +43,33 @@ impl From<&meta::v1::StoredChunk> for meta::v1::ChunkRecord {
 impl From<meta::v1::InstanceId> for InstanceId {
     fn from(id: meta::v1::InstanceId) -> Self {
         Self { node: NodeId(id.node), boot: BootNumber(id.boot), counter: id.counter }
+    }
+}
+
+impl meta::v1::ChunkRecord {
+    /// Returns the device of each shard.
+    #[must_use]
+    pub fn device_ids(&self) -> Vec<DeviceId> {
+        self.devices.iter().copied().map(DeviceId).collect()
+    }
+
+    /// Returns true if the chunk belongs in the repair queue.
+    #[must_use]
+    pub fn needs_repair(&self) -> bool {
+        self.missing != 0 || self.away != 0 || self.below_profile
+    }
+
+    /// Returns the size of the chunk's next repair step: the shards to rebuild or else to move, or
+    /// the plaintext to re-encode.
+    #[must_use]
+    pub fn repair_bytes(&self) -> u64 {
+        match (self.missing, self.away) {
+            (0, 0) => u64::from(self.length),
+            (0, shards) | (shards, _) => u64::from(shards.count_ones()) * self.shard_bytes(),
+        }
+    }
+
+    pub(crate) fn shard_bytes(&self) -> u64 {
+        u64::from(self.length.div_ceil(self.code.unwrap_or_default().data.max(1)))
     }
 }

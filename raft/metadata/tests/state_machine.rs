@@ -38,6 +38,10 @@ mod locks;
 mod metadata;
 #[path = "state_machine/model.rs"]
 mod model;
+#[path = "state_machine/moves.rs"]
+mod moves;
+#[path = "state_machine/operator.rs"]
+mod operator;
 #[path = "state_machine/pair.rs"]
 mod pair;
 #[path = "state_machine/past_model.rs"]
@@ -60,6 +64,8 @@ mod replaced;
 mod replayed;
 #[path = "state_machine/restore_model.rs"]
 mod restore_model;
+#[path = "state_machine/restored.rs"]
+mod restored;
 #[path = "state_machine/rights/commands.rs"]
 mod rights_commands;
 #[path = "state_machine/rights/decisions.rs"]

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use skep_metadata::system_view::SystemView;
@@ -13,6 +13,7 @@ use skep_placement::ids::{BootNumber, Generation, GroupId, NodeId, RaftId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use super::integrity::damage::{DamageAlarm, DamagedReplicas};
 use super::leadership::clocks::Clocks;
 use super::leadership::space::SpaceGauge;
 use super::placement::directory::Directory;
@@ -21,9 +22,10 @@ use super::replica::Replica;
 use super::requests::forward::Forwards;
 use super::requests::sessions::Sessions;
 use super::transport::line::Lines;
-use crate::log::Log;
+use crate::log::{GroupKey, Log};
 use crate::options::{MetadataOptions, Peers};
 use crate::wire::raft::v1::Envelope;
+use crate::workers::Workers;
 
 /// This node's leadership of a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,7 +42,15 @@ pub(crate) struct Context {
     pub(crate) options: MetadataOptions,
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) log: Log,
+    /// The lowest Raft id that a new replica may have, if this node has ever abandoned its log.
+    pub(crate) raft_id_floor: Option<RaftId>,
+    pub(crate) damaged: DamagedReplicas,
+    /// Held by the task that is starting, stopping or removing replicas. Requests never take it.
+    pub(crate) lifecycle: tokio::sync::Mutex<()>,
+    /// Wakes the task that starts replicas, after a damaged one was stopped.
+    pub(crate) replicas_changed: tokio::sync::Notify,
     pub(crate) sessions: Sessions,
+    pub(crate) workers: Workers,
     pub(crate) space: SpaceGauge,
     pub(crate) clocks: Arc<Clocks>,
     /// The queue of commands for leaders on other nodes.
@@ -79,7 +89,12 @@ impl fmt::Debug for Context {
 }
 
 impl Context {
-    pub(crate) fn new(options: MetadataOptions, peers: Arc<dyn Peers>, log: Log) -> Self {
+    pub(crate) fn new(
+        options: MetadataOptions,
+        peers: Arc<dyn Peers>,
+        log: Log,
+        raft_id_floor: Option<RaftId>,
+    ) -> Self {
         let space =
             SpaceGauge::new(Arc::clone(&options.free_space), options.free_space_floor_percent);
         let (orders, orders_taken) = mpsc::channel(super::limits::ORDERS_MAX);
@@ -89,7 +104,12 @@ impl Context {
             options,
             peers,
             log,
+            raft_id_floor,
+            damaged: DamagedReplicas::default(),
+            lifecycle: tokio::sync::Mutex::default(),
+            replicas_changed: tokio::sync::Notify::new(),
             sessions: Sessions::default(),
+            workers: Workers::default(),
             space,
             clocks,
             forwards: Forwards::default(),
@@ -115,13 +135,16 @@ impl Context {
         Arc::clone(&self.directory.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Reloads the cluster map from the local copy of the system group.
+    /// Reloads the cluster map and the workers' settings from the local copy of the system group.
     pub(crate) fn reload_directory(&self) {
-        match Directory::read(&self.system_stale()) {
+        let view = self.system_stale();
+        if let Ok(Some(cluster)) = view.cluster() {
+            self.workers.configure(&cluster.workers);
+        }
+        match Directory::read(&view) {
             Ok(directory) => self.set_directory(directory),
-            Err(error) => (self.options.on_fatal)(&format!(
-                "cannot read the state of the system group: {error}"
-            )),
+            // The failed read has raised the alarm. The old map serves until the rebuild.
+            Err(error) => tracing::error!(%error, "cannot read the cluster map"),
         }
     }
 
@@ -134,9 +157,19 @@ impl Context {
         self.replicas.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
     }
 
+    /// Returns the replica of a placement, if it is running.
+    pub(crate) fn running(&self, key: GroupKey) -> Option<Arc<Replica>> {
+        self.replica(key.group).filter(|replica| replica.id == key.raft)
+    }
+
+    /// Returns the alarm of a local placement.
+    pub(crate) fn alarm(&self, group: GroupId, raft: RaftId) -> DamageAlarm {
+        DamageAlarm { key: GroupKey { group, raft }, all: self.damaged.clone() }
+    }
+
     /// Returns the folder of a local replica.
     pub(crate) fn replica_folder(&self, group: GroupId, id: RaftId) -> PathBuf {
-        self.options.data_dir.join("groups").join(format!("{group}-{id}"))
+        replica_folder(&self.options.data_dir, group, id)
     }
 
     /// Returns all local replicas.
@@ -168,7 +201,7 @@ impl Context {
             .filter(|replica| replica.state.applied_position().last_log_id.is_some());
         let last = || self.system_last.lock().unwrap_or_else(PoisonError::into_inner).clone();
         match here {
-            Some(replica) => SystemView::new(replica.state.snapshot()),
+            Some(replica) => SystemView::new(replica.watched_state()),
             None => last().unwrap_or_else(|| {
                 SystemView::new(skep_metadata::store::StateStore::snapshot(
                     &skep_metadata::store::MemoryStore::new(),
@@ -267,4 +300,9 @@ impl Context {
             _ = stop.wait_for(|stop| *stop) => false,
         }
     }
+}
+
+/// Returns the folder of a replica within a node's metadata folder.
+pub(crate) fn replica_folder(metadata: &Path, group: GroupId, id: RaftId) -> PathBuf {
+    metadata.join("groups").join(format!("{group}-{id}"))
 }

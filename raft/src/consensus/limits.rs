@@ -126,6 +126,9 @@ pub const CAUGHT_UP_ENTRIES: u64 = 1_000;
 /// The timeout of one step of a membership change.
 pub const CHANGE_DEADLINE: Duration = Duration::from_secs(8);
 
+/// The pause between the reconciler's rounds while it is making progress.
+pub const RECONCILER_STEP_PAUSE: Duration = Duration::from_millis(100);
+
 /// The timeout of the reconciler's status calls to other nodes.
 pub const STATUS_DEADLINE: Duration = Duration::from_secs(2);
 
@@ -211,3 +214,19 @@ pub const RELEASED_CHUNKS_MAX: u32 = 1_000;
 pub const FIRST_DATASOURCE_WAIT: Duration = Duration::from_secs(30);
 /// The polling interval while waiting for the first datasource.
 pub const FIRST_DATASOURCE_LOOK: Duration = Duration::from_millis(20);
+
+/// The pause after the first attempt to rebuild a damaged replica. It doubles with each attempt.
+pub const REBUILD_PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The limit of that doubling.
+pub const REBUILD_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// The time for which a starting node with a damaged log or system replica asks its peers for help.
+pub const DAMAGED_START_DEADLINE: Duration = Duration::from_secs(60);
+/// The pause between the requests of a node that rejoins under new Raft ids.
+pub const REJOIN_PAUSE: Duration = Duration::from_millis(200);
+/// The time for which a replica waits for its peers to hash their states.
+pub const COMPARISON_DEADLINE: Duration = Duration::from_secs(6 * 3_600);
+/// The minimum interval between two attempts to move a group's leader for an even load.
+pub const LEADER_MOVE_PAUSE: Duration = Duration::from_secs(60);
+/// The maximum lag in entries of a voter that takes over for an even load. Commands wait while it
+/// catches up.
+pub const SUCCESSOR_LAG_MAX: u64 = 16;

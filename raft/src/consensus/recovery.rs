@@ -5,6 +5,7 @@
 //! record their `adoption` of the new generation.
 
 pub(crate) mod adoption;
+pub mod from_backup;
 pub(crate) mod order;
 mod recover;
 pub mod seed;

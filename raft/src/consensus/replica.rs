@@ -4,8 +4,10 @@
 //! applies committed entries to the `replica_state`, which is stored in `rocks` or [`memory`].
 
 pub(crate) mod batcher;
+mod checkpoint_slot;
 mod config;
 pub mod memory;
+pub(crate) mod recount;
 pub(crate) mod replica_state;
 pub(crate) mod replicated;
 #[cfg(feature = "rocksdb")]
@@ -27,7 +29,10 @@ use std::time::Duration;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{Fatal, InitializeError, RaftError};
-use skep_metadata::state::GroupKind;
+use skep_metadata::keys::ScrubKey;
+use skep_metadata::state::{GroupKind, read};
+use skep_metadata::store::ReadState;
+use skep_metadata::wire::meta::v1::ScrubRecord;
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -35,9 +40,11 @@ use tokio::time::Instant;
 use self::batcher::Batcher;
 use self::replica_state::ReplicaState;
 use self::state_machine::{LatestSnapshot, StateMachine};
+use super::integrity::damage::DamageAlarm;
 use super::limits;
 use super::requests::read_id::ReadIds;
 use crate::types::{MemberNode, Raft};
+use crate::wire::raft::v1::StateHash;
 
 /// A running replica.
 pub(crate) struct Replica {
@@ -50,6 +57,9 @@ pub(crate) struct Replica {
     pub(crate) latest: Arc<LatestSnapshot>,
     pub(crate) batcher: Batcher,
     pub(crate) read_ids: ReadIds,
+    pub(crate) alarm: DamageAlarm,
+    /// The hash of the state at the last comparison.
+    pub(crate) hash: Mutex<Option<StateHash>>,
     /// Set while a snapshot is being received.
     pub(crate) receiving: AtomicBool,
     /// Set while this replica is changing the membership.
@@ -123,6 +133,21 @@ impl Replica {
     /// Returns true if this replica believes that it leads.
     pub(crate) fn leads(&self) -> bool {
         self.raft.metrics().borrow_watched().state == ServerState::Leader
+    }
+
+    /// Returns false once Raft has failed or was shut down.
+    pub(crate) fn is_in_raft(&self) -> bool {
+        self.raft.metrics().borrow_watched().running_state.is_ok()
+    }
+
+    /// Returns a snapshot of the state whose failed reads raise this replica's alarm.
+    pub(crate) fn watched_state(&self) -> Box<dyn ReadState> {
+        self.alarm.watch(self.state.snapshot())
+    }
+
+    /// Returns the group's scrub record, or `None` if it cannot be read.
+    pub(crate) fn scrub_record(&self) -> Option<ScrubRecord> {
+        read::get(self.watched_state().as_ref(), &ScrubKey {}).ok().map(Option::unwrap_or_default)
     }
 
     /// Returns how long this replica has led in a term, or zero if that was not recorded.

@@ -15,6 +15,8 @@ use super::set_aside::SpaceReserve;
 
 /// The file that a process locks while it uses the folder.
 const LOCK: &str = "LOCK";
+/// The file with the newest segment's number, followed by its complement as a check.
+const NEWEST: &str = "NEWEST";
 
 /// A folder of the file system.
 #[derive(Debug)]
@@ -99,6 +101,19 @@ impl LogFiles for DiskFiles {
 
     fn sync_folder(&self) -> io::Result<()> {
         self.folder.sync_all()
+    }
+
+    fn note_newest_segment(&self, number: u64) -> io::Result<()> {
+        let path = self.path.join(NEWEST);
+        let file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
+        file.write_all_at([number, !number].map(u64::to_le_bytes).as_flattened(), 0)?;
+        file.sync_all()
+    }
+
+    fn newest_segment(&self) -> Option<u64> {
+        let bytes = fs::read(self.path.join(NEWEST)).ok()?;
+        let (number, check) = bytes.split_first_chunk()?;
+        Some(u64::from_le_bytes(*number)).filter(|number| check == (!number).to_le_bytes())
     }
 
     fn adjust_space(&self) -> io::Result<()> {

@@ -9,7 +9,7 @@ use super::GroupKey;
 
 /// The advice appended to every report of corruption.
 const ADVICE: &str = "Nothing was changed. Do not edit or delete the log: restore the file from an \
-    exact copy, or remove this node from the cluster and let it join again with an empty folder";
+    exact copy, or start this node while the others have a quorum, so that it can rejoin them";
 
 /// A failure of the log.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -59,6 +59,19 @@ pub trait LogFiles: fmt::Debug + Send + Sync {
     /// Any I/O error. It is then unknown which changes are durable.
     fn sync_folder(&self) -> io::Result<()>;
 
+    /// Durably notes, outside the segments, the number of a segment that has become durable.
+    ///
+    /// # Errors
+    /// Any I/O error.
+    fn note_newest_segment(&self, _number: u64) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Returns the number that was noted last, or `None` if the note is missing or torn.
+    fn newest_segment(&self) -> Option<u64> {
+        None
+    }
+
     /// Reserves space while there is plenty, for use when the disk is full.
     ///
     /// # Errors

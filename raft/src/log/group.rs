@@ -149,6 +149,14 @@ impl GroupLog {
             .map(|group| (group.hard_state.purged, group.last()))
     }
 
+    /// Returns the position of the entry at an index, if the log has it.
+    ///
+    /// # Errors
+    /// The group was removed.
+    pub fn position(&self, index: u64) -> Result<Option<LogPosition>, LogError> {
+        Ok(self.shared.memory().group_mut(self.key)?.entry(index).map(|(position, ..)| position))
+    }
+
     /// Reads the existing entries in `range`, up to `bytes_max` but at least one. Blocks on disk
     /// I/O if some are not cached.
     ///

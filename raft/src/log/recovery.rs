@@ -369,12 +369,15 @@ fn next_batch(
     Ok(None)
 }
 
-/// Fails if the folder contains no log, unless `allow_empty` is set.
+/// Fails if the newest segment is gone, or if there is no log and `allow_empty` is not set.
 pub(crate) fn check_present(
     files: &dyn LogFiles,
     recovery: &Recovery,
     allow_empty: bool,
 ) -> Result<(), LogError> {
+    if let Some(newest) = files.newest_segment().filter(|newest| *newest >= recovery.next_segment) {
+        return Err(LogError::damaged(segment::name(newest), 0, "the file is missing"));
+    }
     if recovery.files.is_empty() && !allow_empty {
         Err(LogError::Missing { folder: files.folder() })
     } else {

@@ -75,6 +75,8 @@ pub(crate) fn create(
     files.rename(&temporary, &name).map_err(|error| LogError::io("rename", &temporary, error))?;
     fail::fail_point!("log-segment-renamed");
     files.sync_folder().map_err(|error| LogError::io("sync the folder of", &name, error))?;
+    write_with_space(files, || files.note_newest_segment(header.segment))
+        .map_err(|error| LogError::io("note the number of", &name, error))?;
     let end = u64::try_from(bytes.len()).expect("a length fits into 64 bits");
     Ok(OpenLogSegment {
         number: header.segment,

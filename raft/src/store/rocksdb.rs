@@ -9,6 +9,7 @@
 mod owned_snapshot;
 mod read;
 
+use std::borrow::Cow;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -41,6 +42,8 @@ const WRITE_BUFFER_BYTES: usize = 32 << 20;
 const MEMTABLE_FILTER_RATIO: f64 = 0.01;
 /// The minimum size of a block cache shard.
 const CACHE_SHARD_BYTES_MIN: usize = 32 << 20;
+/// The size of the block cache that each opened checkpoint has to itself.
+const CHECKPOINT_CACHE_BYTES: usize = 4 << 20;
 /// The maximum number of block cache shards.
 const CACHE_SHARDS_MAX: usize = 64;
 
@@ -197,6 +200,9 @@ impl RocksStore {
     /// # Errors
     /// [`StateError::Storage`]: there is no store in the folder, or it is damaged.
     pub fn open_read_only(dir: &Path, shared: &RocksShared) -> Result<Self, StateError> {
+        // The shared cache would serve the live store's blocks, and hide damage in their files.
+        let shared =
+            RocksShared { cache: Cache::new_lru_cache(CHECKPOINT_CACHE_BYTES), ..shared.clone() };
         let db = DB::open_cf_descriptors_read_only(
             &shared.database_options(),
             dir,
@@ -261,6 +267,9 @@ impl StateStore for RocksStore {
         for (family, key, value) in changes.iter() {
             let handle = handle(&self.db, family)?;
             match value {
+                Some(value) if family == Family::Inline => {
+                    batch.put_cf(handle, key, inline_value(value));
+                }
                 Some(value) => batch.put_cf(handle, key, value),
                 None => batch.delete_cf(handle, key),
             }
@@ -269,6 +278,16 @@ impl StateStore for RocksStore {
         options.disable_wal(true);
         self.db.write_opt(batch, &options).map_err(failed)
     }
+}
+
+/// Returns the value unchanged, unless a test has armed [`super::FLIP_BIT`].
+fn inline_value(value: &[u8]) -> Cow<'_, [u8]> {
+    fail::fail_point!(super::FLIP_BIT, |_| {
+        let mut flipped = value.to_vec();
+        flipped.iter_mut().rev().take(1).for_each(|last| *last ^= 1);
+        Cow::Owned(flipped)
+    });
+    Cow::Borrowed(value)
 }
 
 fn handle(db: &DB, family: Family) -> Result<&ColumnFamily, StateError> {

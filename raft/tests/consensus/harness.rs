@@ -293,6 +293,7 @@ impl Node {
         options.snapshot_commands = settings.snapshot_commands;
         options.kept_entries = settings.kept_entries;
         options.silent_voter = settings.silent_voter;
+        options.spread_leaders_after = Duration::MAX;
         options.log_segment_bytes = settings.log_segment_bytes;
         options.log_kept_bytes = settings.log_segment_bytes * 8;
         let peers = Arc::new(LoopbackPeers::new(id, Arc::clone(ports)));

@@ -18,7 +18,7 @@ pub(crate) struct PolicyMessage {
     pub subject: String,
     /// `allow` or `deny`. A denial takes precedence.
     pub effect: String,
-    /// Not supported. It must be empty.
+    /// Conditions on the request, as in security policies. Only administrators can set them.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub json_conditions: String,
     /// True for a computed rule, which cannot be removed. This is a Skep extension.

@@ -9,11 +9,12 @@ use utoipa::ToSchema;
 
 use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
+use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::rest::messages::RestError;
 use crate::rest::wire::{RestRequest, RestResult, answer};
-use crate::service::audit::{export, syntax};
+use crate::service::audit::{archive, export, syntax};
 
 const XLSX_TYPE: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
 const READS: [(&str, AuditReads); 3] =
@@ -190,4 +191,41 @@ pub(crate) async fn put_audit_settings(request: RestRequest) -> RestResult {
     let settings = AuditSettings { days: sent.days, reads: reads.into() };
     caller.service().put_audit_settings(caller.administer()?, settings, caller.context()).await?;
     Ok(answer(sent))
+}
+
+/// The archive of the audit log.
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
+pub(crate) struct AuditArchiveMessage {
+    /// The folder that gets a CSV file for each day, or empty to archive nothing.
+    path: String,
+    /// The time in Unix seconds before which all lines are archived. Read-only.
+    #[serde(default)]
+    archived_until: u64,
+}
+
+/// Returns the folder and the progress of the audit log's archive.
+#[utoipa::path(
+    get, path = "/a/skep/audit/archive", tag = "audit",
+    responses((status = 200, body = AuditArchiveMessage))
+)]
+pub(crate) async fn audit_archive(request: RestRequest) -> RestResult {
+    Ok(answer(archive_of(&administrator(&request).await?)?))
+}
+
+/// Chooses the folder of the archive. Its files are written with the caller's rights.
+#[utoipa::path(
+    put, path = "/a/skep/audit/archive", tag = "audit", request_body = AuditArchiveMessage,
+    responses((status = 200, body = AuditArchiveMessage), (status = 400, body = RestError))
+)]
+pub(crate) async fn put_audit_archive(request: RestRequest) -> RestResult {
+    let caller = administrator(&request).await?;
+    let sent: AuditArchiveMessage = request.json()?;
+    archive::choose_folder(&caller, sent.path).await?;
+    Ok(answer(archive_of(&caller.refreshed(&caller.context().continued()).await?)?))
+}
+
+fn archive_of(caller: &Caller) -> Result<AuditArchiveMessage, Failure> {
+    let stored = caller.view().audit_archive()?.unwrap_or_default();
+    Ok(AuditArchiveMessage { path: stored.path, archived_until: stored.until / 1_000_000 })
 }

@@ -12,7 +12,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::rest::messages::{DoneResponse, RestError};
 use crate::rest::wire::{RestRequest, RestResult};
 use crate::service::identity::record_id;
-use crate::service::sharing::hand_over::run;
+use crate::service::sharing::hand_over::{Heir, run};
 
 /// Disables a user, and hands over or ends the user's shares. It is safe to repeat.
 #[utoipa::path(
@@ -30,7 +30,8 @@ pub(crate) async fn hand_over(Path(login): Path<String>, request: RestRequest) -
     if sent.heir.is_empty() != sent.end {
         return Err(bad("send either Heir or End").into());
     }
-    run(&caller, &login, (!sent.end).then_some(sent.heir.as_str())).await?;
+    let heir = Heir { login: &sent.heir, keeps_links: sent.keep_links };
+    run(&caller, &login, (!sent.end).then_some(heir)).await?;
     Ok(done("the account is disabled and owns no shares"))
 }
 
@@ -38,6 +39,8 @@ pub(crate) async fn hand_over(Path(login): Path<String>, request: RestRequest) -
 struct DeletionQuery {
     heir: Option<String>,
     shares: Option<String>,
+    #[serde(default)]
+    keep_links: bool,
 }
 
 /// Carries out `?heir=` or `?shares=end` before a user is deleted. Without either, refuses the
@@ -49,7 +52,8 @@ pub(crate) async fn before_deletion(
 ) -> Result<(), Failure> {
     let Query(query) = Query::<DeletionQuery>::try_from_uri(uri)
         .map_err(|rejection| bad(rejection.body_text()))?;
-    match (query.heir.as_deref(), query.shares.as_deref()) {
+    let heir = query.heir.as_deref().map(|login| Heir { login, keeps_links: query.keep_links });
+    match (heir, query.shares.as_deref()) {
         (heir @ Some(_), None) | (heir @ None, Some("end")) => run(caller, login, heir).await,
         (None, None) => refuse_owner(caller, login),
         _ => Err(bad("send either ?heir=<login> or ?shares=end")),

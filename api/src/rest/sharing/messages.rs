@@ -404,4 +404,7 @@ pub(crate) struct HandOverRequest {
     pub heir: String,
     /// Ends the shares instead.
     pub end: bool,
+    /// Keeps public links open, with the heir's rights. Otherwise they end until the heir
+    /// changes their dates.
+    pub keep_links: bool,
 }

@@ -34,6 +34,8 @@ struct MailSettingsMessage {
     /// The port, or 0 for the usual one.
     port: u16,
     security: SmtpSecurity,
+    /// The PEM certificate of a private authority that has signed the server's, or empty.
+    authority: String,
     /// The SMTP user, or empty if the server needs none.
     user: String,
     /// The SMTP password. It is never returned. If absent, the stored one is kept.
@@ -62,6 +64,7 @@ fn current_settings(caller: &Caller) -> Result<MailSettingsMessage, Failure> {
         host: stored.host,
         port: u16::try_from(stored.port).unwrap_or(0),
         user: stored.user,
+        authority: stored.authority_pem,
         password: None,
         from: stored.from,
         site_url: stored.site_url,
@@ -98,6 +101,7 @@ pub(super) async fn put_settings(request: RestRequest) -> RestResult {
         port: sent.port.into(),
         security: security.into(),
         user: sent.user,
+        authority_pem: sent.authority,
         password_sealed: Bytes::new(),
         from: sent.from,
         site_url: sent.site_url.trim_end_matches('/').to_owned(),

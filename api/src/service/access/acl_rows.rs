@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{DENIALS, ROOT_GROUP, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{GrantRecord, WorkspaceRecord};
@@ -90,12 +91,22 @@ impl AclFilter {
         // Listings show a root under the id of its workspace.
         let is_named_root =
             || row.inner.is_none() && self.nodes.contains(&row.workspace.to_string());
+        // A row also restricts the entries that have taken the place of its own.
+        let is_related = || {
+            row.inner.as_ref().is_some_and(|(_, entry)| {
+                let mut named = self.nodes.iter().filter_map(|node| node.parse::<EntryId>().ok());
+                named.any(|node| node != EntryId::ROOT && lineage::are_related(&node.0, entry))
+            })
+        };
         let holds = (self.roles.is_empty()
             || row.role.is_some_and(|role| self.roles.contains(&role)))
             && (self.workspaces.is_empty()
                 || self.workspaces.contains(&row.workspace)
                 || is_named_denial)
-            && (self.nodes.is_empty() || self.nodes.contains(&row.node) || is_named_root())
+            && (self.nodes.is_empty()
+                || self.nodes.contains(&row.node)
+                || is_named_root()
+                || is_related())
             && (self.actions.is_empty() || self.actions.iter().any(is_action));
         holds != self.negated
     }

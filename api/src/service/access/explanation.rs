@@ -56,7 +56,7 @@ impl Inquiry {
                 return Err(Failure::new(ErrorCode::Forbidden, why));
             }
         }
-        Viewer::of(caller.view(), caller.user())
+        Viewer::asking(caller.view(), caller.who())
     }
 
     pub(super) fn about<'a>(&'a self, target: &'a Target) -> Question<'a> {

@@ -28,7 +28,7 @@ pub(crate) struct ActivityItem {
     #[serde(rename = "type")]
     kind: &'static str,
     /// A sentence in plain text.
-    summary: String,
+    pub(super) summary: String,
     /// The time, as RFC 3339.
     updated: String,
     /// True for an activity in the inbox that has not been read yet.

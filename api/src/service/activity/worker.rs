@@ -7,6 +7,7 @@ use bytes::Bytes;
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{PutActivities, RoomId, people_query};
 use skep_placement::ids::DatasourceId;
+use skep_raft::workers::WorkerName;
 use tokio::time::{Instant, sleep};
 
 use crate::error_code::Failure;
@@ -16,16 +17,21 @@ use crate::service::identity::record_id;
 
 /// Runs until the future is dropped.
 pub(crate) async fn run(service: &Service) {
+    let worker = service.metadata().worker(WorkerName::Activity);
     let notify = async {
         loop {
-            let mut is_behind = false;
+            let mut behind = 0;
             for datasource in led_datasources(service).await {
                 match advance(service, datasource).await {
-                    Ok(more) => is_behind |= more,
-                    Err(failure) => tracing::debug!(%failure, "watchers will be notified later"),
+                    Ok(more) => behind += u64::from(more),
+                    Err(failure) => {
+                        tracing::debug!(%failure, "watchers will be notified later");
+                        worker.failed(failure);
+                    }
                 }
             }
-            sleep(if is_behind { limits::SIGNAL_PAUSE } else { limits::ACTIVITY_INTERVAL }).await;
+            worker.set_queue(behind);
+            sleep(if behind > 0 { limits::SIGNAL_PAUSE } else { limits::ACTIVITY_INTERVAL }).await;
         }
     };
     let sweep = async {
@@ -33,6 +39,7 @@ pub(crate) async fn run(service: &Service) {
             for datasource in led_datasources(service).await {
                 if let Err(failure) = sweep(service, datasource).await {
                     tracing::info!(%failure, "orphaned chats and inboxes will be deleted later");
+                    worker.failed(failure);
                 }
             }
             sleep(limits::HOUSEKEEPING).await;
@@ -41,7 +48,7 @@ pub(crate) async fn run(service: &Service) {
     let ((), ()) = tokio::join!(notify, sweep);
 }
 
-async fn led_datasources(service: &Service) -> Vec<DatasourceId> {
+pub(super) async fn led_datasources(service: &Service) -> Vec<DatasourceId> {
     let all = service.metadata().system_stale().datasources().map_err(Failure::from);
     let mut led = Vec::new();
     for record in all.unwrap_or_default() {
@@ -57,7 +64,19 @@ async fn advance(service: &Service, datasource: DatasourceId) -> Result<bool, Fa
     if !service.query_people(datasource, people_query::What::ActivitiesDue(true)).await?.more {
         return Ok(false);
     }
-    let done = service.propose_upkeep(datasource, What::PutActivities(PutActivities {})).await?;
+    take_step(service, datasource, What::PutActivities(PutActivities {})).await
+}
+
+/// Proposes one step when the worker may. Returns true if more steps are needed.
+async fn take_step(
+    service: &Service,
+    datasource: DatasourceId,
+    step: What,
+) -> Result<bool, Failure> {
+    let worker = service.metadata().worker(WorkerName::Activity);
+    worker.admit(1).await;
+    let done = service.propose_upkeep(datasource, step).await?;
+    worker.done(1);
     Ok(!done.cursor.is_empty())
 }
 
@@ -93,6 +112,6 @@ async fn sweep(service: &Service, datasource: DatasourceId) -> Result<(), Failur
 }
 
 async fn finish(service: &Service, datasource: DatasourceId, step: What) -> Result<(), Failure> {
-    while !service.propose_upkeep(datasource, step.clone()).await?.cursor.is_empty() {}
+    while take_step(service, datasource, step.clone()).await? {}
     Ok(())
 }

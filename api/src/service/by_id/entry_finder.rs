@@ -37,7 +37,7 @@ impl ReadableEntry {
 
     /// Returns the stamp before which everything about the entry is hidden from the caller.
     pub(crate) fn since(&self) -> u64 {
-        self.place.root_record().shared_at
+        self.place.root_record().shared_at.max(self.entry.visible_since)
     }
 
     async fn at(caller: &Caller, place: Place) -> Result<Option<Self>, Failure> {

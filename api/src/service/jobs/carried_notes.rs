@@ -11,7 +11,7 @@ use skep_placement::ids::EntryId;
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
-use super::transfer_job::step;
+use super::steps::step;
 use crate::error_code::Failure;
 use crate::service::id_bytes;
 

@@ -10,7 +10,7 @@ use skep_placement::ids::EntryId;
 
 use super::claimed_job::ClaimedJob;
 use super::record::{JobKind, TransferParameters, derived_id};
-use super::transfer_job::step;
+use super::steps::step;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};

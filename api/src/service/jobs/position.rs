@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::JobRecord;
 use skep_placement::ids::EntryId;
 
 use crate::service::id_bytes;
@@ -39,6 +40,14 @@ pub(crate) struct JobPosition {
     pub taken: bool,
     /// The number of entries staged for this item.
     pub built: u64,
+}
+
+/// Returns true if a move to another datasource may be revealing its copy or removing its source.
+///
+/// Public: it only interprets a record that the caller already has.
+#[must_use]
+pub fn is_switching_over(job: &JobRecord) -> bool {
+    JobPosition::parse(&job.position_json).is_ok_and(|at| at.copy_etag.is_some() && !at.taken)
 }
 
 impl JobPosition {

@@ -20,7 +20,7 @@ use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
 use super::position::JobPosition;
 use super::record::derived_id;
-use super::transfer_job::step;
+use super::steps::step;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::id_bytes;

@@ -44,9 +44,13 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
     }
     running.show(100, "comparing".to_owned());
     let proof = Authorized::decide(&view, who, place)?;
+    // Saving confirms the lease. An owner that was paused must not undo what was written after
+    // another one finished the job.
     let restored = match running
         .service()
-        .restore(proof, parameters.at, false, &running.commit_context())
+        .restore_confirmed(proof, parameters.at, false, &running.commit_context(), || {
+            running.save()
+        })
         .await
     {
         Err(failure) if failure.code == ErrorCode::TooLarge => {

@@ -13,6 +13,7 @@
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
     CopyEntry, CreateFolder, Entry, EntryPath, OpenHidden, Precondition, StatQuery, UseVersion,
     WalkEntry, query, tree_command,
@@ -23,12 +24,12 @@ use super::carried_notes;
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
 use super::position::JobPosition;
-use super::record::derived_id;
-use super::transfer_job::{step, transfer_step};
+use super::record::{JobKind, derived_id};
+use super::steps::{step, transfer_step};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::access::carried_denials::Successors;
 use crate::service::id_bytes;
+use crate::service::place::RECYCLE_BIN;
 use crate::service::tree::{entry_id, is_folder};
 
 mod catch_up;
@@ -36,6 +37,7 @@ mod completeness;
 mod content;
 mod link;
 mod parts;
+mod room;
 
 /// The name of the item in the hidden folder.
 const ITEM: &str = "item";
@@ -45,6 +47,15 @@ const FILES_AT_ONCE: usize = 4;
 /// Returns the path at which a job stages an item.
 pub(super) fn staged_path(job: RecordId, item: usize) -> EntryPath {
     EntryPath { base: id_bytes(derived_id(job, item, "hidden", b"")), names: vec![ITEM.to_owned()] }
+}
+
+/// Returns the id of an entry that is staged for `source`. A move or a restore keeps the lineage,
+/// and with it all restrictions. A copy is a new entry.
+fn staged_id(running: &ClaimedJob, source: &[u8], derived: [u8; 16]) -> [u8; 16] {
+    if JobKind::of(&running.job) == Some(JobKind::Copy) {
+        return derived;
+    }
+    lineage::successor(source, derived)
 }
 
 /// Stages and links one item.
@@ -64,6 +75,7 @@ pub(super) struct StagedCopy<'a> {
     replacing: Option<Precondition>,
     /// The path relative to the restored folder, if this is one part of a restore.
     part: Option<Vec<String>>,
+    planned: room::PlannedSize,
 }
 
 impl<'a> StagedCopy<'a> {
@@ -92,6 +104,7 @@ impl<'a> StagedCopy<'a> {
             item: position.item,
             replacing: None,
             part: None,
+            planned: room::PlannedSize::default(),
         }
     }
 
@@ -102,7 +115,8 @@ impl<'a> StagedCopy<'a> {
 
     /// Returns the id of a staged item's root entry.
     pub(super) fn root_entry(running: &ClaimedJob, item: usize) -> EntryId {
-        EntryId(derived_id(running.id(), item, "item", b""))
+        let derived = derived_id(running.id(), item, "item", b"");
+        EntryId(staged_id(running, &running.position().source_bytes(), derived))
     }
 
     /// Stages the missing entries and links the item.
@@ -110,6 +124,8 @@ impl<'a> StagedCopy<'a> {
     /// After a failure, the staged entries must stay until the job is recorded as failed. Until
     /// then another node may resume it, and would skip the entries that its position covers.
     pub(super) async fn build(mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        self.planned.count(self.source);
+        self.check_room().await?;
         let hidden = OpenHidden { entry: id_bytes(self.hidden()) };
         step(self.running, &self.endpoints.target, tree_command::What::OpenHidden(hidden)).await?;
         if is_folder(self.source) {
@@ -119,6 +135,9 @@ impl<'a> StagedCopy<'a> {
             self.notes([(&[][..], self.source)]).await?;
         }
         self.renew().await?;
+        // The target is read before the source, so a copy that another move has put there cannot be
+        // newer than this one.
+        let seen = self.target_as_seen().await?;
         if self.endpoints.removal.is_some() {
             // Linking may replace the target, so a move that cannot finish must fail before it.
             self.endpoints.check_removable(self.running).await?;
@@ -127,11 +146,11 @@ impl<'a> StagedCopy<'a> {
                 self.check_totals(position).await?;
             }
         }
-        self.link(position).await
+        self.link(position, seen).await
     }
 
     async fn folder_with_members(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
-        self.folder(&[], if self.is_past() { self.source.mtime } else { 0 }).await?;
+        self.folder(&[], self.source, if self.is_past() { self.source.mtime } else { 0 }).await?;
         self.notes([(&[][..], self.source)]).await?;
         self.members(position).await
     }
@@ -167,17 +186,22 @@ impl<'a> StagedCopy<'a> {
                 &context,
             )
             .await?;
+        // Subfolders are walked only to catch up, and may have been counted under another name.
+        if folder.is_empty() {
+            self.planned.count_page(&page.entries);
+            self.check_room().await?;
+        }
         if let Some(last) = page.entries.last() {
             after.clone_from(&last.names);
         }
         for walked in &mut page.entries {
             walked.names.splice(0..0, folder.iter().cloned());
         }
-        for folder in
-            page.entries.iter().filter(|walked| walked.entry.as_ref().is_some_and(is_folder))
-        {
-            let mtime = folder.entry.as_ref().map_or(0, |entry| entry.mtime);
-            self.folder(&folder.names, mtime).await?;
+        for walked in &page.entries {
+            let Some(folder) = walked.entry.as_ref().filter(|entry| is_folder(entry)) else {
+                continue;
+            };
+            self.folder(&walked.names, folder, folder.mtime).await?;
             self.running.work().entry_done(0);
         }
         self.files(&page.entries).await?;
@@ -208,19 +232,13 @@ impl<'a> StagedCopy<'a> {
 
     /// Copies the sources' notes to the staged entries. A single file that shares its content
     /// already has its notes. Notes have no history, so a copy from the past gets none, except that
-    /// a restore keeps the current notes of the entries it replaces. Moves and restores also keep
-    /// denials.
+    /// a restore keeps the current notes of the entries it replaces.
     async fn notes<'e>(
         &self,
         entries: impl IntoIterator<Item = (&'e [String], &'e Entry)>,
     ) -> Result<(), Failure> {
         if self.is_past() && self.replacing.is_none() {
             return Ok(());
-        }
-        let entries = Vec::from_iter(entries);
-        if self.replacing.is_some() || self.endpoints.removal.is_some() {
-            let successors = self.successors(&entries);
-            self.running.service().carry_denials(&successors, &self.running.context()).await?;
         }
         let wanted =
             entries.into_iter().filter(|_| self.source_instant != 0 || !self.same_datasource);
@@ -229,22 +247,31 @@ impl<'a> StagedCopy<'a> {
         carried_notes::carry(self.running, self.endpoints, wanted).await
     }
 
-    fn successors(&self, entries: &[(&[String], &Entry)]) -> Successors {
-        let ids = entries.iter().map(|(names, entry)| {
-            let staged = if is_folder(entry) { self.folder_id(names) } else { self.file_id(names) };
-            (entry.entry.clone(), id_bytes(staged))
-        });
-        Successors {
-            from: self.endpoints.source.subject().datasource(),
-            to: self.endpoints.target.subject().datasource(),
-            ids: ids.collect(),
+    /// Refuses to stage a member of a recycle bin if it would lose the protection of the folder
+    /// that it was deleted from. Its group restores that only in a folder named like a bin.
+    fn refuse_recycled(&self, names: &[String]) -> Result<(), Failure> {
+        let is_move = self.endpoints.removal.is_some();
+        let folder = match names {
+            [_] if is_move || self.replacing.is_some() => self.endpoints.source.subject().name(),
+            [.., folder, _] if is_move => Some(folder.as_str()),
+            _ => None,
+        };
+        if folder != Some(RECYCLE_BIN) {
+            return Ok(());
         }
+        let why = if is_move {
+            "a recycle bin cannot move to another datasource; empty it first"
+        } else {
+            "this recycle bin is too large to be restored; restore its entries instead"
+        };
+        Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    async fn folder(&self, names: &[String], mtime: u64) -> Result<(), Failure> {
+    async fn folder(&self, names: &[String], source: &Entry, mtime: u64) -> Result<(), Failure> {
+        self.refuse_recycled(names)?;
         let command = CreateFolder {
             path: Some(self.built_path(names)),
-            entry: id_bytes(self.folder_id(names)),
+            entry: id_bytes(self.id_for(names, source)),
             existing_ok: true,
             mtime,
             ..CreateFolder::default()
@@ -256,6 +283,7 @@ impl<'a> StagedCopy<'a> {
 
     /// Stages one file, unless an earlier attempt already did.
     async fn file(&self, names: &[String], entry: &Entry) -> Result<(), Failure> {
+        self.refuse_recycled(names)?;
         let built = if self.same_datasource {
             self.share(names, entry).await
         } else {
@@ -292,7 +320,7 @@ impl<'a> StagedCopy<'a> {
         let about = names.join("/");
         let command = UseVersion {
             path: Some(self.built_path(names)),
-            entry: id_bytes(self.file_id(names)),
+            entry: id_bytes(self.id_for(names, entry)),
             version: id_bytes(self.derived("version", about.as_bytes())),
             of_entry: entry.entry.clone(),
             of_version: entry.version.clone(),
@@ -338,26 +366,18 @@ impl<'a> StagedCopy<'a> {
         self.endpoints.source.subject().instant() != 0
     }
 
-    fn folder_id(&self, names: &[String]) -> [u8; 16] {
+    fn id_for(&self, names: &[String], source: &Entry) -> [u8; 16] {
         if names.is_empty() {
-            self.root().0
-        } else {
-            self.derived("folder", names.join("/").as_bytes())
+            return self.root().0;
         }
-    }
-
-    fn file_id(&self, names: &[String]) -> [u8; 16] {
-        if names.is_empty() {
-            self.root().0
-        } else {
-            self.derived("file", names.join("/").as_bytes())
-        }
+        let purpose = if is_folder(source) { "folder" } else { "file" };
+        staged_id(self.running, &source.entry, self.derived(purpose, names.join("/").as_bytes()))
     }
 
     /// Returns the id of the staged root entry.
     fn root(&self) -> EntryId {
         match &self.part {
-            Some(names) => Self::part_entry(self.running, names),
+            Some(names) => Self::part_entry(self.running, names, &self.source.entry),
             None => Self::root_entry(self.running, self.item),
         }
     }

@@ -5,14 +5,12 @@
 //! is staged in a hidden folder and linked by one command, so a partial copy is never visible.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use skep_metadata::wire::meta::v1::{
     CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, tree_command,
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::EntryId;
-use skep_raft::handle::Proposed;
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
@@ -23,13 +21,11 @@ use super::remove_source::{
     SourceRemoval, hidden_source_path, remove_source, source_changed, withdrawn,
 };
 use super::staged_copy::StagedCopy;
+use super::steps::transfer_step;
 use super::work::ItemProgress;
-use tokio::time::Instant;
-
-use crate::auth::rights::{Action, Authorized, WriteTree};
+use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
 use crate::service::id_bytes;
 use crate::service::place::Place;
 use crate::service::tree::{StatRequest, entry_id, is_folder};
@@ -203,6 +199,9 @@ async fn is_already_transferred(
     // For a move, `linked` may be stale, because the copy may have been hidden again since.
     if position.taken || (position.linked && endpoints.removal.is_none()) {
         return Ok(true);
+    }
+    if endpoints.removal.is_some() && endpoints.is_across() {
+        StagedCopy::fence_earlier_owners(running, &endpoints.target).await?;
     }
     position.linked = StagedCopy::is_linked(running, &endpoints.target).await?;
     if position.linked {
@@ -412,67 +411,6 @@ async fn step_and_verify(
         .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
         .await?;
     if there.is_some_and(|there| entry_id(&there) == wanted) { Ok(()) } else { Err(failure) }
-}
-
-/// Proposes one command of a job, retrying while the cluster is unavailable. The command must be
-/// idempotent.
-pub(super) async fn step<A: Action>(
-    running: &ClaimedJob,
-    proof: &Authorized<A, Place>,
-    what: tree_command::What,
-) -> Result<Proposed, Failure> {
-    step_as(running, proof, what, &running.context()).await
-}
-
-/// Like [`step`], with an explicit context.
-pub(super) async fn step_as<A: Action>(
-    running: &ClaimedJob,
-    proof: &Authorized<A, Place>,
-    what: tree_command::What,
-    context: &RequestContext,
-) -> Result<Proposed, Failure> {
-    let (service, what) = (running.service(), &what);
-    retried(
-        context,
-        |context| async move { service.propose_tree(proof, what.clone(), &context).await },
-    )
-    .await
-}
-
-/// Like [`step_as`], for a command that takes something from the source to the target.
-pub(super) async fn transfer_step(
-    running: &ClaimedJob,
-    endpoints: &TransferEndpoints,
-    what: tree_command::What,
-    context: &RequestContext,
-) -> Result<Proposed, Failure> {
-    let (service, to, what) = (running.service(), &endpoints.target, &what);
-    retried(context, |context| async move {
-        match &endpoints.removal {
-            Some(from) => service.propose_transfer(from, to, what.clone(), &context).await,
-            None => service.propose_transfer(&endpoints.source, to, what.clone(), &context).await,
-        }
-    })
-    .await
-}
-
-async fn retried<F: Future<Output = Result<Proposed, Failure>>>(
-    context: &RequestContext,
-    propose: impl Fn(RequestContext) -> F,
-) -> Result<Proposed, Failure> {
-    let mut tries = 0;
-    loop {
-        match propose(context.until(Instant::now() + limits::JOB_STEP_WAIT)).await {
-            Err(failure)
-                if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy)
-                    && tries < limits::JOB_TRIES =>
-            {
-                tries += 1;
-            }
-            other => return other,
-        }
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
 }
 
 /// Predicts the id that the state machine assigns to a copy made with this job's seed. It is only

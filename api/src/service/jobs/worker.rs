@@ -1,6 +1,5 @@
 //! The job worker, which finds unclaimed jobs, claims them and runs them. Every node has one.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use skep_metadata::system_view::JobFilter;
@@ -9,13 +8,15 @@ use skep_metadata::wire::meta::v1::{
     command, identity_command, job_command,
 };
 use skep_placement::ids::{GroupId, NodeId, RecordId};
-use tokio::task::JoinSet;
+use skep_raft::workers::WorkerName;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::claimed_job::{AbandonReason, ClaimedJob};
 use super::position::JobPosition;
 use super::record::JobKind;
+use super::schedule::JobSchedule;
 use super::{Service, job_id, leftovers, restore_job, transfer_job};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
@@ -58,11 +59,14 @@ impl Worker {
     async fn run_jobs(&self, stop: CancellationToken) {
         let mut changed = self.service.metadata().watch_system();
         let mut running: JoinSet<RecordId> = JoinSet::new();
-        let mut mine = BTreeSet::new();
+        let mut schedule = JobSchedule::default();
         let mut next_sweep = Instant::now() + limits::HOUSEKEEPING;
         while !stop.is_cancelled() {
             changed.borrow_and_update();
-            self.start_jobs(&mut running, &mut mine, &stop).await;
+            while let Some(ended) = running.try_join_next() {
+                free_slot(&mut schedule, ended);
+            }
+            self.start_jobs(&mut running, &mut schedule, &stop).await;
             if Instant::now() >= next_sweep {
                 next_sweep = Instant::now() + limits::HOUSEKEEPING;
                 stop.run_until_cancelled(self.sweep()).await;
@@ -73,12 +77,7 @@ impl Worker {
                 () = tokio::time::sleep(limits::JOB_SEARCH) => {}
                 Ok(()) = changed.changed() => {}
                 Some(ended) = running.join_next(), if !running.is_empty() => {
-                    match ended {
-                        Ok(id) => { mine.remove(&id); }
-                        // The job's lease will expire, and any node, including this one, can claim
-                        // it again.
-                        Err(error) => { tracing::error!(%error, "a job panicked"); mine.clear(); }
-                    }
+                    free_slot(&mut schedule, ended);
                 }
             }
         }
@@ -88,16 +87,13 @@ impl Worker {
     async fn start_jobs(
         &self,
         running: &mut JoinSet<RecordId>,
-        mine: &mut BTreeSet<RecordId>,
+        schedule: &mut JobSchedule,
         stop: &CancellationToken,
     ) {
         // Interrupted jobs come first and then the oldest, so that new jobs cannot starve them.
-        let filter = JobFilter {
-            user: None,
-            states: vec![JobState::Running, JobState::Queued],
-            limit: limits::JOBS_LISTED,
-        };
-        let jobs = match self.service.metadata().system_stale().oldest_jobs(&filter) {
+        let filter =
+            JobFilter { user: None, states: vec![JobState::Running, JobState::Queued], limit: 0 };
+        let mut jobs = match self.service.metadata().system_stale().oldest_jobs(&filter) {
             Ok(jobs) => jobs,
             Err(error) => {
                 tracing::error!(%error, "the jobs cannot be read");
@@ -105,16 +101,17 @@ impl Worker {
             }
         };
         let now = self.service.now_micros();
-        for job in jobs.into_iter().filter(|job| is_free(job, now)) {
-            if running.len() >= limits::JOBS_AT_ONCE {
-                return;
-            }
+        let worker = self.service.metadata().worker(WorkerName::Jobs);
+        jobs.retain(|job| is_free(job, now));
+        worker.set_queue(jobs.len() as u64);
+        while running.len() < limits::JOBS_AT_ONCE
+            && !stop.is_cancelled()
+            && let Some(job) = schedule.take_next(&mut jobs)
+            && worker.try_admit(1)
+        {
             let id = job_id(&job);
-            if mine.contains(&id) {
-                continue;
-            }
             let Some(claimed) = self.claim(&job).await else { continue };
-            mine.insert(id);
+            schedule.started(&job);
             let (service, node, stop) = (self.service.clone(), self.node, stop.clone());
             running.spawn(async move {
                 work(service.clone(), node, claimed, stop.clone()).await;
@@ -179,6 +176,17 @@ impl Worker {
     }
 }
 
+fn free_slot(schedule: &mut JobSchedule, ended: Result<RecordId, JoinError>) {
+    match ended {
+        Ok(id) => schedule.ended(id),
+        // The job's lease will expire, and any node, including this one, can claim it again.
+        Err(error) => {
+            tracing::error!(%error, "a job panicked");
+            *schedule = JobSchedule::default();
+        }
+    }
+}
+
 fn is_free(job: &JobRecord, now_micros: u64) -> bool {
     match job.state() {
         JobState::Queued => true,
@@ -195,6 +203,8 @@ pub(crate) fn cluster_context(what: &str) -> RequestContext {
 /// Works on a claimed job until it ends, its lease is lost or the node stops.
 async fn work(service: Service, node: NodeId, job: JobRecord, stop: CancellationToken) {
     let _counted = metrics::RunningJob::new();
+    let worker = service.metadata().worker(WorkerName::Jobs);
+    let _busy = worker.busy();
     let position = JobPosition::parse(&job.position_json);
     let running =
         ClaimedJob::new(service, node, job, position.as_ref().cloned().unwrap_or_default());
@@ -211,7 +221,10 @@ async fn work(service: Service, node: NodeId, job: JobRecord, stop: Cancellation
         () = stop.cancelled() => return running.release().await,
     };
     metrics::job_ended(if result.is_ok() { "finished" } else { "failed" });
+    worker.done(1);
     if let Err(failure) = &result {
+        // The detail may name files that administrators cannot see.
+        worker.failed(format_args!("job {} failed: {}", running.id(), failure.code.name()));
         tracing::warn!(job = %running.id(), %failure, "a job failed");
     }
     if let Err(error) = running.end(&result).await {

@@ -10,9 +10,11 @@ use lettre::address::{AddressError, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp;
 use lettre::transport::smtp::authentication::Credentials;
+use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
 use lettre::{AsyncSmtpTransport, AsyncTransport, Tokio1Executor};
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{MailRecord, MailSecurity, MailSettings, QueuedMail};
+use skep_raft::workers::WorkerName;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -73,23 +75,32 @@ impl Service {
     pub async fn deliver_next_mail(&self) -> Result<bool, Failure> {
         let view = self.metadata().system_stale();
         let Some(settings) = view.mail_settings()? else { return Ok(false) };
+        let worker = self.metadata().worker(WorkerName::Mail);
+        worker.set_queue(view.mails_queued()?);
         let now = self.now_micros().max(view.stamp()?);
         let Some((key, mail)) = view.next_mail()?.filter(|(key, _)| key.due_at.0 <= now) else {
             return Ok(false);
         };
         drop(view);
+        if worker.is_paused() {
+            return Ok(false);
+        }
+        worker.admit(1).await;
+        let _busy = worker.busy();
         let context = RequestContext::new("mail".into(), Ipv4Addr::LOCALHOST.into());
         let claim = QueuedMail { due_at: key.due_at.0, id: mail.id.clone() };
         let due_at = self.propose_for_cluster(What::ClaimMail(claim), &context).await?.number;
         if let Err(error) = self.deliver(&settings, &mail).await {
             let will_retry = !error.is_final() && mail.attempts < limits::MAIL_ATTEMPTS;
             tracing::warn!(mail = %key.mail, %error, will_retry, "a mail was not sent");
+            worker.failed(&error);
             if will_retry {
                 return Ok(true);
             }
         }
         let finish = QueuedMail { due_at, id: mail.id };
         self.propose_for_cluster(What::FinishMail(finish), &context).await?;
+        worker.done(1);
         Ok(true)
     }
 
@@ -98,11 +109,12 @@ impl Service {
         settings: &MailSettings,
         mail: &MailRecord,
     ) -> Result<(), DeliveryError> {
-        let mut server = match settings.security() {
-            MailSecurity::Unspecified => Smtp::starttls_relay(&settings.host)?,
-            MailSecurity::Tls => Smtp::relay(&settings.host)?,
-            MailSecurity::None => Smtp::builder_dangerous(&settings.host),
+        let (tls, usual_port) = match settings.security() {
+            MailSecurity::Unspecified => (Tls::Required(tls_of(settings)?), smtp::SUBMISSION_PORT),
+            MailSecurity::Tls => (Tls::Wrapper(tls_of(settings)?), smtp::SUBMISSIONS_PORT),
+            MailSecurity::None => (Tls::None, smtp::SMTP_PORT),
         };
+        let mut server = Smtp::builder_dangerous(&settings.host).tls(tls).port(usual_port);
         if let Ok(port @ 1..) = u16::try_from(settings.port) {
             server = server.port(port);
         }
@@ -119,4 +131,10 @@ impl Service {
         timeout(limits::SMTP_WAIT, server.send_raw(&envelope, &message)).await??;
         Ok(())
     }
+}
+
+/// Returns the parameters that verify the SMTP server's name and certificate.
+pub(super) fn tls_of(settings: &MailSettings) -> Result<TlsParameters, smtp::Error> {
+    let authority = Certificate::from_pem(settings.authority_pem.as_bytes())?;
+    TlsParameters::builder(settings.host.clone()).add_root_certificate(authority).build()
 }

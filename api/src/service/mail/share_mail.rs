@@ -49,7 +49,7 @@ impl Service {
             let most = limits::MAIL_NOTE_BYTES;
             return Err(bad_request(format!("Message: it may have at most {most} bytes")));
         }
-        let sender = Viewer::of(view, proof.subject().0)?;
+        let sender = Viewer::asking(view, proof.who())?;
         let share = managed_share(&sender, &request.share)?;
         let settings = settings_of(view)?;
         let subject = format!("{} shared \"{}\" with you", sender_name(&sender.user), share.label);

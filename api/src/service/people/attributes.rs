@@ -22,6 +22,8 @@ pub(crate) const PROFILE: &str = "profile";
 pub(crate) const ADDED_BY: &str = "skep:added_by";
 const AVATAR: &str = "avatar";
 const LANGUAGE: &str = "parameter:core.conf:lang";
+/// The choice of mails about unread notices: `off`, or empty to get them.
+pub(crate) const NOTICE_MAILS: &str = "skep:notice_mails";
 const LOCKS: &str = "locks";
 const LOCKED_OUT: &str = "logout";
 const CHANGE_PASSWORD: &str = "pass_change";
@@ -116,6 +118,7 @@ impl AttributeEdit<'_> {
                 return Err(forbidden("OldPassword: send it to change your email address"));
             }
             EMAIL => is_preparing || is_confirmed,
+            NOTICE_MAILS => viewer.user.id == was.id,
             _ => false,
         };
         require(is_allowed, &format!("Attributes.{name}"))
@@ -155,7 +158,8 @@ fn set(user: &mut UserRecord, name: &str, value: &str) -> Result<(), Failure> {
         }
         QUOTA_BYTES => user.quota_bytes = quota()?,
         QUOTA_ENTRIES => user.quota_entries = quota()?,
-        _ if name.starts_with("skep:") => {
+        NOTICE_MAILS if !matches!(value, "" | "off") => return Err(expected("off or empty")),
+        _ if name.starts_with("skep:") && name != NOTICE_MAILS => {
             return Err(malformed(format!("Attributes.{name}: it is unknown or read-only")));
         }
         _ if value.is_empty() => drop(user.attributes.remove(name)),

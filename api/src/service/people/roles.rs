@@ -4,6 +4,7 @@ use bytes::Bytes;
 use skep_metadata::state::limits::USERS_NAMED_MAX;
 use skep_metadata::state::people::{RoleHolder, group_of};
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
+use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{
     DeleteRole, PutRole, ResourcePolicy, RoleRecord, SetMembers, SetRoles, UserProfile, UserRecord,
@@ -92,14 +93,15 @@ pub(crate) async fn delete(caller: &Caller, id: RecordId) -> Result<(), Failure>
     change(caller, plan).await.map(drop)
 }
 
-/// Adds visible users to a team and removes others.
+/// Adds visible users to a team or role, and removes others.
 pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result<Viewer, Failure> {
     if sent.add.len() + sent.remove.len() > USERS_NAMED_MAX {
         return Err(malformed(format!("name at most {USERS_NAMED_MAX} users at once")));
     }
     let plan = |viewer: &Viewer| {
         let team = record(viewer, sent.team)?;
-        require(edits_team(viewer, &team), "the members")?;
+        let may_change = viewer.is_admin() || edits_team(viewer, &team);
+        require(may_change || is_leaving(viewer, sent)?, "the members")?;
         let find = |name: &String| viewer.user_named(name).map(|user| user.id);
         // A member who has become invisible can still be removed by id, which reveals nothing.
         let any = |name: &String| match name.parse::<RecordId>() {
@@ -111,6 +113,16 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
         Ok(Some(What::SetMembers(SetMembers { team: team.id, add, remove })))
     };
     change(caller, plan).await
+}
+
+/// Returns true if a change only takes the viewer out of a team that it may leave. Leaving must
+/// not be a way around a security policy.
+fn is_leaving(viewer: &Viewer, sent: &TeamChange) -> Result<bool, Failure> {
+    let ([], [name]) = (sent.add.as_slice(), sent.remove.as_slice()) else { return Ok(false) };
+    let own = viewer.subjects.user;
+    Ok(name.parse::<RecordId>().map_or(*name == viewer.user.login, |id| id == own)
+        && viewer.view.teams_of(own)?.contains(&sent.team)
+        && !Rules::of(&viewer.view)?.restrict_role(sent.team))
 }
 
 /// Replaces those roles and teams of a user that the caller may change.

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use skep_metadata::state::lineage;
 use skep_metadata::state::rights::gate::{self, Asking, Person, Rules};
 use skep_metadata::state::rights::{Facts, bits, entry_rules};
 use skep_metadata::system_view::SystemView;
@@ -133,8 +134,9 @@ impl LineJudge<'_> {
             let found = self.entry_of(line).await?;
             let Some(entry) = &found.entry else { continue };
             let mut chain = found.ancestors.iter().chain([&entry.entry]);
-            if rule.folder.is_none_or(|folder| chain.any(|id| id[..] == folder.0))
-                && (rule.tests.is_empty() || entry_rules::passes_all(&rule.tests, entry))
+            if rule.folder.is_none_or(|folder| chain.any(|id| lineage::are_related(id, &folder.0)))
+                && (rule.tests.is_empty()
+                    || entry_rules::passes_all(&rule.tests, entry, &found.names))
             {
                 return Ok(false);
             }

@@ -19,11 +19,24 @@ use crate::service::identity::{UserChange, by_login, record_id};
 use crate::service::place::home_name;
 use crate::service::{id_bytes, required};
 
+/// The user who takes over.
+#[derive(Clone, Copy)]
+pub(crate) struct Heir<'a> {
+    pub(crate) login: &'a str,
+    /// True if public links stay open, with the heir's rights.
+    pub(crate) keeps_links: bool,
+}
+
 /// Disables a user and gives everything to `heir`. Without an heir, ends the user's shares.
-pub(crate) async fn run(caller: &Caller, login: &str, heir: Option<&str>) -> Result<(), Failure> {
+pub(crate) async fn run(
+    caller: &Caller,
+    login: &str,
+    heir: Option<Heir<'_>>,
+) -> Result<(), Failure> {
     let proof = caller.administer()?;
     let user = by_login(caller.view(), login)?;
-    let heir = heir.map(|heir| by_login(caller.view(), heir)).transpose()?;
+    let keeps_links = heir.is_some_and(|heir| heir.keeps_links);
+    let heir = heir.map(|heir| by_login(caller.view(), heir.login)).transpose()?;
     if record_id(&user.id) == caller.user() {
         return Err(forbidden("you cannot give up the account you are signed in with"));
     }
@@ -34,8 +47,12 @@ pub(crate) async fn run(caller: &Caller, login: &str, heir: Option<&str>) -> Res
     let (service, context) = (caller.service(), caller.context().aside().once());
     let disable = UserChange { disabled: Some(true), ..UserChange::default() };
     service.change_user(caller.administer()?, login, disable, &context).await?;
-    let mut step =
-        HandOver { user: user.id.clone(), limit: limits::PAGE_ENTRIES, ..HandOver::default() };
+    let mut step = HandOver {
+        user: user.id.clone(),
+        limit: limits::PAGE_ENTRIES,
+        keeps_links,
+        ..HandOver::default()
+    };
     if let Some(heir) = &heir {
         step.heir.clone_from(&heir.id);
         for workspace in caller.view().admin_workspaces()? {
@@ -79,7 +96,8 @@ async fn move_home(
     for number in 1..=limits::NUMBERED_FOLDERS {
         let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
         let to = Some(EntryPath { base: home.clone(), names: vec![name] });
-        let moving = MoveEntry { from: home_of(&user.id), to, ..MoveEntry::default() };
+        let moving =
+            MoveEntry { from: home_of(&user.id), to, keeps_past: true, ..MoveEntry::default() };
         match change_tree(caller, root, tree_command::What::MoveEntry(moving)).await {
             Err(failure) if failure.code == ErrorCode::AlreadyExists => {}
             Err(failure) if failure.code != ErrorCode::NotFound => return Err(failure),

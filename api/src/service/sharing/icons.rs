@@ -2,11 +2,12 @@
 
 use serde_json::{Value, json};
 use skep_metadata::state::resource_policy::ObjectAction;
-use skep_metadata::state::rights::Identity;
+use skep_metadata::state::rights::bits;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
 
 use super::Share;
+use crate::auth::authenticator::SignedIn;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::identity::record_id;
@@ -17,18 +18,20 @@ use crate::service::tree::entry_id;
 /// Adds `workspaces_shares` to an entry at or below `place`, if the caller may see a share of it.
 pub(crate) fn mark(
     view: &SystemView,
-    who: &Identity,
+    who: &SignedIn,
     place: &Place,
     entry: &mut Entry,
 ) -> Result<(), Failure> {
-    if who.link || !who.scopes.is_empty() || place.instant() != 0 {
+    let is_on_the_way = entry.rights.is_some_and(|rights| rights & bits::READ == 0);
+    let identity = who.identity();
+    if is_on_the_way || identity.link || !identity.scopes.is_empty() || place.instant() != 0 {
         return Ok(());
     }
     let mut shown = Vec::new();
     for record in view.workspaces_at(place.datasource(), entry_id(entry))? {
         if shown.len() < limits::SHARES_LISTED
             && let Some(share) = Share::read(view, record_id(&record.id))?
-            && share.allows(&Viewer::of(view, who.user)?.subjects, ObjectAction::Read)
+            && share.allows(&Viewer::asking(view, who)?.subjects, ObjectAction::Read)
         {
             let scope = if share.is_link() { "LINK" } else { "ROOM" };
             let uuid = share.id().to_string();

@@ -11,6 +11,7 @@ use skep_metadata::wire::meta::v1::{
     command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use skep_raft::workers::WorkerName;
 
 use super::roots::{entry_of, trial_cell};
 use crate::error_code::Failure;
@@ -29,6 +30,7 @@ pub(crate) async fn run(service: &Service) {
             && let Err(failure) = check_page(service, &mut after).await
         {
             tracing::debug!(%failure, "the remaining shares will be checked later");
+            service.metadata().worker(WorkerName::Shares).failed(failure);
         }
         tokio::time::sleep(limits::SHARE_SWEEP_INTERVAL).await;
     }
@@ -37,10 +39,16 @@ pub(crate) async fn run(service: &Service) {
 async fn check_page(service: &Service, after: &mut RecordId) -> Result<(), Failure> {
     let view = service.metadata().system_stale();
     let page = view.workspaces_after(*after, limits::SHARES_SWEPT)?;
+    let worker = service.metadata().worker(WorkerName::Shares);
     for share in &page {
+        // The view would be stale after a wait, so the next round continues here.
+        if share.scope() != WorkspaceScope::Admin && !worker.try_admit(1) {
+            return Ok(());
+        }
         *after = record_id(&share.id);
         if share.scope() != WorkspaceScope::Admin {
             check(service, &view, share).await?;
+            worker.done(1);
         }
     }
     if page.len() < limits::SHARES_SWEPT {

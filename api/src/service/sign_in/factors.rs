@@ -16,6 +16,7 @@ use crate::auth::secret::Secret;
 use crate::auth::totp::{self, Seed};
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::request_context::RequestContext;
+use crate::service::mail::Mail;
 use crate::service::{Service, id_bytes};
 
 /// A second factor to set up.
@@ -92,7 +93,8 @@ impl Service {
         let user = proof.subject().0;
         let record = view.factors(user)?.unwrap_or_default();
         let closed_micros = record.closed_until.saturating_sub(proof.who().facts().now_micros);
-        if closed_micros > 0 {
+        let hash = totp::recovery_hash(code.expose());
+        if closed_micros > 0 && !record.ends_pause(&hash) {
             return Err(Failure::new(
                 ErrorCode::TooManyAttempts,
                 "there were too many wrong codes",
@@ -100,7 +102,6 @@ impl Service {
             .retry_after(Duration::from_micros(closed_micros)));
         }
         let mut attempt = UseFactor { user: id_bytes(user.0), ..UseFactor::default() };
-        let hash = totp::recovery_hash(code.expose());
         if record.recovery_sha256.contains(&hash) {
             attempt.recovery_sha256 = hash;
         }
@@ -116,8 +117,33 @@ impl Service {
         match self.propose_sign_in(proof, What::UseFactor(attempt), context).await {
             Ok(_) if is_right => Ok(()),
             Err(failure) if failure.code != ErrorCode::Conflict => Err(failure),
-            _ => Err(wrong_code().audit(AuditRule::Already)),
+            _ => {
+                if let Err(failure) = self.warn_of_pause(user, record.pauses, context).await {
+                    tracing::info!(%failure, "a user was not warned of wrong codes");
+                }
+                Err(wrong_code().audit(AuditRule::Already))
+            }
         }
+    }
+
+    /// Tells a user by mail if the second step has just been closed.
+    async fn warn_of_pause(
+        &self,
+        user: RecordId,
+        pauses_before: u32,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let view = self.metadata().system(context.deadline()).await?;
+        let is_paused = view.factors(user)?.is_some_and(|record| record.pauses > pauses_before);
+        let Some(account) = view.user(user)?.filter(|_| is_paused) else { return Ok(()) };
+        let text = format!(
+            "Somebody at {} entered the password of {}, and then too many wrong codes. If that \
+             was not you, change your password now.",
+            context.remote, account.login
+        );
+        let subject = "Wrong codes for your account".to_owned();
+        let mail = Mail { to: account.email, subject, text, path: "/login".to_owned() };
+        self.queue_mails(None, vec![mail], context).await.map(drop)
     }
 }
 

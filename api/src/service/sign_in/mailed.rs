@@ -59,7 +59,7 @@ impl Service {
         login: &str,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        let sender = Viewer::of(view, proof.subject().0)?;
+        let sender = Viewer::asking(view, proof.who())?;
         let user = sender.user_named(login)?;
         if !sender.subjects.is_admin() && user.owner != sender.user.id {
             let why = "only administrators and the person who added a user can invite them";

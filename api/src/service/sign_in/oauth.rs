@@ -2,6 +2,8 @@
 //!
 //! Source: RFC 6749, sections 4.1.3 and 6; RFC 7009; RFC 9700, section 4.14.
 
+use std::time::Duration;
+
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{Actor, EndSessions, TicketDetails, TokenKind};
@@ -9,6 +11,7 @@ use skep_placement::ids::GroupId;
 
 use super::issue::sign_in_command;
 use super::{AccountProof, id_token};
+use crate::auth::oauth::{WEB_CLIENT, verifier_fits};
 use crate::auth::secret::Secret;
 use crate::auth::ticket::{self, Lineage, Ticket};
 use crate::auth::{steps, token};
@@ -16,6 +19,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::identity::record_id;
+use crate::service::sessions::NewToken;
 use crate::service::{Service, command_of};
 
 /// The tokens that an OAuth client gets.
@@ -54,6 +58,28 @@ impl Service {
         self.spend(&proof, ticket, &successors, String::new(), context).await?;
         let refresh = refresh.map(|drawn| drawn.secret);
         Ok(ClientTokens { access: access.secret, refresh, id_token })
+    }
+
+    /// Spends a code of the web page's client, and opens a session.
+    pub(crate) async fn open_session_by_code(
+        &self,
+        proof: AccountProof,
+        code: &Ticket,
+        verifier: &str,
+        lifetime: Duration,
+        context: &RequestContext,
+    ) -> Result<NewToken, Failure> {
+        if code.record.client != WEB_CLIENT || !verifier_fits(&code.details(), verifier) {
+            let why = "the code is for another application, or its code_verifier is wrong";
+            return Err(Failure::new(ErrorCode::Unauthorized, why));
+        }
+        steps::check_renewable(
+            &self.metadata().system(context.deadline()).await?,
+            proof.subject().0,
+        )?;
+        let session = self.draw_in(&code.record, TokenKind::Session, lifetime, context);
+        let stamp = self.spend(&proof, code, &[&session], String::new(), context).await?;
+        Ok(session.stored_at(stamp))
     }
 
     /// Ends the session of a token, or of a code or refresh token of any age. Does nothing if there

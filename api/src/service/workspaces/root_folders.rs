@@ -67,6 +67,9 @@ impl Service {
             root.name.clone_from(&was.slug);
         }
         roots.extend(named);
+        if roots.is_empty() {
+            return Err(Failure::new(ErrorCode::BadRequest, "a workspace needs at least one root"));
+        }
         let put = PutWorkspace {
             changed_at_was: was.changed_at,
             workspace: Some(WorkspaceRecord { roots: named_uniquely(roots), ..was }),

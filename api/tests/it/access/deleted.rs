@@ -16,7 +16,7 @@ impl Office {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_renamed_bin_does_not_give_back_denied_files() {
+async fn a_bin_keeps_its_name_and_does_not_give_back_denied_files() {
     let office = Office::with(&["common-files/hr/pay.txt"]).await;
     let _jobs = office.node.start_worker();
     let Office { ana, bob, .. } = &office;
@@ -25,8 +25,11 @@ async fn a_renamed_bin_does_not_give_back_denied_files() {
     let then = now();
     office.expect(ana, "DELETE common-files/recycle_bin/pay.txt 204").await;
     office.expect(bob, "MOVE common-files/recycle_bin common-files/x 403").await;
-    office.expect(ana, "MOVE common-files/recycle_bin common-files/x 201").await;
+    office.expect(ana, "MOVE common-files/recycle_bin common-files/x 403").await;
     office.restores_without("common-files/recycle_bin", &then, "pay.txt").await;
+    office.restore("common-files/recycle_bin", &then, "Finished").await;
+    office.expect(ana, "GET common-files/recycle_bin/pay.txt 200").await;
+    office.expect(bob, "GET common-files/recycle_bin/pay.txt 404").await;
     office.node.stop().await;
 }
 
@@ -119,5 +122,65 @@ async fn a_denial_survives_a_restore_and_moves_between_datasources() {
     office.expect(ana, "MOVE common-files/a personal-files/a 201").await;
     office.expect(ana, "MOVE personal-files/a common-files/a 201").await;
     is_still_denied().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_entry_keeps_its_protection_however_it_moves_in_a_bin() {
+    let office =
+        Office::with(&["common-files/hr/a.txt", "common-files/hr/b.txt", "common-files/old"]).await;
+    let Office { ana, bob, .. } = &office;
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    let script = "DELETE common-files/hr/a.txt 204
+        DELETE common-files/old 204
+        MOVE common-files/recycle_bin/a.txt common-files/recycle_bin/c.txt 201
+        MOVE common-files/hr/b.txt common-files/recycle_bin/b.txt 201
+        MOVE common-files/recycle_bin/c.txt common-files/recycle_bin/old/c.txt 403";
+    office.expect(ana, script).await;
+    assert_eq!(office.names(bob, "common-files/recycle_bin").await, ["old"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_bin_with_hidden_entries_protects_the_folders_above_it() {
+    let office = Office::with(&["common-files/a/hr/pay.txt", "common-files/top/in"]).await;
+    let _jobs = office.node.start_worker();
+    let Office { node, ana, bob, .. } = &office;
+    office.set(&bob.id, "deny", "common-files/a/hr").await;
+    let cell = office.share(&["common-files/a"], "r").await;
+    let script = format!(
+        "DELETE {cell}/hr/pay.txt 204
+        MOVE common-files/a/hr common-files/hr 201
+        MOVE common-files/a common-files/top/in/a 201
+        MOVE common-files/top personal-files/top 409"
+    );
+    office.expect(ana, &script).await;
+    let purge = json!({"Nodes": [{"Path": "common-files/top"}], "RemovePermanently": true});
+    assert_eq!(node.status_as(bob, "POST", "/a/tree/delete", purge.clone()).await, 403);
+    office.expect(ana, "DELETE common-files/top/in/a/recycle_bin/pay.txt 204").await;
+    assert_eq!(node.status_as(bob, "POST", "/a/tree/delete", purge).await, 200);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cell_hides_the_time_that_its_folder_spent_out_of_reach() {
+    let office =
+        Office::with(&["common-files/a/b/plan.txt", "common-files/hr", "common-files/c"]).await;
+    let Office { ana, bob, .. } = &office;
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    let cell = office.share(&["common-files/a/b"], "r").await;
+    let early = now();
+    office.expect(ana, "MOVE common-files/a common-files/c/a 201").await;
+    office.expect(bob, &format!("GET {cell}@{early}/plan.txt 200")).await;
+    office.expect(ana, "MOVE common-files/c/a common-files/hr/a 201").await;
+    office.expect(ana, "PUT common-files/hr/a/b/plan.txt secret 204").await;
+    let away = now();
+    office.expect(ana, "PUT common-files/hr/a/b/plan.txt public 204").await;
+    for (from, to) in [("hr/a", "a"), ("a/b", "c/b")] {
+        office.expect(ana, &format!("MOVE common-files/{from} common-files/{to} 201")).await;
+        office.expect(bob, &format!("GET {cell}/plan.txt 200")).await;
+        office.expect(bob, &format!("GET {cell}@{away}/plan.txt 410")).await;
+        office.expect(ana, &format!("GET {cell}@{away}/plan.txt 200")).await;
+    }
     office.node.stop().await;
 }

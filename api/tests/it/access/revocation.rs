@@ -143,3 +143,22 @@ async fn a_running_job_stops_with_its_token_or_its_rights() {
     }
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_download_ends_when_its_link_gets_a_new_password() {
+    let office = Office::with(&[]).await;
+    let Office { node, ana, .. } = &office;
+    office.dav(ana, "PUT", "common-files/a.txt", &"x".repeat(300_000)).await;
+    let link = node.create_link(&ana.token, "common-files/a.txt", &["Download"]).await;
+    let download = node.open(request("", "GET", &format!("{}/download", link.url), "")).await;
+    let mut pieces = download.into_body().into_data_stream();
+    pieces.next().await.expect("a first piece").expect("the link is open");
+    let card = node.call_as(ana, "GET", &format!("/a/share/link/{}", link.uuid), json!({})).await;
+    let change =
+        json!({"ShareLink": card, "PasswordEnabled": true, "CreatePassword": "open sesame"});
+    node.call_as(ana, "PUT", "/a/share/link", change).await;
+    // This read waits until the node has applied the change.
+    office.id("common-files/a.txt").await;
+    pieces.next().await.expect("more follows").expect_err("the session has ended");
+    office.node.stop().await;
+}

@@ -1,15 +1,19 @@
 //! Runs the table in `routes.txt`, and checks that it is complete.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
+use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tokio_tungstenite::tungstenite::Message;
 
 use super::{Office, request};
-use crate::harness::{Node, TestResponse, now_micros};
+use crate::harness::{Node, now_micros};
 use crate::jobs::begin;
 use crate::people_fixtures::{Person, new_uuid, text_of};
 use crate::search::while_indexing;
+use crate::socket::Server;
 
 const FOLDER: &str = "personal-files/f";
 
@@ -37,6 +41,7 @@ fn rows() -> Vec<RouteRow> {
 
 /// The callers and the objects that the table names.
 struct Scene {
+    server: Server,
     office: Office,
     callers: [Person; 8],
     values: Vec<(&'static str, String)>,
@@ -81,12 +86,12 @@ impl Scene {
         ];
         let callers =
             [anonymous, expired, revoked, locked, guest, bob.clone(), ana.clone(), admin.clone()];
-        Self { office, callers, values }
+        Self { server: Server::start(&office.node).await, office, callers, values }
     }
 
     async fn filled(&self, text: &str, who: &Person) -> String {
         let Office { node, ana, bob, .. } = &self.office;
-        let text = text.replace("{who}", &who.login);
+        let text = text.replace("{who}", &who.login).replace("{token}", &who.token);
         let text = self.values.iter().fold(text, |text, (name, value)| text.replace(name, value));
         let Some((before, rest)) = text.split_once("{new_") else { return text };
         let (kind, after) = rest.split_once('}').expect("a closing brace");
@@ -102,14 +107,44 @@ impl Scene {
         format!("{before}{id}{after}")
     }
 
-    async fn send(&self, row: &RouteRow, who: &Person) -> TestResponse {
+    async fn send(&self, row: &RouteRow, who: &Person) -> (u16, String) {
         let (url, extra) = (self.filled(&row.url, who).await, self.filled(&row.extra, who).await);
+        if row.method == "SOCKET" {
+            return self.talk(who, &url, &extra).await;
+        }
         let mut request = request(&who.token, &row.method, &url, &extra);
         if url.starts_with("/web/") && request.headers_mut().remove("authorization").is_some() {
             let cookie = format!("skep_session={}", who.token);
             request.headers_mut().insert("cookie", cookie.parse().expect("a value"));
         }
-        self.office.node.send(request).await
+        if row.method == "POST" && !extra.starts_with('{') && extra.contains('=') {
+            let form = "application/x-www-form-urlencoded".parse().expect("a value");
+            request.headers_mut().insert("content-type", form);
+            // Forms and REST calls share the limits of an address.
+            request.extensions_mut().insert(SocketAddr::from(([192, 0, 2, 1], 1)));
+        }
+        let answer = self.office.node.send(request).await;
+        (answer.status.as_u16(), answer.text())
+    }
+
+    /// Subscribes to a socket and sends a message, or else a ping. Returns the first reply.
+    async fn talk(&self, who: &Person, url: &str, message: &str) -> (u16, String) {
+        let mut socket = self.server.connect(url).await;
+        let subscribe = json!({"@type": "subscribe", "jwt": who.token}).to_string();
+        let next = if message.is_empty() { Message::Ping("ready?".into()) } else { message.into() };
+        // Both leave in one write, before the server can have closed the socket.
+        socket.feed(subscribe.into()).await.expect("the socket is open");
+        socket.send(next).await.expect("the socket is open");
+        let text = loop {
+            match socket.next().await.expect("a reply").expect("the socket is open") {
+                Message::Text(text) => break text.to_string(),
+                Message::Pong(_) => break String::new(),
+                _other => {}
+            }
+        };
+        let codes = [("not signed in", 401), ("not-found", 404), ("error", 500)];
+        let code = codes.into_iter().find(|(code, _)| text.to_lowercase().contains(code));
+        (code.map_or(200, |(_, status)| status), text)
     }
 }
 
@@ -134,6 +169,25 @@ async fn invalid_callers(office: &Office) -> [Person; 4] {
     ]
 }
 
+/// Reads the routes that `/openapi.json` does not describe from the source of their routers.
+fn undocumented_routes() -> Vec<(String, &'static str)> {
+    let sources = [
+        include_str!("../../../src/sign_in.rs"),
+        include_str!("../../../src/sign_in/oidc.rs"),
+        include_str!("../../../src/ws.rs"),
+    ];
+    let mut routes = Vec::new();
+    for line in sources.into_iter().flat_map(str::lines) {
+        let route = line.trim().strip_prefix(".route(\"").and_then(|rest| rest.split_once('"'));
+        let Some((path, handlers)) = route else { continue };
+        for (call, method) in [("get(", "GET"), ("post(", "POST"), ("any(", "SOCKET")] {
+            routes.extend(handlers.contains(call).then(|| (method.to_owned(), path)));
+        }
+    }
+    assert!(routes.len() > 20, "the routers are no longer written in the expected form");
+    routes
+}
+
 /// Returns the number of literal components of a route, if it serves the URL.
 fn closeness(route: &str, url: &str) -> Option<usize> {
     let mut names = url.split('?').next()?.split('/');
@@ -155,9 +209,8 @@ async fn every_caller_gets_the_answer_in_the_table() {
     while_indexing(&scene.office.node, folder.path(), async {
         for row in rows() {
             for (who, expected) in scene.callers.iter().zip(&row.statuses) {
-                let answer = scene.send(&row, who).await;
-                if answer.status.as_str() != expected || answer.text().contains("no such call") {
-                    let (status, text) = (answer.status.as_u16(), answer.text());
+                let (status, text) = scene.send(&row, who).await;
+                if status.to_string() != *expected || text.contains("no such call") {
                     let request = format!("{} {} as {}", row.method, row.url, who.login);
                     faults.push(format!("{request}: {status} instead of {expected}: {text:.200}"));
                 }
@@ -166,6 +219,7 @@ async fn every_caller_gets_the_answer_in_the_table() {
     })
     .await;
     assert!(faults.is_empty(), "\n{}", faults.join("\n"));
+    scene.server.stop().await;
     scene.office.node.stop().await;
 }
 
@@ -182,6 +236,7 @@ async fn every_route_has_a_row() {
     routes.extend(
         options.header("allow").split(", ").map(|method| (method.to_owned(), "/dav/{path}")),
     );
+    routes.extend(undocumented_routes());
     let mut missing = routes.clone();
     for row in rows() {
         let candidates = routes.iter().filter(|(method, _)| *method == row.method);

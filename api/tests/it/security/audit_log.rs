@@ -192,3 +192,37 @@ async fn exports_are_complete_harmless_and_audited() {
     assert_eq!(exports, ["+Ts:>1 +MsgId:11"; 2]);
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_day_is_archived_once_and_a_failed_one_is_tried_again() {
+    let mut office = Office::start().await;
+    // A session would not last for two days.
+    office.admin =
+        office.node.person_with("auditor", json!({"Attributes": {"profile": "admin"}})).await;
+    let choice = json!({"Path": "common-files/audit"});
+    assert_eq!(office.attempt("PUT /a/skep/audit/archive", &choice).await.status, 404);
+    office.expect(&office.bob, &[("MKCOL ~/audit", 201), ("PUT ~/monday", 201)]).await;
+    office.call("PUT /a/skep/audit/archive", &choice).await;
+    office.node.skip_seconds(25 * 3_600).await;
+    office.expect(&office.bob, &[("PUT ~/tuesday", 201), ("DELETE ~/audit", 204)]).await;
+    office.node.skip_seconds(25 * 3_600).await;
+    office.node.app.archive_audit().await.expect_err("the folder is gone");
+    let progress =
+        async || office.call("GET /a/skep/audit/archive", &json!({})).await["ArchivedUntil"].take();
+    assert_eq!(progress().await, 0);
+    office.expect(&office.bob, &[("MKCOL ~/audit", 201)]).await;
+    for _ in 0..2 {
+        office.node.app.archive_audit().await.expect("the days are written");
+    }
+    assert_ne!(progress().await, 0);
+    let mut found = Vec::new();
+    for name in office.node.names(&office.bob.token, "common-files/audit").await {
+        let csv = office.send(OFFICE, &office.bob, &format!("GET ~/audit/{name}"), "").await.text();
+        for line in csv.lines().skip(1) {
+            assert_eq!(name, format!("audit-{line:.10}.csv"));
+            found.extend(["monday", "tuesday"].into_iter().filter(|day| line.contains(day)));
+        }
+    }
+    assert_eq!(found, ["monday", "tuesday"]);
+    office.node.stop().await;
+}

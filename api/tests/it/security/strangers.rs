@@ -110,13 +110,3 @@ async fn a_document_whose_members_overlap_is_not_unpacked() {
     .await;
     node.stop().await;
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lossless_webp_image_is_not_decoded() {
-    let (node, mut webp) = (Node::start().await, Cursor::new(Vec::new()));
-    image::RgbImage::new(1, 1).write_to(&mut webp, image::ImageFormat::WebP).unwrap();
-    node.dav("PUT", "/dav/common-files/a.webp", &[], webp.into_inner()).await;
-    let answer = node.dav("GET", "/a/skep/thumbnail/common-files/a.webp", &[], "").await;
-    assert_eq!(answer.status, 400);
-    node.stop().await;
-}

@@ -13,7 +13,8 @@ async fn an_heir_gets_the_files_and_the_shares_keep_working() {
     let link = office.link(PLAN, json!({})).await;
     let refused = office.send(&admin, "DELETE", "/a/user/ana").await;
     assert!(refused.status == 409 && refused.text().contains("2 shares"), "{}", refused.text());
-    office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": "bob"})).await;
+    let choice = json!({"Heir": "bob", "KeepLinks": true});
+    office.administer("POST", "/a/skep/user/ana/hand-over", choice).await;
     assert_eq!(office.on_plan(&office.ana, "GET", &cell).await, 401);
     office.administer("DELETE", "/a/user/ana?heir=bob", Value::Null).await;
     assert_eq!(office.send(&admin, "GET", "/a/user/ana").await.status, 404);
@@ -70,5 +71,21 @@ async fn a_disabled_owner_closes_links_but_not_cells() {
     let add = json!({"Add": [crate::shares::member(&office.bob.id, "rw")]});
     office.administer("PATCH", &members, add).await;
     assert_eq!(office.on_plan(&office.bob, "PUT", &cell).await, 204);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn links_end_at_a_hand_over_until_the_heir_opens_them() {
+    let office = Office::open().await;
+    let (link, cell) = (office.link(PLAN, json!({})).await, office.cell(&[]).await);
+    let past = format!("/a/tree/stat/{}?at={}", cell.slug, crate::shortcuts::now());
+    office.administer("DELETE", "/a/user/ana?heir=bob", Value::Null).await;
+    assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
+    assert_eq!(office.send(&office.bob, "GET", &past).await.status, 200, "a cell keeps its past");
+    let mut card =
+        office.send(&office.bob, "GET", &format!("/a/share/link/{}", link.uuid)).await.json();
+    card["AccessEnd"] = json!("0");
+    office.node.call_as(&office.bob, "PUT", "/a/share/link", json!({"ShareLink": card})).await;
+    assert_eq!(office.stranger("GET", &link, "/download").await.text(), "the plan");
     office.close().await;
 }

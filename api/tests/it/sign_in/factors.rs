@@ -176,3 +176,23 @@ async fn the_stored_factor_shows_no_secret_and_is_deleted_with_its_user() {
     assert_eq!(node.metadata.system_stale().factors(id).unwrap(), None);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pauses_grow_although_the_user_signs_in_between_them() {
+    let node = Node::start().await;
+    let recovery = enrol(&node, &node.admin().await).await;
+    for (minutes, code) in [10, 20, 40].into_iter().zip(&recovery) {
+        let page = submit(&node, "/login", ADMIN).await;
+        for _ in 0..10 {
+            assert_eq!(answer_step(&node, &page, ("code", "wrong")).await.status, 403);
+        }
+        let closed = answer_step(&node, &page, ("code", &code_in(&node, SECRET, 30))).await;
+        let seconds: u64 = closed.header("retry-after").parse().expect("a number");
+        assert!((minutes * 30 + 1..=minutes * 60 + 1).contains(&seconds), "{seconds}");
+        if minutes == 10 {
+            node.skip_seconds(601).await;
+        }
+        assert_eq!(sign_in_with(&node, code).await, 303);
+    }
+    node.stop().await;
+}

@@ -6,9 +6,10 @@ use tokio::net::TcpListener;
 
 use super::factors::enrol;
 use super::smtp::SmtpServer;
-use super::{basic_works, between, is_accepted, submit, visit};
+use super::{answer_step, basic_works, between, is_accepted, submit, visit};
 use crate::harness::{Node, PASSWORD, TestResponse};
 use crate::people_fixtures::{Person, column, text_of};
+use crate::socket::{Server, receive, send};
 
 const NEW: (&str, &str) = ("password", "chosen by mail");
 
@@ -189,5 +190,102 @@ async fn owners_can_mail_their_links_but_cannot_use_the_server_as_a_relay() {
     for status in [200, 200, 200, 200, 422] {
         assert_eq!(send(&ana, "x@example.org", 20).await, status);
     }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_goes_over_tls_and_only_to_a_verified_server() {
+    for (security, faults) in [
+        ("tls", &[("Authority", ""), ("Host", "localhost")][..]),
+        ("starttls", &[("Authority", ""), ("Host", "localhost")]),
+        ("none", &[("Security", "starttls"), ("Security", "tls")]),
+    ] {
+        let Some((smtp, node)) = SmtpServer::secured_by(security).await else { return };
+        let (admin, to) = (node.admin().await, json!({"To": "ana@example.org"}));
+        node.call_as(&admin, "POST", "/a/skep/mail/test", to.clone()).await;
+        for (field, value) in faults {
+            let mut settings = smtp.settings.clone();
+            settings[field] = json!(value);
+            node.call_as(&admin, "PUT", "/a/skep/mail", settings).await;
+            let refused = node.rest(&admin.token, "POST", "/a/skep/mail/test", &to).await;
+            assert_eq!(refused.status, 400, "{security}: {field}");
+            assert!(
+                security == "none" || refused.text().contains("certificate"),
+                "{}",
+                refused.text()
+            );
+        }
+        assert_eq!(smtp.receive(&node).await.len(), 1);
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn wrong_codes_warn_the_owner_of_the_password() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    enrol(&node, &with_mailbox(&node, "ana").await).await;
+    let page = submit(&node, "/login", &[("login", "ana"), ("password", PASSWORD)]).await;
+    for _ in 0..12 {
+        answer_step(&node, &page, ("code", "wrong")).await;
+    }
+    assert_eq!(
+        column(&json!(smtp.receive(&node).await), "/Subject"),
+        ["Wrong codes for your account"]
+    );
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unread_watches_and_mentions_are_mailed_once_as_far_as_they_are_visible() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let (admin, worker, server) =
+        (node.admin().await, node.start_worker(), Server::start(&node).await);
+    node.mkdir("common-files/a").await;
+    let folder = node.stat(&admin.token, "common-files/a").await["Uuid"].take();
+    let mut people = Vec::new();
+    for login in ["ana", "reader", "quiet"] {
+        let person = with_mailbox(&node, login).await;
+        let watch = json!({"ObjectType": "NODE", "ObjectId": folder, "Events": ["change"]});
+        node.call_as(&person, "POST", "/a/activity/subscribe", watch).await;
+        people.push(person);
+    }
+    with_mailbox(&node, "bob").await;
+    let mut socket = server.connect("/ws/chat").await;
+    for message in [
+        json!({"@type": "subscribe", "jwt": admin.token}),
+        json!({"@type": "JOIN", "Room": {"Type": "NODE", "RoomTypeObject": folder}}),
+        json!({"@type": "POST", "Message": {"RoomUuid": folder, "Message": "@bob look"}}),
+    ] {
+        send(&mut socket, &message).await;
+    }
+    while receive(&mut socket).await.expect("a message")["Message"] != "@bob look" {}
+    for name in ["secret", "plan"] {
+        node.write(&format!("common-files/a/{name}"), "text").await;
+    }
+    let inbox = async || node.call_as(&people[1], "POST", "/a/activity/stream", json!({})).await;
+    node.eventually("the notices", async || inbox().await.to_string().contains("created plan"))
+        .await;
+    let secret = node.stat(&admin.token, "common-files/a/secret").await["Uuid"].take();
+    let action = json!({"Name": "deny", "Value": "1"});
+    let denial = json!({"RoleID": people[0].id, "NodeID": secret, "Action": action});
+    node.call_as(&admin, "PUT", "/a/acl", denial).await;
+    let off = json!({"Attributes": {"skep:notice_mails": "off"}});
+    node.call_as(&people[2], "PUT", "/a/user/quiet", off).await;
+    let mut rounds = Vec::new();
+    for seconds in [0, 601, 601] {
+        node.skip_seconds(seconds).await;
+        node.app.mail_notices().await.expect("the mails are queued");
+        rounds.push(smtp.receive(&node).await);
+    }
+    assert_eq!(Vec::from_iter(rounds.iter().map(Vec::len)), [0, 2, 0], "{rounds:?}");
+    for mail in &rounds[1] {
+        let news =
+            if mail["to"] == "bob@example.org" { "mentioned you in a" } else { "created plan" };
+        let text = text_of(&mail["text"]);
+        assert!(text.contains(news) && !text.contains("secret"), "{mail}");
+    }
+    drop(socket);
+    server.stop().await;
+    worker.stop().await;
     node.stop().await;
 }

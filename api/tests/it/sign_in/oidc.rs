@@ -6,7 +6,10 @@ use ring::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
 use serde_json::{Value, json};
 
 use super::factors::enrol;
-use super::{ADMIN, Fields, answer_step, between, encoded, hidden, is_accepted, submit, visit};
+use super::{
+    ADMIN, Fields, answer_step, between, browse, cookie_of, encoded, hidden, is_accepted, renew,
+    submit, visit,
+};
 use crate::harness::{Node, PASSWORD, TestResponse};
 use crate::people_fixtures::text_of;
 
@@ -186,6 +189,32 @@ async fn revocation_and_a_new_password_end_access_and_refresh_tokens() {
         }
         assert!(!works(&node, &tokens).await, "{kind}");
         assert!(is_refused(&refresh(&node, &tokens).await), "{kind}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_callback_opens_a_session_for_the_web_client_only() {
+    let node = Node::start().await;
+    let web = [("client_id", "cells-frontend"), ("redirect_uri", "http://here/auth/callback")];
+    let page = visit(&node, enter_password(&node, &web).await.header("location")).await;
+    assert!(page.text().contains("Continue as admin") && page.header("set-cookie").is_empty());
+    let code = hidden(&page, "code");
+    let (fields, foreign) = ([("code", code.as_str())], [("origin", "http://elsewhere")]);
+    assert_eq!(browse(&node, "POST /auth/callback", &foreign, encoded(&fields)).await.status, 403);
+    let cookie = cookie_of(&submit(&node, "/auth/callback", &fields).await);
+    assert_eq!(renew(&node, &cookie).await.status, 200);
+    assert_eq!(submit(&node, "/auth/callback", &fields).await.status, 401);
+    for (client, verifier, opens) in [(&web[..], "", true), (&web, "x", false), (CLIENT, "", false)]
+    {
+        let code = code_for(&node, client).await;
+        let info = json!({"type": "authorization_code", "code": code, "code_verifier": verifier});
+        let answer =
+            node.rest("none", "POST", "/a/frontend/session", &json!({"AuthInfo": info})).await;
+        assert_eq!(
+            is_accepted(&node, answer.json()["JWT"].as_str().unwrap_or("none")).await,
+            opens
+        );
     }
     node.stop().await;
 }

@@ -1,6 +1,7 @@
 """An SMTP server that prints its port, and appends each mail to a file as a line of JSON.
 
 It needs a password, defers the first mail to busy@, and refuses all mail to nobody@.
+Its arguments are that file, the kind of security, and a file with its key and certificate.
 It ends when its standard input is closed.
 """
 import asyncio
@@ -8,6 +9,7 @@ import email
 import email.policy
 import json
 import logging
+import ssl
 import sys
 
 from aiosmtpd.smtp import SMTP, AuthResult
@@ -34,12 +36,17 @@ def authenticate(server, session, envelope, mechanism, sent):
 async def main():
     handler = Handler()
     options = dict(authenticator=authenticate, auth_required=True, auth_require_tls=False)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(sys.argv[3])
+    if sys.argv[2] == "starttls":
+        options.update(tls_context=tls, require_starttls=True)
     server = await asyncio.get_running_loop().create_server(
-        lambda: SMTP(handler, hostname="localhost", **options), "127.0.0.1", 0
+        lambda: SMTP(handler, hostname="localhost", **options), "127.0.0.1", 0,
+        ssl=tls if sys.argv[2] == "tls" else None,
     )
     print(server.sockets[0].getsockname()[1], flush=True)
     await asyncio.to_thread(sys.stdin.read)
 
 
-logging.disable(logging.WARNING)
+logging.disable(logging.ERROR)
 asyncio.run(main())

@@ -21,15 +21,26 @@ impl SmtpServer {
     /// Starts a server and a node that uses it. If the package is missing, reports the test as
     /// skipped and returns `None`.
     pub(super) async fn with_node() -> Option<(Self, Node)> {
+        Self::secured_by("none").await
+    }
+
+    /// Like [`Self::with_node`], with `tls`, `starttls` or `none`.
+    pub(super) async fn secured_by(security: &str) -> Option<(Self, Node)> {
         let probe = Command::new(PYTHON).args(["-c", "import aiosmtpd"]).output();
         if !probe.is_ok_and(|output| output.status.success()) {
             report_skipped();
             return None;
         }
         let log = NamedTempFile::new().expect("a file");
+        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a key");
+        let identity = NamedTempFile::new().expect("a file");
+        std::fs::write(&identity, made.signing_key.serialize_pem() + &made.cert.pem())
+            .expect("the key is written");
         let mut process = Command::new(PYTHON)
             .args(["-Wignore", "-c", include_str!("smtp.py")])
             .arg(log.path())
+            .arg(security)
+            .arg(identity.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -39,7 +50,8 @@ impl SmtpServer {
         output.read_line(&mut port).expect("the server prints its port");
         let settings = json!({
             "Host": "127.0.0.1", "Port": port.trim().parse::<u16>().expect("a port"),
-            "Security": "none", "User": "skep", "Password": "smtp secret",
+            "Security": security, "Authority": made.cert.pem(),
+            "User": "skep", "Password": "smtp secret",
             "From": "Skep <files@example.org>", "SiteUrl": "https://files.example.org/",
         });
         let node = Node::start().await;

@@ -3,6 +3,7 @@
   import { liveResource } from '../core/changes.svelte';
   import { onEvent } from '../core/live.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
 
   const unread = liveResource(
@@ -24,7 +25,7 @@
 <a
   class="btn-icon"
   href="/activity"
-  aria-label={count ? `Notifications, ${count} unread` : 'Notifications'}
+  aria-label={count ? t`Notifications, ${count} unread` : t`Notifications`}
 >
   <Icon name="bell" />
   {#if count}<span class="count" aria-hidden="true">{count > 99 ? '99+' : count}</span>{/if}

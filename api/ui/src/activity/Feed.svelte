@@ -6,6 +6,7 @@
   import { announce } from '../core/live.svelte';
   import { folderUrl, itemUrl } from '../core/router.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import Avatar from '../ui/Avatar.svelte';
   import Loaded from '../ui/Loaded.svelte';
 
@@ -48,19 +49,19 @@
           >
             {summary}<span class="detail">{formatWhen(Date.parse(updated) / 1000)}</span>
           </a>
-          {#if unread.has(id)}<span class="count">new</span>{/if}
+          {#if unread.has(id)}<span class="count">{t`new`}</span>{/if}
         </li>
-      {:else}<li class="soft">{offset ? 'There is nothing older.' : empty}</li>{/each}
+      {:else}<li class="soft">{offset ? t`There is nothing older.` : empty}</li>{/each}
     </ul>
     <div class="line">
       {#if offset}<button class="btn btn-s" onclick={() => (offset -= PAGE_SIZE)}>
-          Newer
+          {t`Newer`}
         </button>{/if}
       {#if items.length === PAGE_SIZE}<button
           class="btn btn-s"
           onclick={() => (offset += PAGE_SIZE)}
         >
-          Older
+          {t`Older`}
         </button>{/if}
     </div>
   {/snippet}

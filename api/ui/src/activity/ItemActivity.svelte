@@ -1,6 +1,7 @@
 <script lang="ts">
   import { liveResource } from '../core/changes.svelte';
   import type { Item } from '../files/item';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import Feed from './Feed.svelte';
   import { listWatches, setWatch } from './watches';
@@ -15,8 +16,8 @@
 <div class="section">
   <div>
     <button class="btn btn-s" onclick={() => setWatch(id, !isWatched)}>
-      <Icon name="bell" small />{isWatched ? 'Stop watching' : 'Watch for changes'}
+      <Icon name="bell" small />{isWatched ? t`Stop watching` : t`Watch for changes`}
     </button>
   </div>
-  {#key id}<Feed context="NODE_ID" of={id} empty="Nothing has happened here lately." />{/key}
+  {#key id}<Feed context="NODE_ID" of={id} empty={t`Nothing has happened here lately.`} />{/key}
 </div>

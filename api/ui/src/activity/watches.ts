@@ -2,6 +2,7 @@ import { post, query } from '../core/api';
 import { changed } from '../core/changes.svelte';
 import { report } from '../core/overlays.svelte';
 import type { Schema } from '../core/schema';
+import { t } from '../language/language';
 
 export async function listWatches(ObjectIds: string[], signal: AbortSignal) {
   return (
@@ -14,7 +15,7 @@ export async function listWatches(ObjectIds: string[], signal: AbortSignal) {
 }
 
 export const setWatch = (ObjectId: string, isWatched: boolean) =>
-  report('Your notifications weren’t changed', async () => {
+  report(t`Your notifications weren’t changed`, async () => {
     await post('/a/activity/subscribe', {
       ObjectType: 'NODE',
       ObjectId,

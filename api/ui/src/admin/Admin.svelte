@@ -1,6 +1,7 @@
 <script lang="ts">
   import { route } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
   import Empty from '../ui/Empty.svelte';
   import Icon from '../ui/Icon.svelte';
@@ -9,6 +10,7 @@
   import { followCluster } from './cluster/cluster';
   import Nodes from './cluster/Nodes.svelte';
   import Overview from './cluster/Overview.svelte';
+  import Placement from './cluster/Placement.svelte';
   import RaftGroups from './cluster/RaftGroups.svelte';
   import ClusterSettings from './operations/ClusterSettings.svelte';
   import Jobs from './operations/Jobs.svelte';
@@ -21,24 +23,25 @@
   import './admin.css';
 
   const SECTIONS = {
-    Cluster: [
-      { id: 'overview', label: 'Overview', icon: 'cluster', View: Overview },
-      { id: 'nodes', label: 'Nodes', icon: 'node', View: Nodes },
-      { id: 'groups', label: 'Raft groups', icon: 'crown', View: RaftGroups },
-      { id: 'datasources', label: 'Datasources', icon: 'database', View: Datasources },
-      { id: 'versioning', label: 'Versioning', icon: 'versions', View: Versioning },
+    [t`Cluster`]: [
+      { id: 'overview', label: t`Overview`, icon: 'cluster', View: Overview },
+      { id: 'nodes', label: t`Nodes`, icon: 'node', View: Nodes },
+      { id: 'placement', label: t`Placement`, icon: 'grid', View: Placement },
+      { id: 'groups', label: t`Raft groups`, icon: 'crown', View: RaftGroups },
+      { id: 'datasources', label: t`Datasources`, icon: 'database', View: Datasources },
+      { id: 'versioning', label: t`Versioning`, icon: 'versions', View: Versioning },
     ],
-    'People and access': [
-      { id: 'workspaces', label: 'Workspaces', icon: 'workspace', View: Workspaces },
-      { id: 'people', label: 'People', icon: 'person', View: People },
-      { id: 'roles', label: 'Groups and roles', icon: 'tag', View: Roles },
-      { id: 'policies', label: 'Security policies', icon: 'shield', View: Policies },
-      { id: 'audit', label: 'Audit log', icon: 'audit', View: Audit },
+    [t`People and access`]: [
+      { id: 'workspaces', label: t`Workspaces`, icon: 'workspace', View: Workspaces },
+      { id: 'people', label: t`People`, icon: 'person', View: People },
+      { id: 'roles', label: t`Groups and roles`, icon: 'tag', View: Roles },
+      { id: 'policies', label: t`Security policies`, icon: 'shield', View: Policies },
+      { id: 'audit', label: t`Audit log`, icon: 'audit', View: Audit },
     ],
-    Operations: [
-      { id: 'jobs', label: 'Jobs', icon: 'jobs', View: Jobs },
-      { id: 'services', label: 'Services', icon: 'activity', View: Services },
-      { id: 'settings', label: 'Settings', icon: 'settings', View: ClusterSettings },
+    [t`Operations`]: [
+      { id: 'jobs', label: t`Jobs`, icon: 'jobs', View: Jobs },
+      { id: 'services', label: t`Services`, icon: 'activity', View: Services },
+      { id: 'settings', label: t`Settings`, icon: 'settings', View: ClusterSettings },
     ],
   };
 
@@ -46,7 +49,7 @@
   const current = $derived(
     Object.values(SECTIONS)
       .flat()
-      .find(({ id }) => id === route.parts[1]) ?? SECTIONS.Cluster[0],
+      .find(({ id }) => id === route.parts[1]) ?? Object.values(SECTIONS)[0][0],
   );
   const offline = $derived(cluster?.value?.status.nodes.filter((node) => !node.alive).length);
 </script>
@@ -61,7 +64,7 @@
             <a class="nav" href="/admin/{id}" aria-current={id === current.id ? 'page' : undefined}>
               <Icon name={icon} /><span class="grow clip">{label}</span>
               {#if id === 'nodes' && offline}<span class="is-bad tiny strong">
-                  {offline} offline
+                  {t`${offline} offline`}
                 </span>{/if}
             </a>
           </li>
@@ -69,24 +72,24 @@
       </ul>
     </section>
   {/each}
-  <div class="quota"><a class="nav" href="/f"><Icon name="left" />Back to my files</a></div>
+  <div class="quota"><a class="nav" href="/f"><Icon name="left" />{t`Back to my files`}</a></div>
 {/snippet}
 
 {#if cluster}
   <Shell
     title={current.label}
-    crumbs={[{ label: 'Administration', href: '/admin/overview' }, { label: current.label }]}
+    crumbs={[{ label: t`Administration`, href: '/admin/overview' }, { label: current.label }]}
     {side}
   >
     <current.View />
   </Shell>
 {:else}
-  <Shell title="Administration">
+  <Shell title={t`Administration`}>
     <main class="main">
       <Empty
         icon="lock"
-        title="This part is for administrators"
-        text="Ask one of them if you need something changed."
+        title={t`This part is for administrators`}
+        text={t`Ask one of them if you need something changed.`}
       />
     </main>
   </Shell>

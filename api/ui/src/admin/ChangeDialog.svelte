@@ -1,6 +1,7 @@
 <!-- A dialog that sends REST calls, and shows the equivalent command. -->
 <script lang="ts">
   import type { ComponentProps } from 'svelte';
+  import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import TextField from '../ui/TextField.svelte';
   import { send, type Call } from './calls';
@@ -24,6 +25,6 @@
 >
   {#if text}<p>{text}</p>{/if}
   {@render children?.()}
-  {#if confirmation}<TextField label="Type {confirmation} to confirm" bind:value={typed} />{/if}
+  {#if confirmation}<TextField label={t`Type ${confirmation} to confirm`} bind:value={typed} />{/if}
   <Command {calls} {command} />
 </Dialog>

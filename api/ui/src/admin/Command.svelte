@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { t } from '../language/language';
   import CopyBox from '../ui/CopyBox.svelte';
   import Fold from '../ui/Fold.svelte';
   import { curl, type Call } from './calls';
@@ -6,11 +7,11 @@
   let { calls, command }: { calls: Call[]; command?: string } = $props();
 </script>
 
-<Fold label="As a command">
-  <CopyBox label="Command" text={command ?? calls.map(curl).join('\n')} />
+<Fold label={t`As a command`}>
+  <CopyBox label={t`Command`} text={command ?? calls.map(curl).join('\n')} />
   <p class="tiny soft">
     {command
-      ? 'Run it on any node, with SKEP_CONFIG set to the node’s configuration file.'
-      : 'Set TOKEN to a personal token of an administrator.'}
+      ? t`Run it on any node, with SKEP_CONFIG set to the node’s configuration file.`
+      : t`Set TOKEN to a personal token of an administrator.`}
   </p>
 </Fold>

@@ -2,6 +2,7 @@
   import { get } from '../core/api';
   import { resource } from '../core/resource.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
 
   let props: { id: string } = $props();
   const id = $derived(props.id);
@@ -10,4 +11,4 @@
   );
 </script>
 
-<bdi>{found.error ? `the item ${id}` : (found.value?.Path ?? '…')}</bdi>
+<bdi>{found.error ? t`the item ${id}` : (found.value?.Path ?? '…')}</bdi>

@@ -1,5 +1,6 @@
 import type { MenuEntry } from '../core/overlays.svelte';
 import { openDialog } from '../core/overlays.svelte';
+import { t } from '../language/language';
 import type { Call } from './calls';
 import ChangeDialog from './ChangeDialog.svelte';
 
@@ -28,4 +29,4 @@ export const asking = ({ label, icon = 'bin', name, call, ...rest }: Change): Me
     }),
 });
 
-export const editing = (run: () => void): MenuEntry => ({ label: 'Edit', icon: 'edit', run });
+export const editing = (run: () => void): MenuEntry => ({ label: t`Edit`, icon: 'edit', run });

@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Item } from '../files/item';
+  import { t } from '../language/language';
   import Conversation from './Conversation.svelte';
 
   let { item }: { item: Item } = $props();
@@ -8,6 +9,6 @@
 {#key item.id}<Conversation
     type="NODE"
     id={item.id}
-    prompt="Write a comment"
-    empty="There are no comments yet."
+    prompt={t`Write a comment`}
+    empty={t`There are no comments yet.`}
   />{/key}

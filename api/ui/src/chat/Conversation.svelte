@@ -2,6 +2,7 @@
   import { messageOf } from '../core/api';
   import { formatDate, formatTime } from '../core/format';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import Avatar from '../ui/Avatar.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Problem from '../ui/Problem.svelte';
@@ -43,13 +44,13 @@
 <div
   class="scroll chat"
   role="log"
-  aria-label="Messages"
+  aria-label={t`Messages`}
   tabindex="0"
   bind:this={log}
   onscroll={() => (isAtEnd = log.scrollHeight - log.scrollTop - log.clientHeight < NEAR_END_PX)}
 >
   {#if room.hasOlder}<button class="btn btn-s" onclick={() => room.loadOlder()}>
-      Show older messages
+      {t`Show older messages`}
     </button>{/if}
   {#each room.messages as message, index (message.Uuid)}
     {const name = $derived(message.Info.AuthorName || message.Author)}
@@ -64,7 +65,7 @@
           <IconButton
             icon="bin"
             small
-            label="Delete message of {name}"
+            label={t`Delete message of ${name}`}
             onclick={() => room.delete(message)}
           />
         </span>{/if}
@@ -75,14 +76,14 @@
   {#each room.outbox as outgoing (outgoing.id)}
     <div class="msg soft">
       <Avatar name={session.user.name} size="m" />
-      <p class="by">{outgoing.error ? messageOf(outgoing.error) : 'Sending…'}</p>
+      <p class="by">{outgoing.error ? messageOf(outgoing.error) : t`Sending…`}</p>
       <MessageText text={outgoing.text} />
       {#if outgoing.error}<button class="btn btn-s" onclick={() => room.deliver(outgoing)}>
-          Send again
+          {t`Send again`}
         </button>{/if}
     </div>
   {/each}
-  <Problem error={isTooLong(text) ? 'This message is too long. Split it in two.' : room.error} />
+  <Problem error={isTooLong(text) ? t`This message is too long. Split it in two.` : room.error} />
 </div>
 <form class="say" onsubmit={send}>
   <textarea
@@ -92,7 +93,7 @@
     bind:value={text}
     onkeydown={(event) =>
       event.key === 'Enter' && !event.shiftKey && !event.isComposing && send(event)}></textarea>
-  <IconButton icon="send" label="Send" type="submit" />
+  <IconButton icon="send" label={t`Send`} type="submit" />
 </form>
 
 <style>

@@ -2,6 +2,7 @@
 //
 // Invariant: all attempts of one change carry the same Idempotency-Key, so it takes effect once.
 
+import { t } from '../language/language';
 import { ApiError } from './errors';
 import { connection, currentNode, isSilent, leaveNode } from './nodes.svelte';
 import { renewToken, session } from './session.svelte';
@@ -78,7 +79,7 @@ export async function retrying<T>(
           connection.unsettled++;
         }
         if (retry >= (isUnknown ? RETRIES_WHILE_UNKNOWN : RETRIES)) {
-          throw isUnknown ? new Error("It isn't known whether the change was saved") : error;
+          throw isUnknown ? new Error(t`It isn't known whether the change was saved`) : error;
         }
         await pause(backoffMs(retry));
       }

@@ -1,3 +1,5 @@
+import { t } from '../language/language';
+
 /** The body of a refusal. */
 export interface RestError {
   Code?: string;
@@ -11,7 +13,7 @@ export class ApiError extends Error {
   readonly requestId: string;
 
   constructor(status: number, body: RestError, requestId = '') {
-    super(body.Detail || `The server couldn't handle the request (status ${status})`);
+    super(body.Detail || t`The server couldn't handle the request (status ${status})`);
     this.status = status;
     this.code = body.Meta?.code ?? '';
     this.requestId = requestId;
@@ -28,7 +30,7 @@ export const hasCode = (error: unknown, ...codes: string[]) =>
 
 /** Returns a sentence for people. A leading path keeps its spelling. */
 export function messageOf(error: unknown): string {
-  if (error instanceof TypeError) return "The server can't be reached. Check your connection.";
+  if (error instanceof TypeError) return t`The server can't be reached. Check your connection.`;
   const text = error instanceof Error ? error.message : String(error);
   return text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/[.]?$/, '.');
 }

@@ -1,6 +1,7 @@
 // Dialogs, the menu and the toast. `shell/Overlays.svelte` draws them.
 
 import type { Component } from 'svelte';
+import { isRightToLeft, t } from '../language/language';
 import Confirm from '../ui/Confirm.svelte';
 import Failed from '../ui/Failed.svelte';
 
@@ -81,19 +82,21 @@ export function openMenu(
   anchor = event.currentTarget as Element,
 ) {
   event.preventDefault();
-  const { left, bottom } = anchor.getBoundingClientRect();
+  const { left, right, bottom } = anchor.getBoundingClientRect();
   const { x, y } =
-    event.type === 'contextmenu' ? (event as MouseEvent) : { x: left, y: bottom + 4 };
+    event.type === 'contextmenu'
+      ? (event as MouseEvent)
+      : { x: isRightToLeft ? right : left, y: bottom + 4 };
   overlays.menu = { label, groups: groups.filter((group) => group.length), x, y };
 }
 
 export async function copyText(text: string) {
   try {
     await navigator.clipboard.writeText(text);
-    toast('Copied');
+    toast(t`Copied`);
   } catch {
     // Plain HTTP has no clipboard.
-    prompt('Copy this text:', text);
+    prompt(t`Copy this text:`, text);
   }
 }
 

@@ -4,6 +4,9 @@ export const preferences = $state({
   theme: 'system' as 'system' | 'light' | 'dark',
   density: 'auto' as 'auto' | 'comfortable' | 'compact' | 'touch',
   view: 'list' as 'list' | 'grid',
+  foldersFirst: true,
+  hiddenColumns: [] as string[],
+  closedSections: [] as string[],
   ...recall('preferences', {}),
 });
 

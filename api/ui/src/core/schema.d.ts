@@ -31,6 +31,10 @@ export interface components {
             Path: string;
             UserId: string;
         };
+        AuditArchiveMessage: {
+            ArchivedUntil?: number;
+            Path: string;
+        };
         AuditSettingsMessage: {
             Days: number;
             Reads: string;
@@ -57,16 +61,73 @@ export interface components {
             action: "create_join_token";
             lifetime_seconds?: number;
         } | {
-            action: "declare_node_lost";
+            action: "drain_node";
             node: string;
+        } | {
+            action: "undrain_node";
+            node: string;
+        } | {
+            action: "remove_node";
+            force?: boolean;
+            node: string;
+        } | {
+            action: "declare_node_lost";
+            force?: boolean;
+            node: string;
+        } | {
+            action: "set_zone";
+            node: string;
+            zone: string;
+        } | {
+            action: "add_device";
+            node?: string | null;
+            path: string;
+            weight?: number | null;
+        } | {
+            action: "drain_device";
+            device: number;
+        } | {
+            action: "undrain_device";
+            device: number;
+        } | {
+            action: "remove_device";
+            device: number;
+            force?: boolean;
         } | {
             action: "declare_device_lost";
             device: number;
+            force?: boolean;
+        } | {
+            action: "replace_device";
+            device: number;
+            force?: boolean;
+            path?: string | null;
+        } | {
+            action: "set_weight";
+            device: number;
+            weight: number;
+        } | {
+            action: "set_profile";
+            datasource: string;
+            profile: string;
+        } | {
+            action: "scrub";
+        } | {
+            action: "pause_worker";
+            worker: string;
+        } | {
+            action: "resume_worker";
+            worker: string;
+        } | {
+            action: "throttle_worker";
+            per_second?: number | null;
+            worker: string;
         } | (components["schemas"]["NewDatasource"] & {
             action: "create_datasource";
         });
         ClusterActionResult: {
             join_token?: string | null;
+            message: string;
         };
         ClusterOverview: {
             readiness: components["schemas"]["Readiness"];
@@ -84,14 +145,19 @@ export interface components {
             datasources: components["schemas"]["DatasourceStatus"][];
             devices: components["schemas"]["DeviceStatus"][];
             disk: components["schemas"]["DiskUsage"];
+            full_redundancy: boolean;
             groups: components["schemas"]["GroupStatus"][];
             jobs: components["schemas"]["JobStatus"][];
             nodes: components["schemas"]["NodeStatus"][];
             pools: components["schemas"]["PoolStatus"][];
+            progress?: components["schemas"]["ProgressStatus"] | null;
             quotas: components["schemas"]["QuotaStatus"][];
             repair_queue: number;
+            scrubs: components["schemas"]["ScrubStatus"][];
+            settled: boolean;
             unlinked_bytes: number;
             warnings: string[];
+            workers: components["schemas"]["WorkerStatus"][];
         };
         Contact: {
             AddedBy: string;
@@ -142,6 +208,7 @@ export interface components {
             shards: number;
             state: string;
             total_bytes: number;
+            weight: number;
         };
         DiskUsage: {
             condemned_bytes: number;
@@ -265,6 +332,7 @@ export interface components {
             LastUpdated: number;
             Notice?: string | null;
             PoliciesContextEditable: boolean;
+            RootNames: string[];
             RootUUIDs: string[];
             Scope: string;
             Slug: string;
@@ -340,6 +408,7 @@ export interface components {
             WsUuid: string;
         };
         MailSettingsMessage: {
+            Authority: string;
             From: string;
             Host: string;
             Password: string | null;
@@ -382,6 +451,16 @@ export interface components {
             AccessToken: string;
             TokenUuid: string;
         };
+        PlacementHealth: "clean" | "moving" | "short" | "unreadable";
+        PlacementRow: {
+            acting: number[];
+            epoch: number;
+            id: number;
+            state: components["schemas"]["PlacementHealth"];
+        };
+        PoolPlacement: {
+            groups: components["schemas"]["PlacementRow"][];
+        };
         PoolStatus: {
             automatic: boolean;
             code: string;
@@ -395,6 +474,13 @@ export interface components {
             healthy: number;
             now?: number | null;
             pool: number;
+        };
+        ProgressStatus: {
+            bytes_per_second: number;
+            done_bytes: number;
+            paused: boolean;
+            seconds_left?: number | null;
+            total_bytes: number;
         };
         QuotaStatus: {
             available: boolean;
@@ -455,11 +541,17 @@ export interface components {
             MTime: string;
             Number: string;
             OwnerName: string;
+            RemovedAt?: string | null;
             Size: string;
             VersionId: string;
         };
         restNodeVersions: {
             Versions: components["schemas"]["restNodeVersion"][];
+        };
+        restSearchResults: {
+            Incomplete: boolean;
+            Results: components["schemas"]["treeNode"][];
+            Total: number;
         };
         restShareLink: components["schemas"]["skepShareCard"] & {
             AccessStart: string;
@@ -495,6 +587,19 @@ export interface components {
         restWorkspaceCollection: {
             Total: number;
             Workspaces: components["schemas"]["idmWorkspace"][];
+        };
+        ScrubStatus: {
+            absent_shards: number;
+            compared_index: number;
+            damaged_shards: number;
+            done_bytes: number;
+            equal_replicas: number;
+            finished_at?: number | null;
+            group: number;
+            passes: number;
+            pending: boolean;
+            total_bytes: number;
+            unread_shards: number;
         };
         serviceResourcePolicy: {
             Action: string;
@@ -704,6 +809,20 @@ export interface components {
             WsScope: string;
             WsSlug: string;
             WsUuid: string;
+        };
+        WorkerStatus: {
+            done: number;
+            errors: number;
+            last_error?: string | null;
+            last_error_seconds_ago?: number | null;
+            limit_per_second?: number | null;
+            name: string;
+            node: number;
+            progress?: components["schemas"]["ProgressStatus"] | null;
+            queue: number;
+            rate_per_second: number;
+            state: string;
+            unit: string;
         };
     };
     responses: never;

@@ -1,5 +1,6 @@
 // The signed-in person. The access token lives only in memory, and is renewed with the cookie.
 
+import { t } from '../language/language';
 import { ApiError } from './errors';
 import { currentNode, leaveNode } from './nodes.svelte';
 import { report } from './overlays.svelte';
@@ -36,7 +37,7 @@ class Session {
   }
 
   signOut = () =>
-    report("You're still signed in", async () => {
+    report(t`You're still signed in`, async () => {
       const send = (origin: string) =>
         call(origin, { Logout: true }, { authorization: `Bearer ${token}` });
       await renewToken().catch(() => leaveNode(location.origin));

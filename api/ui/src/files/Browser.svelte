@@ -5,6 +5,7 @@
   import { isTyping, openMenu, report } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
   import { folderUrl, navigate, route } from '../core/router.svelte';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import { commandsFor, isInBin, paste, putOnClipboard } from './commands';
@@ -26,6 +27,7 @@
     isLoading?: boolean;
     isStale?: boolean;
     column?: string;
+    isColumnNarrow?: boolean;
     cell?: Snippet<[Item]>;
     /** The part above the list. */
     children: Snippet;
@@ -41,7 +43,8 @@
     listing,
     isLoading,
     isStale,
-    column = 'Location',
+    column = t`Location`,
+    isColumnNarrow,
     cell,
     children,
     empty,
@@ -106,16 +109,16 @@
     const action = !isTyping(event) && !event.repeat && actionOf(event);
     if (!action) return;
     event.preventDefault();
-    void report("That didn't work", action);
+    void report(t`That didn't work`, action);
   }
 
   /** Runs a command of the selection bar. The bar may vanish, so the list takes the focus. */
   function runFromBar(run: () => unknown) {
     list?.focus();
-    void report("That didn't work", run);
+    void report(t`That didn't work`, run);
   }
 
-  const onmenu = (event: Event, anchor?: Element) => openMenu(event, 'Actions', groups, anchor);
+  const onmenu = (event: Event, anchor?: Element) => openMenu(event, t`Actions`, groups, anchor);
 </script>
 
 <svelte:window {onkeydown} />
@@ -133,6 +136,7 @@
       {selection}
       {isStale}
       {column}
+      {isColumnNarrow}
       cell={cell ?? location}
       isGrid={preferences.view === 'grid' && !!listing && !isPast}
       onopen={open}
@@ -144,24 +148,24 @@
     <div class="nothing">{@render empty()}</div>
   {/if}
   {#if selection.items.length > 0}
-    <div class="picked" role="toolbar" aria-label="Selection">
+    <div class="picked" role="toolbar" aria-label={t`Selection`}>
       <span class="grow clip">
-        <b class="strong">{formatNumber(selection.items.length)} selected</b>{bytes
+        <b class="strong">{t`${formatNumber(selection.items.length)} selected`}</b>{bytes
           ? ` · ${formatBytes(bytes)}`
           : ''}
       </span>
       {#each groups.flat().filter(({ short }) => short) as { short, icon, run } (short)}
         <button
-          class={['btn btn-s', short === 'Restore' ? 'btn-main' : 'btn-quiet']}
+          class={['btn btn-s', icon === 'undo' ? 'btn-main' : 'btn-quiet']}
           onclick={() => runFromBar(run)}
         >
           <Icon small name={icon} /><span class="label-wide">{short}</span>
         </button>
       {/each}
-      <IconButton icon="more" label="More actions" aria-haspopup="menu" onclick={onmenu} />
+      <IconButton icon="more" label={t`More actions`} aria-haspopup="menu" onclick={onmenu} />
       <IconButton
         icon="close"
-        label="Clear selection"
+        label={t`Clear selection`}
         onclick={() => runFromBar(() => selection.set([]))}
       />
     </div>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { query } from '../core/api';
   import { resource } from '../core/resource.svelte';
+  import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
   import Empty from '../ui/Empty.svelte';
   import Problem from '../ui/Problem.svelte';
@@ -26,21 +27,21 @@
   $effect(() => watchFolder('', found.refresh, 1000));
 </script>
 
-<Shell title="Favourites">
+<Shell title={t`Favourites`}>
   <Browser
-    label="Favourites"
+    label={t`Favourites`}
     items={sorted(found.value ?? [], order)}
     isStale={!!found.error}
     bind:order
   >
-    <div class="place"><h1>Favourites</h1></div>
+    <div class="place"><h1>{t`Favourites`}</h1></div>
     <Problem error={found.error} retry={found.refresh} />
     {#snippet empty()}
       {#if found.value}
         <Empty
           icon="star"
-          title="No favourites yet"
-          text="Choose “Add to favourites” in the menu of any item."
+          title={t`No favourites yet`}
+          text={t`Choose “Add to favourites” in the menu of any item.`}
         />
       {:else if found.loading}<Skeleton />{/if}
     {/snippet}

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { folderUrl, navigate, route } from '../core/router.svelte';
   import { session, workspaceOf } from '../core/session.svelte';
+  import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
   import Empty from '../ui/Empty.svelte';
   import Folder from './Folder.svelte';
@@ -11,7 +12,7 @@
   const workspace = $derived(workspaceOf(path));
   const crumbs = $derived(
     trailOf(path).map((folder) => ({
-      label: labelOf(folder) || 'Files',
+      label: labelOf(folder) || t`Files`,
       href: folderUrl(folder, at),
       folder,
     })),
@@ -29,15 +30,15 @@
   });
 </script>
 
-<Shell title={labelOf(path) || 'Files'} {crumbs}>
+<Shell title={labelOf(path) || t`Files`} {crumbs}>
   {#if workspace}
     {#key path}<Folder {path} {at} {workspace} />{/key}
   {:else}
     <main class="main">
       <Empty
         icon="lock"
-        title={path ? "You don't have access to this place" : 'Nothing is shared with you yet'}
-        text="Ask its owner or an administrator to give you access."
+        title={path ? t`You don't have access to this place` : t`Nothing is shared with you yet`}
+        text={t`Ask its owner or an administrator to give you access.`}
       />
     </main>
   {/if}

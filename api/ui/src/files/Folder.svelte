@@ -1,5 +1,5 @@
 <script lang="ts" module>
-  import { BY_NAME, folded, sorted } from './order';
+  import { BY_NAME, filtering, folded, keyOf, sorting } from './order';
 
   const kept = $state({ order: BY_NAME, isChatOpen: innerWidth >= 1100 });
 </script>
@@ -7,9 +7,12 @@
 <script lang="ts">
   import CellChat from '../chat/CellChat.svelte';
   import { hasCode } from '../core/api';
+  import { formatTime } from '../core/format';
   import { isTyping } from '../core/overlays.svelte';
+  import { preferences } from '../core/preferences.svelte';
   import { folderUrl, itemUrl, navigate } from '../core/router.svelte';
   import type { Workspace } from '../core/session.svelte';
+  import { t } from '../language/language';
   import CellHeader from '../sharing/CellHeader.svelte';
   import Avatar from '../ui/Avatar.svelte';
   import Empty from '../ui/Empty.svelte';
@@ -17,8 +20,9 @@
   import IconButton from '../ui/IconButton.svelte';
   import Problem from '../ui/Problem.svelte';
   import Skeleton from '../ui/Skeleton.svelte';
+  import { chooseUploads } from '../upload/choose';
   import Browser from './Browser.svelte';
-  import { isInBin } from './commands';
+  import { askForFolder, isInBin } from './commands';
   import { LiveFolder } from './folder.svelte';
   import FolderBar from './FolderBar.svelte';
   import {
@@ -31,7 +35,9 @@
     tagsOf,
     type Item,
   } from './item';
+  import MissingFolder from './MissingFolder.svelte';
   import { panel } from './panel/state.svelte';
+  import { stepwise } from './stepwise.svelte';
   import { folderHistory } from './time/history.svelte';
   import PastBar from './time/PastBar.svelte';
   import TimeRail from './time/TimeRail.svelte';
@@ -49,14 +55,18 @@
   const listing = $derived(folder.listing);
   const isBin = $derived(listing ? isInBin(listing) : nameOf(path) === RECYCLE_BIN);
   const isMissing = $derived(hasCode(folder.error, 'not-found', 'parent-not-found'));
-  const all = $derived(sorted(listing?.items ?? [], kept.order));
-  const items = $derived.by(() => {
-    if (at) return onlyChanges ? all.filter(history.since) : all;
+  const all = stepwise(() =>
+    sorting(listing?.items ?? [], { ...kept.order, isMixed: !preferences.foldersFirst }),
+  );
+  const shown = stepwise(() => {
+    if (at) return filtering(all.items, onlyChanges ? history.since : undefined);
     const wanted = folded(filter);
-    const textOf = (item: Item) =>
-      item.notes?.['usermeta-tags'] ? `${item.name} ${tagsOf(item)}` : item.name;
-    return wanted ? all.filter((item) => folded(textOf(item)).includes(wanted)) : all;
+    const matches = (item: Item) =>
+      keyOf(item).includes(wanted) ||
+      (item.notes?.['usermeta-tags'] && folded(tagsOf(item).join()).includes(wanted));
+    return filtering(all.items, wanted ? matches : undefined);
   });
+  const isLoading = $derived(folder.isLoading || all.isBusy || shown.isBusy);
 
   $effect(() => folder.follow(path, at));
 
@@ -79,11 +89,12 @@
 
 <Browser
   label={labelOf(path)}
-  {items}
+  items={shown.items}
   {listing}
-  isLoading={folder.isLoading}
+  {isLoading}
+  isColumnNarrow={!at && !isBin}
   isStale={!!folder.error}
-  column={at ? 'Since then' : isBin ? 'Deleted from' : 'By'}
+  column={at ? t`Since then` : isBin ? t`Deleted from` : t`By`}
   bind:order={kept.order}
 >
   {#if at}
@@ -101,13 +112,17 @@
     >
       {#if workspace.isCell}<IconButton
           icon="chat"
-          label="Show chat"
+          label={t`Show chat`}
           aria-pressed={kept.isChatOpen && !panel.tab}
           onclick={toggleChat}
         />{/if}
     </FolderBar>
   {/if}
   {#if !isMissing}<Problem error={folder.error} retry={() => folder.refresh()} />{/if}
+
+  {#if folder.error && listing && folder.listedAt}<p class="group">
+      {t`As of ${formatTime(folder.listedAt)}`}
+    </p>{/if}
 
   {#snippet cell(item)}
     {#if at}
@@ -116,7 +131,7 @@
         <span class={['diff clip', since.kind === 'deleted' && 'diff-gone']}>
           <Icon small class="only-wide" name={since.icon} /><span class="clip">{since.text}</span>
         </span>
-      {:else if history.isUnchanged(item)}<span class="faint">Unchanged</span>{/if}
+      {:else if history.isUnchanged(item)}<span class="faint">{t`Unchanged`}</span>{/if}
     {:else if isBin}
       <span class="clip">{locationOf(deletedFrom(item))}</span>
     {:else if history.authorOf(item)}
@@ -125,33 +140,41 @@
   {/snippet}
 
   {#snippet empty()}
-    {#if folder.isLoading}
+    {#if isLoading}
       <Skeleton />
-    {:else if all.length > 0}
+    {:else if all.items.length > 0}
       <Empty
         icon="filter"
-        title={at ? 'None of these items has changed' : 'No name or tag matches'}
+        title={at ? t`None of these items has changed` : t`No name or tag matches`}
       />
     {:else if isBin && (isMissing || !folder.error)}
       <Empty
         icon="bin"
-        title="The recycle bin is empty"
-        text="Deleted items wait here until you restore them."
+        title={t`The recycle bin is empty`}
+        text={t`Deleted items wait here until you restore them.`}
       />
+    {:else if isMissing && !at && parentOf(path)}<MissingFolder {path} />
     {:else if isMissing}
       <Empty
         icon="folder"
-        title={at ? "This folder wasn't here at that time" : "This folder isn't here"}
-        text={at ? 'Choose another moment below.' : 'It may have been moved or deleted.'}
+        title={at ? t`This folder wasn't here at that time` : t`This folder isn't here`}
+        text={at ? t`Choose another moment below.` : t`It may have been moved or deleted.`}
       >
-        <a class="btn" href={folderUrl(parentOf(path), at)}>Go to the parent folder</a>
+        <a class="btn" href={folderUrl(parentOf(path), at)}>{t`Go to the parent folder`}</a>
       </Empty>
     {:else if !folder.error}
       <Empty
         icon="folder"
-        title="This folder {at ? 'was' : 'is'} empty"
-        text={listing?.canEdit ? 'Drop files or folders here to upload them.' : undefined}
-      />
+        title={at ? t`This folder was empty` : t`This folder is empty`}
+        text={listing?.canEdit ? t`Drop files or folders here to upload them.` : undefined}
+      >
+        {#if listing?.canEdit}<button class="btn" onclick={() => chooseUploads(path, 'files')}>
+            <Icon name="upload" />{t`Add files`}
+          </button>
+          <button class="btn" onclick={() => askForFolder(path)}>
+            <Icon name="folder" />{t`New folder`}
+          </button>{/if}
+      </Empty>
     {/if}
   {/snippet}
 
@@ -159,10 +182,10 @@
 
   {#snippet aside()}
     {#if workspace.isCell && kept.isChatOpen && !at}
-      <aside class="aside is-kept" aria-label="Chat">
+      <aside class="aside is-kept" aria-label={t`Chat`}>
         <header class="aside-head">
-          <h2 class="grow">Chat</h2>
-          <IconButton small icon="close" label="Hide chat" onclick={toggleChat} />
+          <h2 class="grow">{t`Chat`}</h2>
+          <IconButton small icon="close" label={t`Hide chat`} onclick={toggleChat} />
         </header>
         <CellChat {workspace} />
       </aside>

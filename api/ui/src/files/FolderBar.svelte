@@ -1,16 +1,14 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { plural } from '../core/format';
-  import { isTyping, openDialog, openMenu, report } from '../core/overlays.svelte';
+  import { isTyping, openMenu, report } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
-  import { itemUrl, navigate } from '../core/router.svelte';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import { chooseUploads } from '../upload/choose';
-  import { confirmDeletion } from './commands';
-  import NameDialog from './dialogs/NameDialog.svelte';
+  import { askForFolder, confirmDeletion } from './commands';
   import type { Listing } from './listing';
-  import { createFolder } from './operations';
   import { panel } from './panel/state.svelte';
 
   interface Props {
@@ -24,24 +22,23 @@
   let { path, listing, isBin, canEdit, filter = $bindable(), children }: Props = $props();
   let input: HTMLInputElement;
 
-  async function save(name: string) {
-    await createFolder(`${path}/${name}`);
+  function newFolder() {
     filter = '';
-    navigate(itemUrl(`${path}/${name}`), { replace: true });
+    askForFolder(path);
   }
 
   const openNewMenu = (event: Event) =>
-    openMenu(event, 'New', [
+    openMenu(event, t`New`, [
       [
         {
-          label: 'New folder',
+          label: t`New folder`,
           icon: 'folder',
-          run: () => openDialog(NameDialog, { title: 'New folder', action: 'Create folder', save }),
+          run: newFolder,
         },
       ],
       [
-        { label: 'Upload files', icon: 'upload', run: () => chooseUploads(path, 'files') },
-        { label: 'Upload a folder', icon: 'upload', run: () => chooseUploads(path, 'folder') },
+        { label: t`Upload files`, icon: 'upload', run: () => chooseUploads(path, 'files') },
+        { label: t`Upload a folder`, icon: 'upload', run: () => chooseUploads(path, 'folder') },
       ],
     ]);
 
@@ -58,29 +55,30 @@
 
 <svelte:window {onkeydown} />
 
-<div class="bar" role="toolbar" aria-label="Folder">
+<div class="bar" role="toolbar" aria-label={t`Folder`}>
   {#if canEdit && isBin}
     <button
       class="btn btn-bad"
       disabled={!listing?.items.length}
-      onclick={() => report("The items couldn't be deleted", () => confirmDeletion(listing!.items))}
+      onclick={() =>
+        report(t`The items couldn't be deleted`, () => confirmDeletion(listing!.items))}
     >
-      <Icon name="bin" />Delete all
+      <Icon name="bin" />{t`Delete all`}
     </button>
   {:else if canEdit}
     <button class="btn btn-main" aria-haspopup="menu" onclick={openNewMenu}>
-      <Icon name="plus" />New
+      <Icon name="plus" />{t`New`}
     </button>
     <button class="btn only-wide" onclick={() => chooseUploads(path, 'files')}>
-      <Icon name="upload" /><span class="label-wide">Upload</span>
+      <Icon name="upload" /><span class="label-wide">{t`Upload`}</span>
     </button>
   {/if}
   <span class="grow"></span>
   <label class="search">
     <Icon small name="filter" />
     <input
-      aria-label="Filter names and tags"
-      placeholder="Filter {listing ? plural(listing.items.length, 'item') : ''}"
+      aria-label={t`Filter names and tags`}
+      placeholder={t`Filter ${listing ? plural(listing.items.length, 'item') : ''}`}
       bind:value={filter}
       bind:this={input}
     />
@@ -88,13 +86,13 @@
   <span class="pair">
     <IconButton
       icon="list"
-      label="List"
+      label={t`List`}
       aria-pressed={preferences.view === 'list'}
       onclick={() => (preferences.view = 'list')}
     />
     <IconButton
       icon="grid"
-      label="Grid"
+      label={t`Grid`}
       aria-pressed={preferences.view === 'grid'}
       onclick={() => (preferences.view = 'grid')}
     />
@@ -103,7 +101,7 @@
   <IconButton
     class="only-wide"
     icon="info"
-    label="Details"
+    label={t`Details`}
     aria-pressed={!!panel.tab}
     onclick={panel.toggle}
   />

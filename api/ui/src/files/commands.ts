@@ -4,6 +4,7 @@ import { del, encodePath } from '../core/api';
 import { confirm, copyText, openDialog, toast, type MenuEntry } from '../core/overlays.svelte';
 import { itemUrl, navigate } from '../core/router.svelte';
 import { session, workspaceOf } from '../core/session.svelte';
+import { t } from '../language/language';
 import LinkDialog from '../sharing/LinkDialog.svelte';
 import ShareDialog from '../sharing/ShareDialog.svelte';
 import { download } from './content';
@@ -60,24 +61,24 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
   const [item, isOne] = [items[0], items.length === 1];
   const isEverything = !isOne && items.length === listing?.items.length;
   return [
-    { label: 'Open', icon: 'folder', when: isOne && item.isFolder, run: () => open(item) },
+    { label: t`Open`, icon: 'folder', when: isOne && item.isFolder, run: () => open(item) },
     {
-      label: 'Preview',
+      label: t`Preview`,
       icon: 'eye',
       keys: 'Space',
       when: isOne && !item.isFolder,
       run: () => open(item),
     },
     {
-      label: 'Show in folder',
-      short: 'Show in folder',
+      label: t`Show in folder`,
+      short: t`Show in folder`,
       icon: 'folder',
       when: isOne && !listing,
       run: () => navigate(itemUrl(item.path)),
     },
     {
-      label: 'Download',
-      short: 'Download',
+      label: t`Download`,
+      short: t`Download`,
       icon: 'download',
       when: isOne || listing,
       run: () => download(isEverything ? [listing.folder] : items),
@@ -90,20 +91,20 @@ function shareCommands(items: Item[]): Command[] {
   const canShare = !workspaceOf(item.path)?.isCell;
   return [
     {
-      label: 'Share…',
-      short: 'Share',
+      label: t`Share…`,
+      short: t`Share`,
       icon: 'share',
       when: canShare,
       run: () => openDialog(ShareDialog, { items }),
     },
     {
-      label: 'Public link…',
+      label: t`Public link…`,
       icon: 'globe',
       when: canShare && isOne,
       run: () => openDialog(LinkDialog, { item }),
     },
     {
-      label: 'Copy link',
+      label: t`Copy link`,
       icon: 'link',
       when: isOne,
       run: () => copyText(location.origin + itemUrl(item.path)),
@@ -118,34 +119,34 @@ function changeCommands(items: Item[], listing?: Listing): Command[] {
   const save = (name: string) => operations.rename(item, name);
   return [
     {
-      label: 'Rename',
+      label: t`Rename`,
       icon: 'edit',
       keys: 'F2',
       when: canEditOne && listing?.canEdit,
-      run: () => openDialog(NameDialog, { title: 'Rename', action: 'Rename', item, save }),
+      run: () => openDialog(NameDialog, { title: t`Rename`, action: t`Rename`, item, save }),
     },
     {
-      label: 'Move…',
-      short: 'Move',
+      label: t`Move…`,
+      short: t`Move`,
       icon: 'move',
       when: listing?.canEdit,
-      run: () => chooseTarget('Move', items),
+      run: () => chooseTarget('move', items),
     },
-    { label: 'Copy…', icon: 'copy', when: true, run: () => chooseTarget('Copy', items) },
+    { label: t`Copy…`, icon: 'copy', when: true, run: () => chooseTarget('copy', items) },
     {
-      label: areFavourites ? 'Remove from favourites' : 'Add to favourites',
+      label: areFavourites ? t`Remove from favourites` : t`Add to favourites`,
       icon: 'star',
       when: true,
       run: () => operations.setNote(items, 'bookmark', !areFavourites),
     },
     {
-      label: 'Lock',
+      label: t`Lock`,
       icon: 'lock',
       when: canEditOne && !item.isFolder && !holder,
       run: () => operations.setNote(items, 'content_lock', session.user.login),
     },
     {
-      label: 'Unlock',
+      label: t`Unlock`,
       icon: 'lock',
       when: canEditOne && holder && (holder === session.user.login || session.user.admin),
       run: () => unlock(item),
@@ -157,13 +158,13 @@ function panelCommands(items: Item[], { showPanel }: CommandContext): Command[] 
   const isOne = items.length === 1;
   return [
     {
-      label: 'Versions',
+      label: t`Versions`,
       icon: 'versions',
       when: isOne && !items[0].isFolder,
       run: () => showPanel('versions'),
     },
     {
-      label: 'Details and tags',
+      label: t`Details and tags`,
       icon: 'info',
       keys: 'I',
       when: isOne,
@@ -174,7 +175,7 @@ function panelCommands(items: Item[], { showPanel }: CommandContext): Command[] 
 
 function deleteCommand(items: Item[], listing?: Listing): Command {
   const isFinal = isInBin(listing) || workspaceOf(items[0].path)?.skipRecycle;
-  const label = isFinal ? 'Delete permanently' : 'Delete';
+  const label = isFinal ? t`Delete permanently` : t`Delete`;
   const run = () => (isFinal ? confirmDeletion(items) : operations.recycle(items, listing!.root!));
   return {
     label,
@@ -189,40 +190,49 @@ function deleteCommand(items: Item[], listing?: Listing): Command {
 
 const binCommands = (items: Item[], listing: Listing): Command[] => [
   {
-    label: 'Restore',
-    short: 'Restore',
+    label: t`Restore`,
+    short: t`Restore`,
     icon: 'undo',
     when: listing.canEdit && items.every(deletedFrom),
     run: () => operations.restoreRecycled(items),
   },
   {
-    label: 'Restore to…',
+    label: t`Restore to…`,
     icon: 'move',
     when: listing.canEdit,
-    run: () => chooseTarget('Move', items, listing.root!),
+    run: () => chooseTarget('move', items, listing.root!),
   },
   deleteCommand(items, listing),
 ];
 
 const pastCommands = (items: Item[]): Command[] => [
-  { label: 'Copy…', icon: 'copy', when: true, run: () => chooseTarget('Copy', items) },
+  { label: t`Copy…`, icon: 'copy', when: true, run: () => chooseTarget('copy', items) },
   {
-    label: 'Restore…',
-    short: 'Restore',
+    label: t`Restore…`,
+    short: t`Restore`,
     icon: 'undo',
     when: workspaceOf(items[0].path)?.canEdit,
     run: () => openDialog(RestoreDialog, { items }),
   },
 ];
 
-const chooseTarget = (verb: 'Move' | 'Copy', items: Item[], start = parentOf(items[0].path)) =>
+const chooseTarget = (verb: 'move' | 'copy', items: Item[], start = parentOf(items[0].path)) =>
   openDialog(MoveDialog, { verb, items, start });
+
+/** Asks for a name, creates the folder and selects it. */
+export function askForFolder(parent: string) {
+  async function save(name: string) {
+    await operations.createFolder(`${parent}/${name}`);
+    navigate(itemUrl(`${parent}/${name}`), { replace: true });
+  }
+  openDialog(NameDialog, { title: t`New folder`, action: t`Create folder`, save });
+}
 
 export async function confirmDeletion(items: Item[]) {
   const question = {
-    title: `Delete ${describe(items)} permanently?`,
-    text: "You won't be able to restore this from the recycle bin.",
-    action: 'Delete permanently',
+    title: t`Delete ${describe(items)} permanently?`,
+    text: t`You won't be able to restore this from the recycle bin.`,
+    action: t`Delete permanently`,
     danger: true,
   };
   if (await confirm(question)) await operations.deletePermanently(items);
@@ -230,8 +240,8 @@ export async function confirmDeletion(items: Item[]) {
 
 async function unlock(item: Item) {
   if (lockedBy(item) === session.user.login) return operations.setNote([item], 'content_lock', '');
-  const text = `${lockedBy(item)} locked it and may still be working on it.`;
-  if (await confirm({ title: `Unlock ${item.name}?`, text, action: 'Unlock' })) {
+  const text = t`${lockedBy(item)} locked it and may still be working on it.`;
+  if (await confirm({ title: t`Unlock ${item.name}?`, text, action: t`Unlock` })) {
     await del(`/a/skep/locks/${encodePath(item.path)}`);
   }
 }
@@ -240,7 +250,7 @@ let clipboard: { items: Item[]; verb: 'copy' | 'move' } | undefined;
 
 export function putOnClipboard(items: Item[], verb: 'copy' | 'move') {
   clipboard = { items, verb };
-  toast(`Open a folder and press Ctrl+V to ${verb} ${describe(items)} there`);
+  toast(t`Open a folder and press Ctrl+V to paste ${describe(items)} there`);
 }
 
 export async function paste(folder: string) {

@@ -28,8 +28,8 @@ export async function download(items: Item[]) {
   saveUrl(await url, '');
 }
 
-export async function readBytes(item: Item, bytesMax: number, signal: AbortSignal) {
-  const headers = item.size > 0 ? { range: `bytes=0-${bytesMax - 1}` } : undefined;
+export async function readBytes(item: Item, bytesMax: number, signal: AbortSignal, from = 0) {
+  const headers = item.size > 0 ? { range: `bytes=${from}-${from + bytesMax - 1}` } : undefined;
   return (await request('GET', await sign(item), { headers, signal })).arrayBuffer();
 }
 

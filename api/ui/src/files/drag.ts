@@ -2,6 +2,7 @@
 
 import { openMenu, report } from '../core/overlays.svelte';
 import { workspaceOf } from '../core/session.svelte';
+import { t } from '../language/language';
 import { uploadDropped } from '../upload/choose';
 import { isWithin, labelOf, parentOf, type Item } from './item';
 import { copy, move } from './operations';
@@ -33,8 +34,8 @@ function drop(event: DragEvent, folder: string) {
   if (workspaceOf(items[0].path) === workspaceOf(folder)) return move(items, folder);
   openMenu(event, labelOf(folder), [
     [
-      { label: 'Copy here', icon: 'copy', run: () => copy(items, folder) },
-      { label: 'Move here', icon: 'move', run: () => move(items, folder) },
+      { label: t`Copy here`, icon: 'copy', run: () => copy(items, folder) },
+      { label: t`Move here`, icon: 'move', run: () => move(items, folder) },
     ],
   ]);
 }
@@ -60,7 +61,7 @@ export const dropTarget =
       leave();
       if (event.defaultPrevented || !accepts(event, folder)) return;
       event.preventDefault();
-      void report("The items couldn't be dropped here", () => drop(event, folder));
+      void report(t`The items couldn't be dropped here`, () => drop(event, folder));
     };
     return () => {
       leave();

@@ -4,6 +4,7 @@ import { list, stat, type Listing } from './listing';
 
 /** Above this size, a folder's ETag is compared before it is listed again just in case. */
 const LARGE_ITEMS = 2000;
+const REDRAW_MS = 2000;
 
 /** The root of the folder that was shown last. The left column links to its recycle bin. */
 export const shown = $state({ root: '' });
@@ -13,6 +14,8 @@ export class LiveFolder {
   listing = $state.raw<Listing>();
   error = $state.raw<unknown>();
   isLoading = $state(true);
+  /** The time of the last complete listing, in Unix seconds. */
+  listedAt = $state(0);
   refresh = async () => {};
 
   /** Starts showing a folder, and returns the function that stops it. */
@@ -37,11 +40,11 @@ export class LiveFolder {
   }
 
   async #load(path: string, at: string, signal: AbortSignal, isFirst: boolean) {
-    let drawn = 0;
-    // Each drawing sorts all rows, so draw only when their number has multiplied.
+    let drawnAt = -Infinity;
+    // Each drawing sorts all rows, so the first ones are drawn at once and further ones rarely.
     const onRows = (partial: Listing) => {
-      if (!isFirst || signal.aborted || partial.items.length < drawn * 4) return;
-      drawn = partial.items.length;
+      if (!isFirst || signal.aborted || performance.now() - drawnAt < REDRAW_MS) return;
+      drawnAt = performance.now();
       this.listing = { ...partial, items: [...partial.items] };
     };
     if (isFirst) [this.isLoading, this.error] = [true, undefined];
@@ -49,6 +52,7 @@ export class LiveFolder {
       const listing = await list(path, { at, signal, onRows });
       signal.throwIfAborted();
       [this.listing, this.error] = [listing, undefined];
+      this.listedAt = Date.now() / 1000;
       if (listing.root) shown.root = listing.root;
     } catch (error) {
       if (signal.aborted) return;

@@ -2,6 +2,7 @@
 
 import { plural } from '../core/format';
 import { workspaceOf, type Workspace } from '../core/session.svelte';
+import { t } from '../language/language';
 
 export const RECYCLE_BIN = 'recycle_bin';
 
@@ -9,6 +10,8 @@ export interface Item {
   id: string;
   path: string;
   name: string;
+  /** The name without case and accents. See `keyOf`. */
+  key?: string;
   isFolder: boolean;
   size: number;
   /** The modification time in Unix seconds. */
@@ -47,7 +50,7 @@ export const pathInTime = ({ path, at }: Pick<Item, 'path' | 'at'>) =>
 
 export function labelOf(path: string) {
   if (!path.includes('/')) return workspaceOf(path)?.label ?? path;
-  return nameOf(path) === RECYCLE_BIN ? 'Recycle bin' : nameOf(path);
+  return nameOf(path) === RECYCLE_BIN ? t`Recycle bin` : nameOf(path);
 }
 
 /** Returns the paths from the workspace down to `path`. */
@@ -82,7 +85,7 @@ export const splitTags = (text: string) =>
   [...new Set(text.split(',').map((tag) => tag.trim()))].filter(Boolean);
 export const tagsOf = (item: Item) => splitTags(noteOf(item, 'usermeta-tags'));
 
-const EXTENSIONS = {
+export const EXTENSIONS = {
   image: 'jpg jpeg png gif webp avif bmp ico svg',
   video: 'mp4 m4v webm mov mkv ogv',
   audio: 'mp3 m4a ogg opus wav flac',

@@ -27,6 +27,7 @@ export function list(path: string, { at = '', onlyFolders, signal, onRows }: Lis
     id,
     path: `${path}/${name}`,
     name,
+    key: '',
     isFolder: folder === 1,
     size,
     modified,

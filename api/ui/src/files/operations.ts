@@ -4,6 +4,7 @@ import { SvelteSet } from 'svelte/reactivity';
 import { hasCode, pause, post, put, query } from '../core/api';
 import { confirm, toast } from '../core/overlays.svelte';
 import type { Schema } from '../core/schema';
+import { t } from '../language/language';
 import { changed } from './changes';
 import {
   describe,
@@ -51,7 +52,7 @@ async function runJob(name: string, parameters: object) {
     });
     const task = Jobs[0]?.Tasks[0];
     if (task?.Status === 'Finished') return;
-    if (!task?.CanStop) throw new Error(task?.StatusMessage || 'The job was stopped');
+    if (!task?.CanStop) throw new Error(task?.StatusMessage || t`The job was stopped`);
   }
 }
 
@@ -61,7 +62,7 @@ export async function createFolder(Path: string, Recursive = false) {
 }
 
 export const rename = (item: Item, name: string) =>
-  change([item], 'Renaming…', () =>
+  change([item], t`Renaming…`, () =>
     batch([{ Type: 'MOVE', Path: item.path, Target: `${parentOf(item.path)}/${name}` }]),
   );
 
@@ -71,16 +72,16 @@ export async function move(chosen: Item[], target: string) {
   const steps = (some: Item[]) =>
     some.map(({ path, name }) => ({ Type: 'MOVE', Path: path, Target: `${target}/${name}` }));
   let [canUndo, isWanted] = [true, true];
-  await change(items, 'Moving…', (some) =>
+  await change(items, t`Moving…`, (some) =>
     batch(steps(some)).catch(async (error) => {
       // A batch stays within one datasource. A job does not have to.
       if (!hasCode(error, 'across-datasources')) throw error;
-      const text = `${labelOf(target)} is stored separately, so only current versions move.`;
+      const text = t`${labelOf(target)} is stored separately, so only current versions move.`;
       if (canUndo)
         isWanted = await confirm({
-          title: `Move ${describe(items)}?`,
+          title: t`Move ${describe(items)}?`,
           text,
-          action: 'Move without older versions',
+          action: t`Move without older versions`,
         });
       canUndo = false;
       if (isWanted)
@@ -90,28 +91,28 @@ export async function move(chosen: Item[], target: string) {
   if (!isWanted) return;
   changed(target);
   const undo = () =>
-    change(items, 'Moving…', (some) =>
+    change(items, t`Moving…`, (some) =>
       batch(steps(some).map((step) => ({ ...step, Path: step.Target, Target: step.Path }))),
     );
-  toast(`${describe(items)} moved to ${labelOf(target)}`, canUndo ? undo : undefined);
+  toast(t`${describe(items)} moved to ${labelOf(target)}`, canUndo ? undo : undefined);
 }
 
 export async function copy(items: Item[], target: string) {
-  await change(items, 'Copying…', (some) =>
+  await change(items, t`Copying…`, (some) =>
     runJob('copy', { nodes: some.map(pathInTime), target, targetParent: true }),
   );
   changed(target);
-  toast(`${describe(items)} copied to ${labelOf(target)}`);
+  toast(t`${describe(items)} copied to ${labelOf(target)}`);
 }
 
 const remove = (items: Item[], RemovePermanently: boolean) =>
-  change(items, 'Deleting…', (some) =>
+  change(items, t`Deleting…`, (some) =>
     batch(some.map(({ path }) => ({ Type: 'DELETE', Path: path, RemovePermanently }))),
   );
 
 export async function recycle(items: Item[], root: string) {
   await remove(items, false);
-  toast(`${describe(items)} moved to the recycle bin`, async () => {
+  toast(t`${describe(items)} moved to the recycle bin`, async () => {
     // The bin renames items whose names it already has, so find them by id.
     const ids = new Set(items.map(({ id }) => id));
     const bin = await list(`${root}/${RECYCLE_BIN}`);
@@ -122,19 +123,19 @@ export async function recycle(items: Item[], root: string) {
 
 export async function deletePermanently(items: Item[]) {
   await remove(items, true);
-  toast(`${describe(items)} deleted permanently`);
+  toast(t`${describe(items)} deleted permanently`);
 }
 
 export async function restoreRecycled(items: Item[]) {
-  await change(items, 'Restoring…', (some) =>
+  await change(items, t`Restoring…`, (some) =>
     post('/a/tree/restore', { Nodes: some.map(({ path }) => ({ Path: path })) }),
   );
-  toast(`${describe(items)} restored`);
+  toast(t`${describe(items)} restored`);
 }
 
 /** Restores items from their instant, over the present ones or as copies beside them. */
 export async function restorePast(items: Item[], where: 'over' | 'beside') {
-  await change(items, 'Restoring…', async (some) => {
+  await change(items, t`Restoring…`, async (some) => {
     for (const item of some) {
       if (where === 'over') await runJob('restore-instant', { node: item.path, at: item.at });
       else
@@ -144,7 +145,7 @@ export async function restorePast(items: Item[], where: 'over' | 'beside') {
         });
     }
   });
-  toast(`${describe(items)} restored`);
+  toast(t`${describe(items)} restored`);
 }
 
 /** Returns `path`, with a number in its name if it is taken. */
@@ -159,7 +160,7 @@ export async function freePath(path: string, isFolder = false) {
 
 /** Sets a note, or removes it if `value` is empty or false. */
 export const setNote = (items: Item[], Namespace: string, value: string | boolean) =>
-  change(items, 'Saving…', (some) =>
+  change(items, t`Saving…`, (some) =>
     put('/a/user-meta/update', {
       Operation: value ? 'PUT' : 'DELETE',
       MetaDatas: some.map(({ id }) => ({
@@ -171,8 +172,8 @@ export const setNote = (items: Item[], Namespace: string, value: string | boolea
   );
 
 export async function restoreVersion(item: Item) {
-  await change([item], 'Restoring…', () =>
+  await change([item], t`Restoring…`, () =>
     batch([{ Type: 'REVERT', Path: item.path, VersionId: item.version }]),
   );
-  toast(`${item.name} restored as a new version`);
+  toast(t`${item.name} restored as a new version`);
 }

@@ -1,16 +1,25 @@
 <script lang="ts">
-  import { del, get, put } from '../core/api';
+  import { del, get, patch, put } from '../core/api';
   import { changed, liveResource } from '../core/changes.svelte';
   import { openDialog, report } from '../core/overlays.svelte';
   import { folderUrl } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import ShareDialog from '../sharing/ShareDialog.svelte';
   import Avatar from '../ui/Avatar.svelte';
   import Confirm from '../ui/Confirm.svelte';
   import Icon from '../ui/Icon.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import SidePanel from '../ui/SidePanel.svelte';
-  import { isPerson, membersOf, userPath, type Contact, type Role, type User } from './contacts';
+  import {
+    isPerson,
+    KIND_NAMES,
+    membersOf,
+    userPath,
+    type Contact,
+    type Role,
+    type User,
+  } from './contacts';
   import PartyName from './PartyName.svelte';
   import TeamDialog from './TeamDialog.svelte';
   import VisibilityDialog from './VisibilityDialog.svelte';
@@ -23,10 +32,10 @@
   const members = liveResource(async (signal) => (isTeam ? membersOf(id, signal) : []));
   const facts = $derived(
     Object.entries({
-      Username: contact.Login,
-      Email: contact.Email,
-      Group: contact.GroupPath.slice(1),
-      'Added by': contact.AddedBy,
+      [t`Username`]: contact.Login,
+      [t`Email`]: contact.Email,
+      [t`Group`]: contact.GroupPath.slice(1),
+      [t`Added by`]: contact.AddedBy,
     }).filter(([, value]) => value),
   );
 
@@ -35,52 +44,65 @@
     const of = await get<User | Role>(target);
     openDialog(VisibilityDialog, {
       name: contact.Label,
-      seen: `${contact.Label} in Contacts`,
+      seen: t`${contact.Label} in Contacts`,
       of,
       save: (Policies) => put(target, { Policies }),
+    });
+  }
+
+  function leave() {
+    const target = `/a/skep/team/${id}/members`;
+    openDialog(Confirm, {
+      title: contact.Label,
+      text: t`You lose the access that you have through this team.`,
+      action: t`Leave team`,
+      danger: true,
+      onsubmit: () => patch(target, { Remove: [session.user.id] }).then(() => changed()),
     });
   }
 
   function remove() {
     const target = path;
     openDialog(Confirm, {
-      title: `Delete ${contact.Label}?`,
-      action: 'Delete',
+      title: t`Delete ${contact.Label}?`,
+      action: t`Delete`,
       danger: true,
       text: isTeam
-        ? 'Its members lose the access that they have through the team.'
-        : 'You can delete a contact until they first sign in. After that, ask an administrator.',
+        ? t`Its members lose the access that they have through the team.`
+        : t`You can delete a contact until they first sign in. After that, ask an administrator.`,
       onsubmit: () => del(target).then(() => changed()),
     });
   }
 </script>
 
-<SidePanel
-  title={contact.Label}
-  subtitle={contact.Kind === 'person' ? undefined : contact.Kind}
-  {onclose}
->
+<SidePanel title={contact.Label} subtitle={KIND_NAMES[contact.Kind]} {onclose}>
   <div class="line wrap">
     {#if id !== session.user.id}<button
         class="btn btn-s"
         onclick={() => openDialog(ShareDialog, { items: [], invited: contact })}
       >
-        <Icon name="cell" small />New cell
+        <Icon name="cell" small />{t`New cell`}
       </button>{/if}
     {#if isTeam && contact.CanEdit}<button
         class="btn btn-s"
         disabled={!members.value}
         onclick={() => openDialog(TeamDialog, { team: contact, members: members.value })}
       >
-        <Icon name="edit" small />Edit team
+        <Icon name="edit" small />{t`Edit team`}
       </button>{/if}
     {#if contact.Kind !== 'group' && (contact.Mine || session.user.admin)}<button
         class="btn btn-s"
-        onclick={() => report('The visibility couldn’t be loaded', showVisibility)}
+        onclick={() => report(t`The visibility couldn’t be loaded`, showVisibility)}
       >
-        <Icon name="eye" small />Visibility
+        <Icon name="eye" small />{t`Visibility`}
       </button>{/if}
-    {#if contact.Mine}<button class="btn btn-s btn-bad" onclick={remove}>Delete</button>{/if}
+    {#if members.value?.some(({ Uuid }) => Uuid === session.user.id)}<button
+        class="btn btn-s"
+        onclick={leave}
+      >
+        {t`Leave team`}
+      </button>{/if}
+    {#if contact.Mine}<button class="btn btn-s btn-bad" onclick={remove}>{t`Delete`}</button>{/if}
   </div>
   {#if facts.length}<dl class="facts">
       {#each facts as [term, value] (term)}<dt>{term}</dt>
@@ -88,18 +110,18 @@
     </dl>{/if}
   {#if isTeam}
     <section>
-      <h3>Members</h3>
+      <h3>{t`Members`}</h3>
       <Loaded resource={members}>
         {#snippet children(list)}<ul class="people">
             {#each list as party (party.Uuid)}<li><PartyName {party} /></li>{:else}<li class="soft">
-                Nobody yet.
+                {t`Nobody yet.`}
               </li>{/each}
           </ul>{/snippet}
       </Loaded>
     </section>
   {/if}
   <section>
-    <h3>Shared cells</h3>
+    <h3>{t`Shared cells`}</h3>
     <ul class="people">
       {#each contact.Cells as cell (cell.UUID)}<li>
           <Avatar name={cell.Label} kind="cell" size="m" /><a
@@ -108,7 +130,7 @@
           >
             {cell.Label}
           </a>
-        </li>{:else}<li class="soft">You have no cell in common.</li>{/each}
+        </li>{:else}<li class="soft">{t`You have no cell in common.`}</li>{/each}
     </ul>
   </section>
 </SidePanel>

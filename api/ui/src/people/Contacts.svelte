@@ -4,6 +4,7 @@
   import { debounced } from '../core/forms';
   import { openDialog } from '../core/overlays.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
   import Icon from '../ui/Icon.svelte';
   import Loaded from '../ui/Loaded.svelte';
@@ -16,10 +17,10 @@
   import TeamDialog from './TeamDialog.svelte';
 
   const KINDS = [
-    { id: 'people', label: 'People' },
-    { id: 'teams', label: 'Teams' },
-    { id: 'groups', label: 'Groups' },
-    { id: 'external', label: 'External' },
+    { id: 'people', label: t`People` },
+    { id: 'teams', label: t`Teams` },
+    { id: 'groups', label: t`Groups` },
+    { id: 'external', label: t`External` },
   ];
 
   let filter = $state.raw({ kind: 'people', search: '', after: '' });
@@ -36,43 +37,43 @@
   const show = (change: Partial<typeof filter>) => (filter = { ...filter, after: '', ...change });
 </script>
 
-<Shell title="Contacts">
-  <Screen title="Contacts">
+<Shell title={t`Contacts`}>
+  <Screen title={t`Contacts`}>
     {#snippet actions()}
       <button
         class="btn"
         onclick={() => openDialog(TeamDialog, {}, () => show({ kind: 'teams', search: '' }))}
       >
-        <Icon name="people" />New team
+        <Icon name="people" />{t`New team`}
       </button>
       <button
         class="btn btn-main"
         onclick={() => openDialog(ExternalDialog, {}, () => show({ kind: 'external', search: '' }))}
       >
-        <Icon name="person-add" />New external contact
+        <Icon name="person-add" />{t`New external contact`}
       </button>
     {/snippet}
     {#snippet tabs()}<Tabs
-        label="Kinds of contacts"
+        label={t`Kinds of contacts`}
         tabs={KINDS}
         bind:value={() => filter.kind, (kind) => show({ kind })}
       />{/snippet}
     <label class="search">
       <Icon name="search" small /><input
-        aria-label="Search contacts"
-        placeholder="Search contacts"
+        aria-label={t`Search contacts`}
+        placeholder={t`Search contacts`}
         bind:value={() => filter.search, (search) => show({ search })}
       />
     </label>
     <Loaded resource={page}>
       {#snippet children({ Contacts, Next, Externals })}
         <Table
-          label="Contacts"
-          columns={['Name', 'Details', 'Shared cells']}
+          label={t`Contacts`}
+          columns={[t`Name`, t`Details`, t`Shared cells`]}
           rows={Contacts}
           empty={filter.search
-            ? `Nobody matches “${filter.search}”.`
-            : 'You can’t see anybody here yet.'}
+            ? t`Nobody matches “${filter.search}”.`
+            : t`You can’t see anybody here yet.`}
         >
           {#snippet cells(contact)}
             <td>
@@ -87,12 +88,14 @@
           {/snippet}
         </Table>
         <div class="line">
-          {#if filter.after}<button class="btn" onclick={() => show({})}>First page</button>{/if}
+          {#if filter.after}<button class="btn" onclick={() => show({})}>
+              {t`First page`}
+            </button>{/if}
           {#if Next}<button class="btn" onclick={() => show({ after: Next })}>
-              Next page
+              {t`Next page`}
             </button>{/if}
           {#if filter.kind === 'external'}<p class="small faint">
-              You have added {Externals.Used} of {Externals.Max} external contacts.
+              {t`You have added ${Externals.Used} of ${Externals.Max} external contacts.`}
             </p>{/if}
         </div>
       {/snippet}

@@ -4,6 +4,7 @@
   import { randomPassword } from '../core/forms';
   import { report } from '../core/overlays.svelte';
   import { resource } from '../core/resource.svelte';
+  import { t } from '../language/language';
   import CopyBox from '../ui/CopyBox.svelte';
   import Dialog from '../ui/Dialog.svelte';
   import Outcome from '../ui/Outcome.svelte';
@@ -28,23 +29,23 @@
     });
     changed();
     if (isInvited)
-      await report('The invitation wasn’t sent', () =>
+      await report(t`The invitation wasn’t sent`, () =>
         post(`/a/skep/user/${encodeURIComponent(login)}/invite`, {}),
       );
   }
 </script>
 
-<Dialog title="New external contact" action="Create contact" {onsubmit} {onclose}>
-  <TextField label="Name" required bind:value={form.displayName} />
+<Dialog title={t`New external contact`} action={t`Create contact`} {onsubmit} {onclose}>
+  <TextField label={t`Name`} required bind:value={form.displayName} />
   <div class="two">
-    <TextField label="Username" required bind:value={form.login} />
-    <TextField label="Email" type="email" bind:value={form.email} />
+    <TextField label={t`Username`} required bind:value={form.login} />
+    <TextField label={t`Email`} type="email" bind:value={form.email} />
   </div>
-  {#if isInvited}<p>They get an invitation by email and choose their own password.</p>
-  {:else}<p>Give them this password. They replace it when they first sign in.</p>
-    <CopyBox label="First password" text={password} />{/if}
+  {#if isInvited}<p>{t`They get an invitation by email and choose their own password.`}</p>
+  {:else}<p>{t`Give them this password. They replace it when they first sign in.`}</p>
+    <CopyBox label={t`First password`} text={password} />{/if}
   <Outcome icon="eye">
-    <b class="strong">This doesn’t give {form.displayName || 'them'} access to any files.</b> Add them
-    to a cell next.
+    <b class="strong">{t`This doesn’t give them access to any files.`}</b>
+    {t`Add them to a cell next.`}
   </Outcome>
 </Dialog>

@@ -3,6 +3,7 @@
   import { debounced } from '../core/forms';
   import { resource } from '../core/resource.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import Problem from '../ui/Problem.svelte';
   import { isPerson, type Party } from './contacts';
@@ -19,7 +20,7 @@
     onpick: (party: Party) => void;
   }
   let {
-    label = 'Add a person, team or group',
+    label = t`Add a person, team or group`,
     onlyPeople,
     except = [],
     extra = [],
@@ -77,7 +78,7 @@
       {onkeydown}
     />
   </div>
-  <div {id} role="listbox" aria-label="Suggestions" hidden={!options.length}>
+  <div {id} role="listbox" aria-label={t`Suggestions`} hidden={!options.length}>
     {#each options as party, index (party.Uuid)}
       <button
         class="line"
@@ -98,7 +99,7 @@
       class="small soft"
       role="status"
     >
-      Nobody else in Contacts matches “{text}”.
+      {t`Nobody else in Contacts matches “${text}”.`}
     </p>{/if}
 </div>
 

@@ -3,6 +3,7 @@
   import { changed } from '../core/changes.svelte';
   import { plural } from '../core/format';
   import { randomUuid, toggled } from '../core/forms';
+  import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Outcome from '../ui/Outcome.svelte';
@@ -34,14 +35,14 @@
 </script>
 
 <Dialog
-  title={team ? `Edit ${team.Label}` : 'New team'}
-  action={team ? 'Save team' : 'Create team'}
+  title={team ? t`Edit ${team.Label}` : t`New team`}
+  action={team ? t`Save team` : t`Create team`}
   {onsubmit}
   {onclose}
 >
-  <TextField label="Name" required bind:value={name} />
+  <TextField label={t`Name`} required bind:value={name} />
   <PartyPicker
-    label="Add a person"
+    label={t`Add a person`}
     onlyPeople
     except={members.map(({ Uuid }) => Uuid)}
     onpick={(party) => (members = [...members, party])}
@@ -52,14 +53,14 @@
         <PartyName {party} /><IconButton
           icon="close"
           small
-          label="Remove {party.Label}"
+          label={t`Remove ${party.Label}`}
           onclick={() => (members = toggled(members, party))}
         />
       </li>
     {/each}
   </ul>
   <Outcome icon="people">
-    <b class="strong">The team has {plural(members.length, 'member')}.</b> They have access to every cell
-    that the team is added to.
+    <b class="strong">{t`The team has ${plural(members.length, 'member')}.`}</b>
+    {t`They have access to every cell that the team is added to.`}
   </Outcome>
 </Dialog>

@@ -1,6 +1,7 @@
 <!-- Edits who can see and edit a person, team, cell or public link. -->
 <script lang="ts">
   import { changed } from '../core/changes.svelte';
+  import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import Icon from '../ui/Icon.svelte';
   import Outcome from '../ui/Outcome.svelte';
@@ -42,16 +43,16 @@
 </script>
 
 <Dialog
-  title="Visibility of {name}"
-  action={isEditable ? 'Save visibility' : undefined}
+  title={t`Visibility of ${name}`}
+  action={isEditable ? t`Save visibility` : undefined}
   {onsubmit}
   {onclose}
 >
   <table class="rules">
     <thead>
       <tr>
-        <th>Who</th>{#each Object.values(VERBS) as verb}<th class="mid" id="{id}-{verb}">
-            Can {verb}
+        <th>{t`Who`}</th>{#each Object.values(VERBS) as verb}<th class="mid" id="{id}-{verb}">
+            {verb === 'see' ? t`Can see` : t`Can edit`}
           </th>{/each}
       </tr>
     </thead>
@@ -62,11 +63,14 @@
           {#each Object.entries(VERBS) as [action, verb] (action)}
             {const found = $derived(rowsFor(subject, action))}
             <td class="mid">
-              {#if found.some((row) => row.Effect === 'deny')}<span class="is-bad">blocked</span>
+              {#if found.some((row) => row.Effect === 'deny')}<span class="is-bad">
+                  {t`blocked`}
+                </span>
               {:else if found.some((row) => row.Locked || row.Action !== action)}<span
                   class="faint"
                 >
-                  <Icon name="lock" small /> always
+                  <Icon name="lock" small />
+                  {t`always`}
                 </span>
               {:else}<input
                   class="tick"
@@ -87,11 +91,13 @@
     />{/if}
   <Outcome icon="eye">
     <b class="strong">
-      {rowsFor(COLLEAGUES, 'READ').some((row) => row.Effect === 'allow')
-        ? 'All colleagues'
-        : 'The people chosen here'} can see {seen}.
+      {t`${
+        rowsFor(COLLEAGUES, 'READ').some((row) => row.Effect === 'allow')
+          ? t`All colleagues`
+          : t`The people chosen here`
+      } can see ${seen}.`}
     </b>
-    This doesn’t give anyone access to files.
+    {t`This doesn’t give anyone access to files.`}
   </Outcome>
 </Dialog>
 

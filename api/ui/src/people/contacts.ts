@@ -1,5 +1,6 @@
 import { query } from '../core/api';
 import type { Schema } from '../core/schema';
+import { t } from '../language/language';
 
 export type Contact = Schema<'Contact'>;
 /** The same message describes groups, which have no login. */
@@ -12,9 +13,16 @@ export type VisibilityRow = Schema<'serviceResourcePolicy'>;
 export type Party = Pick<Contact, 'Uuid' | 'Label' | 'Kind'> & { Login?: string };
 
 export const PROFILES: Record<string, string> = {
-  standard: 'Standard',
-  shared: 'External',
-  admin: 'Administrator',
+  standard: t`Standard`,
+  shared: t`External`,
+  admin: t`Administrator`,
+};
+
+export const KIND_NAMES: Record<string, string> = {
+  team: t`team`,
+  group: t`group`,
+  role: t`role`,
+  external: t`external`,
 };
 
 export const isPerson = ({ Kind }: Party) => Kind === 'person' || Kind === 'external';

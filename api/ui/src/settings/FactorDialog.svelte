@@ -3,6 +3,7 @@
   import { changed } from '../core/changes.svelte';
   import { resource } from '../core/resource.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import CopyBox from '../ui/CopyBox.svelte';
   import Dialog from '../ui/Dialog.svelte';
   import Loaded from '../ui/Loaded.svelte';
@@ -15,7 +16,7 @@
   const offer = resource((signal) =>
     query<Schema<'FactorOffer'>>('/a/skep/factors/new', {}, { signal }),
   );
-  const form = $state({ Label: 'My phone', Code: '', Password: '' });
+  const form = $state({ Label: t`My phone`, Code: '', Password: '' });
   let codes = $state<string[]>();
 
   async function onsubmit() {
@@ -32,46 +33,46 @@
 </script>
 
 <Dialog
-  title={codes ? 'Your recovery codes' : 'Add authenticator app'}
-  action={codes ? 'I have saved them' : 'Turn on'}
+  title={codes ? t`Your recovery codes` : t`Add authenticator app`}
+  action={codes ? t`I have saved them` : t`Turn on`}
   disabled={!offer.value}
   finished={!!codes}
   {onsubmit}
   {onclose}
 >
   {#if codes}
-    <CopyBox label="Recovery codes" text={codes.join('\n')} />
+    <CopyBox label={t`Recovery codes`} text={codes.join('\n')} />
     <Outcome icon="key">
-      <b class="strong">These codes are shown only now.</b> Each signs you in once without the app. They
-      replace any earlier ones.
+      <b class="strong">{t`These codes are shown only now.`}</b>
+      {t`Each signs you in once without the app. They replace any earlier ones.`}
     </Outcome>
   {:else}
-    <p>Scan this code with your authenticator app, or type the key into it.</p>
+    <p>{t`Scan this code with your authenticator app, or type the key into it.`}</p>
     <Loaded resource={offer}>
       {#snippet children({ QrSvg, Secret })}<QrCode svg={QrSvg} /><CopyBox
-          label="Key"
+          label={t`Key`}
           text={Secret}
         />{/snippet}
     </Loaded>
     <div class="three">
       <TextField
-        label="Code from the app"
+        label={t`Code from the app`}
         inputmode="numeric"
         autocomplete="one-time-code"
         required
         bind:value={form.Code}
       />
       <TextField
-        label="Current password"
+        label={t`Current password`}
         type="password"
         autocomplete="current-password"
         required
         bind:value={form.Password}
       />
-      <TextField label="Device" bind:value={form.Label} />
+      <TextField label={t`Device`} bind:value={form.Label} />
     </div>
     <Outcome icon="key">
-      Afterwards, WebDAV and scripts need a token instead of your password.
+      {t`Afterwards, WebDAV and scripts need a token instead of your password.`}
     </Outcome>
   {/if}
 </Dialog>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { put } from '../core/api';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import { userPath } from '../people/contacts';
   import Dialog from '../ui/Dialog.svelte';
   import Outcome from '../ui/Outcome.svelte';
@@ -12,33 +13,33 @@
   let repeated = $state('');
 
   async function onsubmit() {
-    if (repeated !== form.Password) throw new Error('The two new passwords differ');
+    if (repeated !== form.Password) throw new Error(t`The two new passwords differ`);
     await put(userPath(session.user.login), form);
     location.assign('/login?next=/me/security');
   }
 </script>
 
-<Dialog title="Change password" action="Change password" {onsubmit} {onclose}>
+<Dialog title={t`Change password`} action={t`Change password`} {onsubmit} {onclose}>
   <TextField
-    label="Current password"
+    label={t`Current password`}
     type="password"
     autocomplete="current-password"
     required
     bind:value={form.OldPassword}
   />
   <TextField
-    label="New password"
+    label={t`New password`}
     type="password"
     autocomplete="new-password"
     required
     bind:value={form.Password}
   />
   <TextField
-    label="New password again"
+    label={t`New password again`}
     type="password"
     autocomplete="new-password"
     required
     bind:value={repeated}
   />
-  <Outcome icon="key">You are signed out everywhere, and your tokens stop working.</Outcome>
+  <Outcome icon="key">{t`You are signed out everywhere, and your tokens stop working.`}</Outcome>
 </Dialog>

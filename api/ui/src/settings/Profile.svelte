@@ -4,12 +4,19 @@
   import { openDialog } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
   import { session } from '../core/session.svelte';
+  import { language, LANGUAGES, setLanguage, t } from '../language/language';
   import { partyOf, userPath, type User } from '../people/contacts';
   import Avatar from '../ui/Avatar.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import SelectField from '../ui/SelectField.svelte';
   import ProfileDialog from './ProfileDialog.svelte';
 
+  const languages = Object.fromEntries(
+    [...LANGUAGES, language].map((tag) => [
+      tag,
+      new Intl.DisplayNames(tag, { type: 'language' }).of(tag)!,
+    ]),
+  );
   const account = liveResource((signal) => get<User>(userPath(session.user.login), { signal }));
 </script>
 
@@ -20,30 +27,31 @@
         <Avatar name={partyOf(user).Label} size="xl" />
         <div class="grow anywhere">
           <h2>{partyOf(user).Label}</h2>
-          <p class="soft">{user.Login} · {user.Attributes.email || 'no email address'}</p>
+          <p class="soft">{user.Login} · {user.Attributes.email || t`no email address`}</p>
         </div>
         <button class="btn" onclick={() => openDialog(ProfileDialog, { user })}>
-          Edit profile
+          {t`Edit profile`}
         </button>
       </div>
     {/snippet}
   </Loaded>
 </section>
 <section class="section form-width">
-  <h2>Appearance in this browser</h2>
+  <h2>{t`Appearance in this browser`}</h2>
   <div class="two">
+    <SelectField label={t`Language`} options={languages} bind:value={() => language, setLanguage} />
     <SelectField
-      label="Theme"
-      options={{ system: 'Like the system', light: 'Light', dark: 'Dark' }}
+      label={t`Theme`}
+      options={{ system: t`Like the system`, light: t`Light`, dark: t`Dark` }}
       bind:value={preferences.theme}
     />
     <SelectField
-      label="Density"
+      label={t`Density`}
       options={{
-        auto: 'Automatic',
-        comfortable: 'Comfortable',
-        compact: 'Compact',
-        touch: 'Touch',
+        auto: t`Automatic`,
+        comfortable: t`Comfortable`,
+        compact: t`Compact`,
+        touch: t`Touch`,
       }}
       bind:value={preferences.density}
     />

@@ -1,7 +1,9 @@
 <script lang="ts">
   import { put } from '../core/api';
   import { changed } from '../core/changes.svelte';
+  import { t } from '../language/language';
   import { userPath, type User } from '../people/contacts';
+  import Checkbox from '../ui/Checkbox.svelte';
   import Dialog from '../ui/Dialog.svelte';
   import TextField from '../ui/TextField.svelte';
 
@@ -9,23 +11,28 @@
 
   const { displayName = '', email = '' } = user.Attributes;
   const form = $state({ displayName, email });
+  let getsMail = $state(user.Attributes['skep:notice_mails'] !== 'off');
   let password = $state('');
 
   async function onsubmit() {
-    await put(userPath(user.Login), { Attributes: form, OldPassword: password });
+    await put(userPath(user.Login), {
+      Attributes: { ...form, 'skep:notice_mails': getsMail ? '' : 'off' },
+      OldPassword: password,
+    });
     changed();
   }
 </script>
 
-<Dialog title="Edit profile" action="Save profile" {onsubmit} {onclose}>
-  <TextField label="Name" autocomplete="name" bind:value={form.displayName} />
-  <TextField label="Email" type="email" autocomplete="email" bind:value={form.email} />
+<Dialog title={t`Edit profile`} action={t`Save profile`} {onsubmit} {onclose}>
+  <TextField label={t`Name`} autocomplete="name" bind:value={form.displayName} />
+  <TextField label={t`Email`} type="email" autocomplete="email" bind:value={form.email} />
   {#if form.email !== email}<TextField
-      label="Current password"
+      label={t`Current password`}
       type="password"
       autocomplete="current-password"
       required
-      hint="Password resets go to this address, so changing it needs your password."
+      hint={t`Password resets go to this address, so changing it needs your password.`}
       bind:value={password}
     />{/if}
+  <Checkbox label={t`Email me unread notifications`} bind:checked={getsMail} />
 </Dialog>

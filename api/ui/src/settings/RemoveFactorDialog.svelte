@@ -1,6 +1,7 @@
 <script lang="ts">
   import { post } from '../core/api';
   import { changed } from '../core/changes.svelte';
+  import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import TextField from '../ui/TextField.svelte';
 
@@ -15,15 +16,15 @@
 </script>
 
 <Dialog
-  title="Remove {factor.Label}?"
-  subtitle="Its codes stop working."
-  action="Remove app"
+  title={t`Remove ${factor.Label}?`}
+  subtitle={t`Its codes stop working.`}
+  action={t`Remove app`}
   danger
   {onsubmit}
   {onclose}
 >
   <TextField
-    label="Current password"
+    label={t`Current password`}
     type="password"
     autocomplete="current-password"
     required

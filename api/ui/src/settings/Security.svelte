@@ -4,6 +4,7 @@
   import { formatDate, plural } from '../core/format';
   import { openDialog } from '../core/overlays.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import FactorDialog from './FactorDialog.svelte';
@@ -16,36 +17,38 @@
 </script>
 
 <section class="section form-width">
-  <h2>Password</h2>
+  <h2>{t`Password`}</h2>
   <div>
-    <button class="btn" onclick={() => openDialog(PasswordDialog, {})}>Change password</button>
+    <button class="btn" onclick={() => openDialog(PasswordDialog, {})}>{t`Change password`}</button>
   </div>
 </section>
 <section class="section form-width">
-  <h2>Two-step sign-in</h2>
+  <h2>{t`Two-step sign-in`}</h2>
   <Loaded resource={factors}>
     {#snippet children({ Factors, RecoveryCodesLeft, Required })}
       <p class="soft">
-        {#if Factors.length}Signing in needs a code from your app. You have {plural(
+        {#if Factors.length}{t`Signing in needs a code from your app. You have ${plural(
             RecoveryCodesLeft,
             'recovery code',
-          )} left.
-        {:else}With a code from an authenticator app, a stolen password isn’t enough to sign in.{/if}
-        {#if Required}An administrator requires this for your account.{/if}
+          )} left.`}
+        {:else}{t`With a code from an authenticator app, a stolen password isn’t enough to sign in.`}{/if}
+        {#if Required}{t`An administrator requires this for your account.`}{/if}
       </p>
       {#each Factors as factor (factor.Uuid)}
         <div class="line">
           <Icon name="good" class="is-good" /><span class="grow">
-            {factor.Label}<span class="detail">Added {formatDate(Number(factor.CreatedAt))}</span>
+            {factor.Label}<span class="detail">
+              {t`Added ${formatDate(Number(factor.CreatedAt))}`}
+            </span>
           </span>
           <button class="btn btn-s" onclick={() => openDialog(RemoveFactorDialog, { factor })}>
-            Remove
+            {t`Remove`}
           </button>
         </div>
       {/each}
       <div>
         <button class="btn btn-main" onclick={() => openDialog(FactorDialog, {})}>
-          Add authenticator app
+          {t`Add authenticator app`}
         </button>
       </div>
     {/snippet}

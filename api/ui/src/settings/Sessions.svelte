@@ -4,6 +4,7 @@
   import { formatWhen } from '../core/format';
   import { report } from '../core/overlays.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import Loaded from '../ui/Loaded.svelte';
   import Table from '../ui/Table.svelte';
 
@@ -15,30 +16,32 @@
     get<Schema<'SessionList'>>('/a/skep/sessions', { signal }),
   );
   const signOut = (path: string) =>
-    report('The session wasn’t signed out', () => del(path).then(sessions.refresh));
+    report(t`The session wasn’t signed out`, () => del(path).then(sessions.refresh));
 
   function deviceOf({ UserAgent, Client }: { UserAgent: string; Client: string }) {
     const browser = Object.entries(BROWSERS).find(([mark]) => UserAgent.includes(mark))?.[1];
     const system = SYSTEMS.find((name) => UserAgent.includes(name));
-    return browser && system ? `${browser} on ${system}` : UserAgent || Client || 'Unknown device';
+    return browser && system
+      ? t`${browser} on ${system}`
+      : UserAgent || Client || t`Unknown device`;
   }
 </script>
 
 <div class="line">
-  <p class="grow soft">You are signed in on these devices.</p>
-  <button class="btn" onclick={() => signOut('/a/skep/sessions')}>Sign out all others</button>
+  <p class="grow soft">{t`You are signed in on these devices.`}</p>
+  <button class="btn" onclick={() => signOut('/a/skep/sessions')}>{t`Sign out all others`}</button>
 </div>
 <Loaded resource={sessions}>
   {#snippet children({ Sessions })}
     <Table
-      label="Sessions"
-      columns={['Device', 'IP address', 'Signed in', 'Last seen']}
+      label={t`Sessions`}
+      columns={[t`Device`, t`IP address`, t`Signed in`, t`Last seen`]}
       rows={Sessions}
       menu={(row) => ({
         name: deviceOf(row),
         entries: [
           !row.Current && {
-            label: 'Sign out',
+            label: t`Sign out`,
             icon: 'key',
             run: () => signOut(`/a/skep/sessions/${row.Uuid}`),
           },
@@ -48,7 +51,7 @@
       {#snippet cells(row)}
         <td>
           <b class="strong">{deviceOf(row)}</b>
-          {#if row.Current}<span class="chip chip-flat">this device</span>{/if}
+          {#if row.Current}<span class="chip chip-flat">{t`this device`}</span>{/if}
         </td>
         <td>{row.Address}</td><td>{formatWhen(Number(row.SignedInAt))}</td><td>
           {formatWhen(Number(row.LastSeenAt))}

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { navigate, route } from '../core/router.svelte';
+  import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
   import Screen from '../ui/Screen.svelte';
   import Tabs from '../ui/Tabs.svelte';
@@ -9,18 +10,18 @@
   import Tokens from './Tokens.svelte';
 
   const TABS = [
-    { id: 'profile', label: 'Profile', View: Profile },
-    { id: 'security', label: 'Security', View: Security },
-    { id: 'tokens', label: 'Tokens', View: Tokens },
-    { id: 'sessions', label: 'Sessions', View: Sessions },
+    { id: 'profile', label: t`Profile`, View: Profile },
+    { id: 'security', label: t`Security`, View: Security },
+    { id: 'tokens', label: t`Tokens`, View: Tokens },
+    { id: 'sessions', label: t`Sessions`, View: Sessions },
   ];
   const tab = $derived(TABS.find(({ id }) => id === route.parts[1]) ?? TABS[0]);
 </script>
 
-<Shell title="Settings">
-  <Screen title="Settings">
+<Shell title={t`Settings`}>
+  <Screen title={t`Settings`}>
     {#snippet tabs()}<Tabs
-        label="Settings"
+        label={t`Settings`}
         tabs={TABS}
         bind:value={() => tab.id, (id) => navigate(`/me/${id}`)}
       />{/snippet}

@@ -5,6 +5,7 @@
   import { idAt } from '../core/item-id';
   import type { Schema } from '../core/schema';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import AmountField from '../ui/AmountField.svelte';
   import Checkbox from '../ui/Checkbox.svelte';
   import CopyBox from '../ui/CopyBox.svelte';
@@ -14,7 +15,7 @@
   import SelectField from '../ui/SelectField.svelte';
   import TextField from '../ui/TextField.svelte';
 
-  const ACCESS = { all: 'Everything you can do', r: 'View one folder', rw: 'Edit one folder' };
+  const ACCESS = { all: t`Everything you can do`, r: t`View one folder`, rw: t`Edit one folder` };
   let { onclose }: { onclose: () => void } = $props();
 
   const form = $state({ label: '', access: 'all', path: '', lifetime: 90 * 86_400, slides: false });
@@ -39,35 +40,36 @@
 </script>
 
 <Dialog
-  title="New token"
-  action={secret ? 'Done' : 'Create token'}
+  title={t`New token`}
+  action={secret ? t`Done` : t`Create token`}
   finished={!!secret}
   {onsubmit}
   {onclose}
 >
   {#if secret}
-    <CopyBox label="Token" text={secret} />
-    <p>
-      For WebDAV, use it as the password of <b class="strong">{session.user.login}</b> at this address:
-    </p>
+    <CopyBox label={t`Token`} text={secret} />
+    <p>{t`For WebDAV, use it as the password of ${session.user.login} at this address:`}</p>
     <CopyBox
-      label="WebDAV address"
-      text="{location.origin}/dav/{form.access === 'all' ? '' : encodePath(form.path)}"
+      label={t`WebDAV address`}
+      text={`${location.origin}/dav/${form.access === 'all' ? '' : encodePath(form.path)}`}
     />
-    <p>For scripts, send it in this header:</p>
-    <CopyBox label="Header" text="Authorization: Bearer {secret}" />
-    <Outcome icon="key"><b class="strong">Copy the token now.</b> It can’t be shown again.</Outcome>
+    <p>{t`For scripts, send it in this header:`}</p>
+    <CopyBox label={t`Header`} text={`Authorization: Bearer ${secret}`} />
+    <Outcome icon="key">
+      <b class="strong">{t`Copy the token now.`}</b>
+      {t`It can’t be shown again.`}
+    </Outcome>
   {:else}
-    <TextField label="Label" placeholder="Laptop backup" required bind:value={form.label} />
+    <TextField label={t`Label`} placeholder={t`Laptop backup`} required bind:value={form.label} />
     <div class="two">
-      <SelectField label="Access" options={ACCESS} bind:value={form.access} /><AmountField
-        label="Expires after"
+      <SelectField label={t`Access`} options={ACCESS} bind:value={form.access} /><AmountField
+        label={t`Expires after`}
         unit="days"
-        placeholder="Never"
+        placeholder={t`Never`}
         bind:value={form.lifetime}
       />
     </div>
-    {#if form.access !== 'all'}<PathField label="Folder" required bind:value={form.path} />{/if}
-    <Checkbox label="Count the days from its last use" bind:checked={form.slides} />
+    {#if form.access !== 'all'}<PathField label={t`Folder`} required bind:value={form.path} />{/if}
+    <Checkbox label={t`Count the days from its last use`} bind:checked={form.slides} />
   {/if}
 </Dialog>

@@ -4,6 +4,7 @@
   import { formatDate, formatDuration, formatWhen, plural } from '../core/format';
   import { openDialog } from '../core/overlays.svelte';
   import type { Schema } from '../core/schema';
+  import { t } from '../language/language';
   import Confirm from '../ui/Confirm.svelte';
   import Icon from '../ui/Icon.svelte';
   import Loaded from '../ui/Loaded.svelte';
@@ -17,14 +18,16 @@
 
   const accessOf = ({ Scopes }: Token) =>
     !Scopes.length
-      ? 'Everything you can do'
-      : `Can ${Scopes.some((scope) => scope.endsWith(':rw')) ? 'edit' : 'view'} ${plural(Scopes.length, 'item')}`;
+      ? t`Everything you can do`
+      : Scopes.some((scope) => scope.endsWith(':rw'))
+        ? t`Can edit ${plural(Scopes.length, 'item')}`
+        : t`Can view ${plural(Scopes.length, 'item')}`;
 
   function revoke({ Uuid, Label }: Token) {
     openDialog(Confirm, {
-      title: `Revoke “${Label}”?`,
-      text: 'Apps that use this token lose access at once.',
-      action: 'Revoke token',
+      title: t`Revoke “${Label}”?`,
+      text: t`Apps that use this token lose access at once.`,
+      action: t`Revoke token`,
       danger: true,
       onsubmit: () => del(`/a/auth/tokens/${Uuid}`).then(tokens.refresh),
     });
@@ -32,21 +35,21 @@
 </script>
 
 <div class="line">
-  <p class="grow soft">A token lets an app or script use your files without your password.</p>
+  <p class="grow soft">{t`A token lets an app or script use your files without your password.`}</p>
   <button class="btn btn-main" onclick={() => openDialog(TokenDialog, {})}>
-    <Icon name="plus" />New token
+    <Icon name="plus" />{t`New token`}
   </button>
 </div>
 <Loaded resource={tokens}>
   {#snippet children({ Tokens })}
     <Table
-      label="Tokens"
-      columns={['Label', 'Access', 'Created', 'Expires']}
+      label={t`Tokens`}
+      columns={[t`Label`, t`Access`, t`Created`, t`Expires`]}
       rows={Tokens}
-      empty="You have no tokens."
+      empty={t`You have no tokens.`}
       menu={(token) => ({
         name: token.Label,
-        entries: [{ label: 'Revoke', icon: 'close', danger: true, run: () => revoke(token) }],
+        entries: [{ label: t`Revoke`, icon: 'close', danger: true, run: () => revoke(token) }],
       })}
     >
       {#snippet cells(token)}
@@ -54,9 +57,9 @@
           {formatWhen(Number(token.CreatedAt))}
         </td>
         <td>
-          {#if token.AutoRefreshWindow}After {formatDuration(token.AutoRefreshWindow)} without use{:else if Number(token.ExpiresAt)}{formatDate(
+          {#if token.AutoRefreshWindow}{t`After ${formatDuration(token.AutoRefreshWindow)} without use`}{:else if Number(token.ExpiresAt)}{formatDate(
               Number(token.ExpiresAt),
-            )}{:else}Never{/if}
+            )}{:else}{t`Never`}{/if}
         </td>
       {/snippet}
     </Table>

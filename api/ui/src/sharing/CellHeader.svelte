@@ -3,6 +3,7 @@
   import { liveResource } from '../core/changes.svelte';
   import { openMenu } from '../core/overlays.svelte';
   import type { Workspace } from '../core/session.svelte';
+  import { t } from '../language/language';
   import { isPerson } from '../people/contacts';
   import Avatar from '../ui/Avatar.svelte';
   import Icon from '../ui/Icon.svelte';
@@ -36,12 +37,12 @@
     </span>
     <button class="btn" onclick={() => openShare(cell)}>
       <Icon name={cell.CanManage ? 'person-add' : 'people'} />{cell.CanManage
-        ? 'Invite'
-        : 'Members'}
+        ? t`Invite`
+        : t`Members`}
     </button>
     <IconButton
       icon="more"
-      label="Actions for this cell"
+      label={t`Actions for this cell`}
       aria-haspopup="menu"
       onclick={(event) => openMenu(event, cell.Label, [commandsOf(cell)])}
     />

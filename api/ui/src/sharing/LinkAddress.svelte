@@ -2,6 +2,7 @@
   import { get, request } from '../core/api';
   import { copyText, openDialog } from '../core/overlays.svelte';
   import { resource } from '../core/resource.svelte';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Problem from '../ui/Problem.svelte';
@@ -26,22 +27,22 @@
   <input
     class="input grow"
     readonly
-    aria-label="Public link"
+    aria-label={t`Public link`}
     value={addressOf(link)}
     onfocus={(event) => event.currentTarget.select()}
   />
   <button class="btn" type="button" onclick={() => copyText(addressOf(link))}>
-    <Icon name="copy" />Copy
+    <Icon name="copy" />{t`Copy`}
   </button>
   <IconButton
     icon="qr"
-    label="Show QR code"
+    label={t`Show QR code`}
     aria-pressed={showsCode}
     onclick={() => (showsCode = !showsCode)}
   />
   {#if server.value?.validMailer}<IconButton
       icon="mail"
-      label="Send by email"
+      label={t`Send by email`}
       onclick={() => openDialog(MailLinkDialog, { link, isFolder })}
     />{/if}
 </div>

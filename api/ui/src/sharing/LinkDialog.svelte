@@ -7,6 +7,7 @@
   import { resource } from '../core/resource.svelte';
   import type { Schema } from '../core/schema';
   import type { Item } from '../files/item';
+  import { t } from '../language/language';
   import Checkbox from '../ui/Checkbox.svelte';
   import Checkboxes from '../ui/Checkboxes.svelte';
   import Dialog from '../ui/Dialog.svelte';
@@ -21,9 +22,9 @@
 
   const isFolder = item?.isFolder ?? stored?.RootNodes[0]?.Type === 'COLLECTION';
   const VERBS: Record<string, string> = {
-    Preview: 'View',
-    Download: 'Download',
-    ...(isFolder && { Upload: 'Upload' }),
+    Preview: t`View`,
+    Download: t`Download`,
+    ...(isFolder && { Upload: t`Upload` }),
   };
 
   const formOf = (link?: Link) => ({
@@ -85,8 +86,8 @@
 </script>
 
 <Dialog
-  title="Public link to {item?.name ?? link?.Label}"
-  action={isSaved ? 'Done' : link ? 'Save link' : 'Create link'}
+  title={t`Public link to ${item?.name ?? link?.Label}`}
+  action={isSaved ? t`Done` : link ? t`Save link` : t`Create link`}
   disabled={!verbs.length}
   finished={!!isSaved}
   {onsubmit}
@@ -94,66 +95,65 @@
 >
   {#if link}{#key link.LinkUrl}<LinkAddress {link} {isFolder} />{/key}{/if}
   {#if rules.value?.NoLinks}<p class="note is-warn">
-      An administrator has turned off new public links.
+      {t`An administrator has turned off new public links.`}
     </p>{/if}
   {#each link?.BrokenRules ?? [] as rule}<p class="note is-warn">{messageOf(rule)}</p>{/each}
-  <Checkboxes label="Anyone with the link can" options={VERBS} bind:value={form.permissions} />
+  <Checkboxes label={t`Anyone with the link can`} options={VERBS} bind:value={form.permissions} />
   <div class="two">
     <TextField
-      label="Expires"
+      label={t`Expires`}
       type="date"
       max={rules.value?.LinkDaysMax ? lastDay(rules.value.LinkDaysMax + 1) : undefined}
       bind:value={form.expires}
     />
     <TextField
-      label="Max. downloads"
+      label={t`Max. downloads`}
       type="number"
       min="1"
-      placeholder="No limit"
+      placeholder={t`No limit`}
       bind:value={form.downloadsMax}
     />
   </div>
   <Checkbox
-    label="Ask for a password"
+    label={t`Ask for a password`}
     disabled={rules.value?.ForcePassword}
-    hint={rules.value?.ForcePassword ? 'An administrator requires this.' : ''}
+    hint={rules.value?.ForcePassword ? t`An administrator requires this.` : ''}
     bind:checked={() => form.hasPassword, requirePassword}
   />
   {#if form.hasPassword}<TextField
-      label="Password"
+      label={t`Password`}
       minlength={8}
       required={!link?.PasswordRequired}
-      placeholder={link?.PasswordRequired ? 'Unchanged' : ''}
-      hint="Copy it now. It can’t be shown again."
+      placeholder={link?.PasswordRequired ? t`Unchanged` : ''}
+      hint={t`Copy it now. It can’t be shown again.`}
       bind:value={password}
     />{/if}
-  <Fold label="Label, start, custom address">
+  <Fold label={t`Label, start, custom address`}>
     <div class="two">
-      <TextField label="Label" placeholder={item?.name} bind:value={form.label} /><TextField
-        label="Starts"
+      <TextField label={t`Label`} placeholder={item?.name} bind:value={form.label} /><TextField
+        label={t`Starts`}
         type="date"
         bind:value={form.starts}
       />
     </div>
     <TextField
-      label="Custom address"
+      label={t`Custom address`}
       minlength={12}
-      hint="At least 12 characters. Use a password if the address is easy to guess."
+      hint={t`At least 12 characters. Use a password if the address is easy to guess.`}
       bind:value={form.address}
     />
   </Fold>
   <Outcome icon="globe">
     {#if verbs.length}
       <b class="strong">
-        Anyone with the link {form.hasPassword ? 'and the password' : ''} can {formatList(verbs)}
-        {isFolder ? 'files in this folder' : 'this file'}
+        {const what = $derived(isFolder ? t`files in this folder` : t`this file`)}
+        {#if form.hasPassword}{t`Anyone with the link and the password can ${formatList(verbs)} ${what}.`}{:else}{t`Anyone with the link can ${formatList(verbs)} ${what}.`}{/if}
       </b>
-      {form.starts && `from ${formatDate(startOfDay(form.starts))}`} until {form.expires
-        ? formatDate(endOfDay(form.expires))
-        : 'you turn it off'}.
-      {#if verbs[0] === 'upload'}People who upload can’t see each other’s files.{:else if link}{downloadsOf(
+      {#if form.starts}{t`It starts on ${formatDate(startOfDay(form.starts))}.`}{/if}
+      {#if form.expires}{t`It expires on ${formatDate(endOfDay(form.expires))}.`}{:else}{t`It works until you turn it off.`}{/if}
+      {#if form.permissions.join() === 'Upload'}{t`People who upload can’t see each other’s files.`}{:else if link}{t`${downloadsOf(
           link,
-        )} so far.{/if}
-    {:else}Choose what people can do with the link.{/if}
+        )} so far.`}{/if}
+    {:else}{t`Choose what people can do with the link.`}{/if}
   </Outcome>
 </Dialog>

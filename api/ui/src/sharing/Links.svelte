@@ -1,5 +1,6 @@
 <script lang="ts">
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
   import Checkbox from '../ui/Checkbox.svelte';
   import Screen from '../ui/Screen.svelte';
@@ -7,8 +8,8 @@
   import ShareList from './ShareList.svelte';
 
   const KINDS = [
-    { id: 'LINKS', label: 'Public links' },
-    { id: 'CELLS', label: 'Cells' },
+    { id: 'LINKS', label: t`Public links` },
+    { id: 'CELLS', label: t`Cells` },
   ];
   let kind = $state('LINKS');
   let ofEveryone = $state(false);
@@ -19,18 +20,18 @@
   });
 </script>
 
-<Shell title="My shares">
-  <Screen title="My shares">
+<Shell title={t`My shares`}>
+  <Screen title={t`My shares`}>
     {#snippet actions()}{#if session.user.admin}<Checkbox
-          label="Show everyone’s"
+          label={t`Show everyone’s`}
           bind:checked={ofEveryone}
         />{/if}{/snippet}
-    {#snippet tabs()}<Tabs label="Kinds of shares" tabs={KINDS} bind:value={kind} />{/snippet}
+    {#snippet tabs()}<Tabs label={t`Kinds of shares`} tabs={KINDS} bind:value={kind} />{/snippet}
     {#key filter}<ShareList
         {filter}
-        empty="There are none yet. Select a file or folder and choose “{kind === 'LINKS'
-          ? 'Public link'
-          : 'New cell'}”."
+        empty={t`There are none yet. Select a file or folder and choose “${
+          kind === 'LINKS' ? t`Public link` : t`New cell`
+        }”.`}
       />{/key}
   </Screen>
 </Shell>

@@ -2,6 +2,7 @@
   import { post } from '../core/api';
   import { plural } from '../core/format';
   import { toast } from '../core/overlays.svelte';
+  import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import Field from '../ui/Field.svelte';
   import Outcome from '../ui/Outcome.svelte';
@@ -21,21 +22,23 @@
       To,
       TemplateData: { ShareUuid: link.Uuid, Message: message },
     });
-    toast(`The link is on its way to ${plural(To.length, 'person', 'people')}`);
+    toast(t`The link is on its way to ${plural(To.length, 'person', 'people')}`);
   }
 </script>
 
-<Dialog title="Send the link to {link.Label}" action="Send email" {onsubmit} {onclose}>
+<Dialog title={t`Send the link to ${link.Label}`} action={t`Send email`} {onsubmit} {onclose}>
   <TextField
-    label="To"
+    label={t`To`}
     type="email"
     multiple
     required
-    hint="Separate addresses with commas."
+    hint={t`Separate addresses with commas.`}
     bind:value={addresses}
   />
-  <Field label="Message"><textarea class="input" rows="3" bind:value={message}></textarea></Field>
+  <Field label={t`Message`}>
+    <textarea class="input" rows="3" bind:value={message}></textarea>
+  </Field>
   {#if link.PasswordRequired}<Outcome icon="lock">
-      The email doesn’t contain the password.
+      {t`The email doesn’t contain the password.`}
     </Outcome>{/if}
 </Dialog>

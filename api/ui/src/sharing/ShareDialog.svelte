@@ -11,6 +11,7 @@
   import { session } from '../core/session.svelte';
   import { refreshWorkspaces } from '../core/workspaces';
   import type { Item } from '../files/item';
+  import { t } from '../language/language';
   import type { Party } from '../people/contacts';
   import PartyName from '../people/PartyName.svelte';
   import PartyPicker from '../people/PartyPicker.svelte';
@@ -60,7 +61,7 @@
   const body = $derived({
     Room: {
       Uuid: cell?.Uuid,
-      Label: name.trim() || 'New cell',
+      Label: name.trim() || t`New cell`,
       Description: description,
       RootNodes: cell && roots === firstRoots ? undefined : roots,
       AccessEnd: endOfDay(expires, cell?.AccessEnd),
@@ -82,7 +83,7 @@
 
   async function create() {
     const created = await put<Cell>('/a/share/cell', withMembers);
-    await report('The new cell couldn’t be opened', () => refreshWorkspaces());
+    await report(t`The new cell couldn’t be opened`, () => refreshWorkspaces());
     navigate(folderUrl(created.Slug));
   }
 
@@ -100,15 +101,15 @@
 </script>
 
 <Dialog
-  title={cell?.Label ?? 'New cell'}
-  action={!cell ? 'Create cell' : canEdit ? 'Save cell' : undefined}
+  title={cell?.Label ?? t`New cell`}
+  action={!cell ? t`Create cell` : canEdit ? t`Save cell` : undefined}
   onsubmit={cell ? update : create}
   {onclose}
 >
-  {#if canEdit}<TextField label="Name" required bind:value={name} />{/if}
+  {#if canEdit}<TextField label={t`Name`} required bind:value={name} />{/if}
   {#if roots.length}
     <div class="field">
-      <span class="label">Files</span>
+      <span class="label">{t`Files`}</span>
       <div class="line wrap">
         {#each roots as root (root)}<Chip
             label={lastName(root.Path)}
@@ -120,14 +121,14 @@
     </div>
   {/if}
   <div class="field">
-    <span class="label">Members</span>
+    <span class="label">{t`Members`}</span>
     {#if canManage}<PartyPicker
         except={[owner.Uuid, ...Object.keys(ACLs)]}
         onpick={(party) => members.push({ ...party, canEdit: false })}
       />{/if}
     <ul class="people">
       <li>
-        <PartyName party={{ ...owner, Kind: 'person' }} /><span class="small soft">Owner</span>
+        <PartyName party={{ ...owner, Kind: 'person' }} /><span class="small soft">{t`Owner`}</span>
       </li>
       {#each members as member, index (member.Uuid)}
         <li>
@@ -135,44 +136,45 @@
           {#if canManage}
             <select
               class="select select-quiet"
-              aria-label="Access of {member.Label}"
+              aria-label={t`Access of ${member.Label}`}
               bind:value={member.canEdit}
             >
-              <option value={false}>Can view</option><option value={true}>Can edit</option>
+              <option value={false}>{t`Can view`}</option><option value={true}>
+                {t`Can edit`}
+              </option>
             </select>
             <IconButton
               icon="close"
               small
-              label="Remove {member.Label}"
+              label={t`Remove ${member.Label}`}
               onclick={() => members.splice(index, 1)}
             />
-          {:else}<span class="small soft">Can {member.canEdit ? 'edit' : 'view'}</span>{/if}
+          {:else}<span class="small soft">{member.canEdit ? t`Can edit` : t`Can view`}</span>{/if}
         </li>
       {/each}
     </ul>
     {#each cell?.Excluded ?? [] as { Label, Left }}<p class="small soft">
-        {Label}
-        {Left ? 'left' : 'was removed from'} this cell.
+        {#if Left}{t`${Label} left this cell.`}{:else}{t`${Label} was removed from this cell.`}{/if}
       </p>{/each}
     {#each preview.value?.Refused ?? [] as { Label, Reason }}<p class="note is-warn" role="alert">
-        {Label} can’t be added. {messageOf(Reason)}
+        {t`${Label} can’t be added. ${messageOf(Reason)}`}
       </p>{/each}
   </div>
   {#if canEdit}
-    <Fold label={canManage ? 'Description, expiry, chat, more files' : 'Description'}>
-      <TextField label="Description" bind:value={description} />
+    <Fold label={canManage ? t`Description, expiry, chat, more files` : t`Description`}>
+      <TextField label={t`Description`} bind:value={description} />
       {#if canManage}
         <TextField
-          label="Expires"
+          label={t`Expires`}
           type="date"
-          hint="Choosing a later date gives the members their access back."
+          hint={t`Choosing a later date gives the members their access back.`}
           bind:value={expires}
         />
-        <Checkbox label="Chat" bind:checked={hasChat} />
-        <PathField label="Another file or folder" bind:value={newPath} />
+        <Checkbox label={t`Chat`} bind:checked={hasChat} />
+        <PathField label={t`Another file or folder`} bind:value={newPath} />
         <div>
           <button class="btn btn-s" type="button" disabled={!newPath} onclick={addItem}>
-            Add to the cell
+            {t`Add to the cell`}
           </button>
         </div>
       {/if}
@@ -182,13 +184,15 @@
   {:else if preview.value}
     <Outcome icon="eye">
       <b class="strong">
-        {plural(preview.value.Access, 'person has', 'people have')} access to {body.CreateEmptyRoot
-          ? 'a new folder in your personal files'
-          : plural(preview.value.Items, 'item')}{expires &&
-          ` until ${formatDate(body.Room.AccessEnd)}`}.
+        {t`${plural(preview.value.Access, 'person has', 'people have')} access to ${
+          body.CreateEmptyRoot
+            ? t`a new folder in your personal files`
+            : plural(preview.value.Items, 'item')
+        }.`}
       </b>
-      {#if editors.length}{formatList(editors)} can edit.{/if}
-      {#if roots.length}The files stay where they are.{/if}
+      {#if expires}{t`It expires on ${formatDate(body.Room.AccessEnd)}.`}{/if}
+      {#if editors.length}{t`${formatList(editors)} can edit.`}{/if}
+      {#if roots.length}{t`The files stay where they are.`}{/if}
     </Outcome>
   {/if}
 </Dialog>

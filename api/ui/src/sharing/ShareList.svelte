@@ -2,6 +2,7 @@
   import { liveResource } from '../core/changes.svelte';
   import { openMenu } from '../core/overlays.svelte';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Loaded from '../ui/Loaded.svelte';
@@ -26,20 +27,20 @@
         <li>
           <Icon
             name={isLink(share) ? 'link' : 'cell'}
-            label={isLink(share) ? 'Public link' : 'Cell'}
+            label={isLink(share) ? t`Public link` : t`Cell`}
           />
           <button class="row-link grow anywhere" onclick={() => openShare(share)}>
             <bdi>{share.Label}</bdi>
             <span class="detail">
               {summaryOf(share)}{share.Owner.Uuid === session.user.id
                 ? ''
-                : ` · by ${share.Owner.Label}`}
+                : ` · ${t`by ${share.Owner.Label}`}`}
             </span>
           </button>
-          {#if isLink(share) && share.Ended}<span class="chip chip-flat">expired</span>{/if}
+          {#if isLink(share) && share.Ended}<span class="chip chip-flat">{t`expired`}</span>{/if}
           {#if commands.length}<IconButton
               icon="more"
-              label="Actions for {share.Label}"
+              label={t`Actions for ${share.Label}`}
               aria-haspopup="menu"
               onclick={(event) => openMenu(event, share.Label, [commands])}
             />{/if}

@@ -2,6 +2,7 @@
   import { openDialog } from '../core/overlays.svelte';
   import { session } from '../core/session.svelte';
   import type { Item } from '../files/item';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import LinkDialog from './LinkDialog.svelte';
   import ShareDialog from './ShareDialog.svelte';
@@ -15,19 +16,19 @@
 </script>
 
 <div class="section">
-  {#if cell}<p class="small soft">The members of {cell.label} have access to this item.</p>
+  {#if cell}<p class="small soft">{t`The members of ${cell.label} have access to this item.`}</p>
   {:else}
     <div class="line">
       <button class="btn btn-s" onclick={() => openDialog(ShareDialog, { items: [item] })}>
-        <Icon name="cell" small />New cell
+        <Icon name="cell" small />{t`New cell`}
       </button>
       <button class="btn btn-s" onclick={() => openDialog(LinkDialog, { item })}>
-        <Icon name="link" small />Public link
+        <Icon name="link" small />{t`Public link`}
       </button>
     </div>
   {/if}
   {#key id}<ShareList
       filter={{ NodeUuid: id }}
-      empty="You can see no cell or public link for this item."
+      empty={t`You can see no cell or public link for this item.`}
     />{/key}
 </div>

@@ -6,6 +6,7 @@ import type { MenuEntry } from '../core/overlays.svelte';
 import { copyText, openDialog } from '../core/overlays.svelte';
 import { navigate, route } from '../core/router.svelte';
 import { session } from '../core/session.svelte';
+import { t } from '../language/language';
 import VisibilityDialog from '../people/VisibilityDialog.svelte';
 import Confirm from '../ui/Confirm.svelte';
 import LinkDialog from './LinkDialog.svelte';
@@ -16,21 +17,21 @@ export function commandsOf(share: Cell | Link): MenuEntry[] {
   const isMember =
     share.Owner.Uuid !== session.user.id && session.workspaces.some(({ id }) => id === share.Uuid);
   const visibility = share.PoliciesContextEditable && {
-    label: 'Visibility',
+    label: t`Visibility`,
     icon: 'eye',
     run: () => showVisibility(share),
   };
   const entries = isLink(share)
     ? [
         share.CanManage && {
-          label: 'Copy public link',
+          label: t`Copy public link`,
           icon: 'copy',
           run: () => copyText(addressOf(share)),
         },
-        share.CanManage && { label: 'Edit link', icon: 'edit', run: () => openShare(share) },
+        share.CanManage && { label: t`Edit link`, icon: 'edit', run: () => openShare(share) },
         visibility,
         share.CanManage && {
-          label: 'Turn off link',
+          label: t`Turn off link`,
           icon: 'close',
           danger: true,
           run: () => turnOff(share),
@@ -38,14 +39,14 @@ export function commandsOf(share: Cell | Link): MenuEntry[] {
       ]
     : [
         {
-          label: share.CanEdit ? 'Edit cell' : 'Members',
+          label: share.CanEdit ? t`Edit cell` : t`Members`,
           icon: 'people',
           run: () => openShare(share),
         },
         visibility,
-        isMember && { label: 'Leave cell', icon: 'left', danger: true, run: () => leave(share) },
+        isMember && { label: t`Leave cell`, icon: 'left', danger: true, run: () => leave(share) },
         share.CanManage && {
-          label: 'Delete cell',
+          label: t`Delete cell`,
           icon: 'bin',
           danger: true,
           run: () => deleteCell(share),
@@ -65,8 +66,8 @@ function showVisibility(share: Cell | Link) {
     name: share.Label,
     of: share,
     seen: isLink(share)
-      ? 'that the link exists, but not its address'
-      : 'the cell’s name and members',
+      ? t`that the link exists, but not its address`
+      : t`the cell’s name and members`,
     save: (Policies) => put('/a/share/policies', { Uuid: share.Uuid, Policies }),
   });
 }
@@ -74,27 +75,27 @@ function showVisibility(share: Cell | Link) {
 const turnOff = (link: Link) =>
   end(
     link,
-    'Turn off link',
-    'The address stops working at once. The files stay where they are.',
+    t`Turn off link`,
+    t`The address stops working at once. The files stay where they are.`,
     () => del(`/a/share/link/${link.Uuid}`),
   );
 
 const deleteCell = (cell: Cell) =>
   end(
     cell,
-    'Delete cell',
-    'Its members lose access and its chat is deleted. The files stay where they are.',
+    t`Delete cell`,
+    t`Its members lose access and its chat is deleted. The files stay where they are.`,
     () => del(`/a/share/cell/${cell.Uuid}`),
   );
 
 const leave = (cell: Cell) =>
-  end(cell, 'Leave cell', `You lose access until ${cell.Owner.Label} invites you again.`, () =>
+  end(cell, t`Leave cell`, t`You lose access until ${cell.Owner.Label} invites you again.`, () =>
     post(`/a/skep/share/cell/${cell.Uuid}/leave`, {}),
   );
 
 function end(share: Cell | Link, action: string, text: string, send: () => Promise<unknown>) {
   openDialog(Confirm, {
-    title: `${action} “${share.Label}”?`,
+    title: t`${action} “${share.Label}”?`,
     text,
     action,
     danger: true,

@@ -2,6 +2,7 @@ import { query } from '../core/api';
 import { formatDate, plural } from '../core/format';
 import { nowSeconds } from '../core/forms';
 import type { Schema } from '../core/schema';
+import { t } from '../language/language';
 import type { Party } from '../people/contacts';
 
 export type Cell = Schema<'restCell'>;
@@ -40,14 +41,15 @@ export const grantOf = ({ Uuid, canEdit }: Member) => ({
 /** Describes a share in one line. */
 export function summaryOf(share: Cell | Link) {
   const end = Number(share.AccessEnd);
-  const expiry = end && `${end < nowSeconds() ? 'expired' : 'expires'} ${formatDate(end)}`;
+  const expiry =
+    end && (end < nowSeconds() ? t`expired ${formatDate(end)}` : t`expires ${formatDate(end)}`);
   const parts = isLink(share)
-    ? [share.PasswordRequired && 'password', downloadsOf(share)]
+    ? [share.PasswordRequired && t`password`, downloadsOf(share)]
     : [share.Description, plural(membersOf(share).length, 'member')];
   return [...parts, expiry].filter(Boolean).join(' · ');
 }
 
 export const downloadsOf = ({ CurrentDownloads: used, MaxDownloads: most }: Link) =>
   Number(most)
-    ? `${used} of ${plural(Number(most), 'download')} used`
+    ? t`${used} of ${plural(Number(most), 'download')} used`
     : plural(Number(used), 'download');

@@ -12,6 +12,7 @@
   import { dropTarget } from '../files/drag';
   import { isWithin } from '../files/item';
   import { listSubfolders } from '../files/listing';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import FolderTree from './FolderTree.svelte';
 
@@ -40,7 +41,7 @@
   <button
     class="twist"
     aria-expanded={isOpen}
-    aria-label="Folders in {label}"
+    aria-label={t`Folders in ${label}`}
     onclick={() => expanded.delete(path) || expanded.add(path)}
   >
     <Icon name={isOpen ? 'down' : 'right'} />
@@ -51,7 +52,7 @@
         <FolderTree path={folder.path} label={folder.name} />
       {/each}
       {#if folders.error || folders.value.length > SHOWN_MAX}
-        <li class="tiny faint">Not all folders are shown.</li>
+        <li class="tiny faint">{t`Not all folders are shown.`}</li>
       {/if}
     </ul>
   {/if}

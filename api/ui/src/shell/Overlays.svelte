@@ -3,10 +3,11 @@
   import { overlays, report } from '../core/overlays.svelte';
   import { route } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import Menu from '../ui/Menu.svelte';
 
   function undo() {
-    void report("That couldn't be undone", overlays.toast!.undo!);
+    void report(t`That couldn't be undone`, overlays.toast!.undo!);
     overlays.toast = undefined;
   }
 </script>
@@ -19,16 +20,18 @@
 
 <div role="status">
   {#if connection.unsettled > 0}
-    <p class="toast">Checking whether the change was saved…</p>
+    <p class="toast">{t`Checking whether the change was saved…`}</p>
   {:else if overlays.toast}
     <p class="toast">
       {overlays.toast.text}
-      {#if overlays.toast.undo}<button class="btn" onclick={undo}>Undo</button>{/if}
+      {#if overlays.toast.undo}<button class="btn" onclick={undo}>{t`Undo`}</button>{/if}
     </p>
   {:else if session.cannotRenew && connection.origin !== location.origin}
     <p class="toast">
-      The server where you signed in is offline.
-      <a class="btn" href={connection.origin + route.path + route.search}>Continue on another</a>
+      {t`The server where you signed in is offline.`}
+      <a class="btn" href={connection.origin + route.path + route.search}>
+        {t`Continue on another`}
+      </a>
     </p>
   {/if}
 </div>

@@ -1,11 +1,14 @@
 <script lang="ts">
+  import { toggled } from '../core/forms';
   import { live } from '../core/live.svelte';
   import { connection } from '../core/nodes.svelte';
   import { openDialog } from '../core/overlays.svelte';
+  import { preferences } from '../core/preferences.svelte';
   import { folderUrl, route } from '../core/router.svelte';
   import { session, workspaceOf } from '../core/session.svelte';
-  import { iconOfWorkspace, RECYCLE_BIN } from '../files/item';
   import { shown } from '../files/folder.svelte';
+  import { iconOfWorkspace, RECYCLE_BIN } from '../files/item';
+  import { t } from '../language/language';
   import ShareDialog from '../sharing/ShareDialog.svelte';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
@@ -13,7 +16,18 @@
   import Usage from './Usage.svelte';
 
   const root = $derived(workspaceOf(shown.root) ? shown.root : session.workspaces[0]?.slug);
+  const isOpen = (section: string) => !preferences.closedSections.includes(section);
 </script>
+
+{#snippet heading(section: string, label: string)}
+  <button
+    class="linkish line"
+    aria-expanded={isOpen(section)}
+    onclick={() => (preferences.closedSections = toggled(preferences.closedSections, section))}
+  >
+    {label}{#if !isOpen(section)}<Icon small name="right" />{/if}
+  </button>
+{/snippet}
 
 {#snippet trees(isCell: boolean)}
   <ul>
@@ -32,35 +46,44 @@
 {/snippet}
 
 <section>
-  <h2>Workspaces</h2>
-  {@render trees(false)}
+  <h2>{@render heading('workspaces', t`Workspaces`)}</h2>
+  {#if isOpen('workspaces')}{@render trees(false)}{/if}
 </section>
 <section>
   <h2>
-    Cells <IconButton
+    {@render heading('cells', t`Cells`)}
+    <IconButton
       small
       icon="plus"
-      label="New cell"
+      label={t`New cell`}
       onclick={() => openDialog(ShareDialog, { items: [] })}
     />
   </h2>
-  {@render trees(true)}
+  {#if isOpen('cells')}{@render trees(true)}{/if}
 </section>
 <ul>
-  {@render place('/favourites', 'star', 'Favourites')}
-  {@render place('/activity', 'activity', 'Activity')}
-  {@render place('/links', 'link', 'Public links')}
-  {@render place('/contacts', 'contacts', 'Contacts')}
-  {#if root}{@render place(folderUrl(`${root}/${RECYCLE_BIN}`), 'bin', 'Recycle bin')}{/if}
-  {#if session.user.admin}{@render place('/admin/overview', 'cluster', 'Administration')}{/if}
+  {@render place('/favourites', 'star', t`Favourites`)}
+  {@render place('/recent', 'clock', t`Recent`)}
+  {@render place('/activity', 'activity', t`Activity`)}
+  {@render place('/links', 'link', t`Public links`)}
+  {@render place('/contacts', 'contacts', t`Contacts`)}
+  {#if root}{@render place(folderUrl(`${root}/${RECYCLE_BIN}`), 'bin', t`Recycle bin`)}{/if}
+  {#if session.user.admin}{@render place('/admin/overview', 'cluster', t`Administration`)}{/if}
 </ul>
 <div class="quota">
   {#if connection.origin !== location.origin}
-    <span>Continuing through {new URL(connection.origin).host}</span>
+    <span>{t`Continuing through ${new URL(connection.origin).host}`}</span>
   {/if}
   <Usage workspace={workspaceOf(root ?? '')}>
     <span class={['live', !live.connected && 'live-lost']}>
-      {live.connected ? 'Live' : 'Connecting'}
+      {live.connected ? t`Live` : t`Connecting`}
     </span>
   </Usage>
 </div>
+
+<style>
+  h2 button {
+    flex: 1;
+    min-block-size: 24px;
+  }
+</style>

@@ -6,6 +6,7 @@
   import { navigate, route } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
   import { dropTarget } from '../files/drag';
+  import { t } from '../language/language';
   import Avatar from '../ui/Avatar.svelte';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
@@ -54,25 +55,25 @@
         : preferences.theme === 'dark';
     openMenu(event, session.user.name, [
       [
-        { label: 'Settings', icon: 'settings', run: () => navigate('/me/profile') },
+        { label: t`Settings`, icon: 'settings', run: () => navigate('/me/profile') },
         {
-          label: isDark ? 'Light theme' : 'Dark theme',
+          label: isDark ? t`Light theme` : t`Dark theme`,
           icon: 'sun',
           run: () => (preferences.theme = isDark ? 'light' : 'dark'),
         },
         {
-          label: 'Keyboard shortcuts',
+          label: t`Keyboard shortcuts`,
           icon: 'info',
           keys: '?',
           run: () => openDialog(Shortcuts, {}),
         },
       ],
-      [{ label: 'Sign out', icon: 'key', run: session.signOut }],
+      [{ label: t`Sign out`, icon: 'key', run: session.signOut }],
     ]);
   }
 </script>
 
-<svelte:head><title>{title} · Skep</title></svelte:head>
+<svelte:head><title>{t`${title} · Skep`}</title></svelte:head>
 <svelte:window {onkeydown} onclick={closeSide} />
 
 <div class="app">
@@ -80,17 +81,17 @@
     <IconButton
       class="only-phone"
       icon="menu"
-      label="Menu"
+      label={t`Menu`}
       aria-expanded={isSideOpen}
       onclick={() => (isSideOpen = !isSideOpen)}
     />
     {#if trail.at(-2)?.folder}
-      <a class="btn-icon only-phone" href={trail.at(-2)?.href} aria-label="Parent folder">
+      <a class="btn-icon only-phone" href={trail.at(-2)?.href} aria-label={t`Parent folder`}>
         <Icon name="left" />
       </a>
     {/if}
-    <a class="brand" href="/f"><Icon name="skep" />skep</a>
-    <nav aria-label="Path" class="grow">
+    <a class="brand" translate="no" href="/f"><Icon name="skep" />skep</a>
+    <nav aria-label={t`Path`} class="grow">
       <ol class="path">
         {#each trail as crumb, index (index)}
           <li>
@@ -110,10 +111,10 @@
     {#if route.parts[0] !== 'search'}
       <form class="search" role="search" {onsubmit}>
         <Icon name="search" small />
-        <input type="search" aria-label="Search" placeholder="Search" bind:this={search} />
+        <input type="search" aria-label={t`Search`} placeholder={t`Search`} bind:this={search} />
         <kbd aria-hidden="true">/</kbd>
       </form>
-      <a class="btn-icon only-phone" href="/search" aria-label="Search everywhere">
+      <a class="btn-icon only-phone" href="/search" aria-label={t`Search everywhere`}>
         <Icon name="search" />
       </a>
     {/if}
@@ -121,13 +122,13 @@
     <button
       class="btn-icon"
       aria-haspopup="menu"
-      aria-label="Account of {session.user.name}"
+      aria-label={t`Account of ${session.user.name}`}
       onclick={openAccountMenu}
     >
       <Avatar name={session.user.name} size="m" />
     </button>
   </header>
-  <nav class="side" aria-label="Main">
+  <nav class="side" aria-label={t`Main`}>
     {#if side}{@render side()}{:else}<Places />{/if}
   </nav>
   <div class="sheet">{@render children()}</div>

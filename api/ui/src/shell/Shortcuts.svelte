@@ -1,24 +1,27 @@
 <script lang="ts">
+  import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
 
   let { onclose }: { onclose: () => void } = $props();
 
   const SHORTCUTS = {
-    'Arrows, Home, End': 'Move, or select with Shift',
-    Letters: 'Jump to a name',
-    'Enter, Backspace': 'Open, go to the parent folder',
-    Space: 'Preview',
-    'Ctrl+Space, Ctrl+A': 'Select one more, select all',
-    'Ctrl+C, Ctrl+X, Ctrl+V': 'Copy, cut, paste',
-    'F2, Del': 'Rename, delete',
-    '.': 'Open the menu',
-    'i, t, f': 'Details, time travel, filter (type a capital to jump instead)',
-    '/': 'Search',
-    Esc: 'Close, or clear the selection',
+    [t`Arrows, Home, End`]: t`Move, or select with Shift`,
+    [t`Letters`]: t`Jump to a name`,
+    'Enter, Backspace': t`Open, go to the parent folder`,
+    Space: t`Preview`,
+    'Ctrl+Space, Ctrl+A': t`Select one more, select all`,
+    'Ctrl+C, Ctrl+X, Ctrl+V': t`Copy, cut, paste`,
+    'F2, Del': t`Rename, delete`,
+    '.': t`Open the menu`,
+    'i, t, f': t`Details, time travel, filter (type a capital to jump instead)`,
+    '/': t`Search`,
+    'g f, g s, g r': t`Go to files, favourites, recent files`,
+    'g a, g l, g c': t`Go to activity, links, contacts`,
+    Esc: t`Close, or clear the selection`,
   };
 </script>
 
-<Dialog title="Keyboard shortcuts" {onclose}>
+<Dialog title={t`Keyboard shortcuts`} {onclose}>
   <dl class="facts">
     {#each Object.entries(SHORTCUTS) as [keys, effect] (keys)}
       <dt class="line wrap">

@@ -5,6 +5,7 @@
   import { session, type Workspace } from '../core/session.svelte';
   import { watchFolder } from '../files/changes';
   import { stat } from '../files/listing';
+  import { t } from '../language/language';
   import Level from '../ui/Level.svelte';
 
   let { workspace, children }: { workspace?: Workspace; children: Snippet } = $props();
@@ -18,7 +19,9 @@
     ),
   );
   const text = $derived(
-    `${formatBytes(used)}${quota < Infinity ? ` of ${formatBytes(quota)}` : ''} used`,
+    quota < Infinity
+      ? t`${formatBytes(used)} of ${formatBytes(quota)} used`
+      : t`${formatBytes(used)} used`,
   );
 
   $effect(() => workspace && watchFolder(workspace.slug, root.refresh, 3000));

@@ -1,16 +1,18 @@
 <!-- Edits a number of bytes or seconds in a larger unit. An empty field stands for 0. -->
 <script lang="ts">
   import { untrack } from 'svelte';
+  import { t } from '../language/language';
   import TextField from './TextField.svelte';
 
   const UNITS = { GB: 1e9, days: 86_400, hours: 3600 };
+  const UNIT_NAMES = { GB: 'GB', days: t`days`, hours: t`hours` };
   interface Props {
     label: string;
     unit: keyof typeof UNITS;
     value: number;
     placeholder?: string;
   }
-  let { label, unit, value = $bindable(), placeholder = 'No limit' }: Props = $props();
+  let { label, unit, value = $bindable(), placeholder = t`No limit` }: Props = $props();
 
   let shown = $state(
     untrack(() => (value > 0 ? Number((value / UNITS[unit]).toPrecision(6)) : null)),
@@ -23,7 +25,7 @@
 </script>
 
 <TextField
-  label="{label} ({unit})"
+  label="{label} ({UNIT_NAMES[unit]})"
   type="number"
   min="0"
   step="any"

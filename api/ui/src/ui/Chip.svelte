@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { t } from '../language/language';
   import Icon from './Icon.svelte';
 
   let { label, icon, onremove }: { label: string; icon?: string; onremove?: () => void } = $props();
@@ -7,7 +8,7 @@
 <span class="chip">
   {#if icon}<Icon name={icon} small class="kind-{icon}" />{/if}
   <bdi class="clip">{label}</bdi>
-  {#if onremove}<button type="button" aria-label="Remove {label}" onclick={onremove}>
+  {#if onremove}<button type="button" aria-label={t`Remove ${label}`} onclick={onremove}>
       <Icon name="close" small />
     </button>{/if}
 </span>

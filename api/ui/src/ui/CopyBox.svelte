@@ -1,5 +1,6 @@
 <script lang="ts">
   import { copyText } from '../core/overlays.svelte';
+  import { t } from '../language/language';
   import IconButton from './IconButton.svelte';
 
   let { label, text }: { label: string; text: string } = $props();
@@ -7,7 +8,7 @@
 
 <div class="note" role="group" aria-label={label}>
   <code class="mono grow anywhere" dir="ltr">{text}</code>
-  <IconButton icon="copy" label="Copy" small onclick={() => copyText(text)} />
+  <IconButton icon="copy" label={t`Copy`} small onclick={() => copyText(text)} />
 </div>
 
 <style>

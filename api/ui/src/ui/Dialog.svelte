@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
+  import { t } from '../language/language';
   import IconButton from './IconButton.svelte';
   import { modal } from './modal';
   import Problem from './Problem.svelte';
@@ -62,7 +63,7 @@
       <h2 id="{id}-title">{title}</h2>
       {#if subtitle}<p class="small soft">{subtitle}</p>{/if}
     </div>
-    <IconButton icon="close" label="Close" onclick={() => onclose()} />
+    <IconButton icon="close" label={t`Close`} onclick={() => onclose()} />
   </header>
   <form class="body" {id} onsubmit={submit}>
     {@render children?.()}
@@ -76,7 +77,7 @@
       <span class="grow"></span>
       {#if action}
         {#if !finished}<button class="btn" type="button" onclick={() => onclose()}>
-            Cancel
+            {t`Cancel`}
           </button>{/if}
         <button
           class={['btn btn-main', danger && 'btn-danger']}

@@ -15,5 +15,5 @@
   <Icon name={icon} class="kind-{icon}" />
   <h2>{title}</h2>
   {#if text}<p>{text}</p>{/if}
-  {#if children}<span class="line">{@render children()}</span>{/if}
+  {#if children}<span class="line wrap">{@render children()}</span>{/if}
 </div>

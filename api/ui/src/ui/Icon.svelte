@@ -1,4 +1,7 @@
 <script lang="ts">
+  /** These icons are mirrored in right-to-left languages. */
+  const POINTING = ['left', 'right', 'undo', 'share', 'send'];
+
   interface Props {
     name: string;
     small?: boolean;
@@ -9,7 +12,7 @@
 </script>
 
 <svg
-  class={['icon', small && 'icon-s', extra]}
+  class={['icon', small && 'icon-s', POINTING.includes(name) && 'points', extra]}
   role={label ? 'img' : undefined}
   aria-hidden={!label}
 >

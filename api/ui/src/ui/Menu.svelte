@@ -1,6 +1,7 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import { report, type MenuEntry, type OpenMenu } from '../core/overlays.svelte';
+  import { isRightToLeft, t } from '../language/language';
   import Icon from './Icon.svelte';
 
   let { menu, onclose }: { menu: OpenMenu; onclose: () => void } = $props();
@@ -15,7 +16,10 @@
     element.showPopover();
     const fit = (wanted: number, room: number) =>
       `${Math.max(MARGIN, Math.min(wanted, room - MARGIN))}px`;
-    element.style.left = fit(menu.x, innerWidth - element.offsetWidth);
+    element.style.left = fit(
+      menu.x - (isRightToLeft ? element.offsetWidth : 0),
+      innerWidth - element.offsetWidth,
+    );
     element.style.top = fit(menu.y, innerHeight - element.offsetHeight);
     element.querySelector('button')?.focus();
   });
@@ -27,7 +31,7 @@
 
   function choose(entry: MenuEntry) {
     close();
-    void report("That didn't work", entry.run);
+    void report(t`That didn't work`, entry.run);
   }
 
   function onkeydown(event: KeyboardEvent) {

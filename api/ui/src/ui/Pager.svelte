@@ -1,5 +1,6 @@
 <script lang="ts">
   import { formatNumber } from '../core/format';
+  import { t } from '../language/language';
   import IconButton from './IconButton.svelte';
 
   let {
@@ -13,16 +14,16 @@
   <div class="line small soft">
     <IconButton
       icon="left"
-      label="Previous page"
+      label={t`Previous page`}
       disabled={offset === 0}
       onclick={() => (offset -= size)}
     />
-    {formatNumber(offset + 1)}–{formatNumber(Math.min(offset + size, total))} of {formatNumber(
+    {t`${formatNumber(offset + 1)}–${formatNumber(Math.min(offset + size, total))} of ${formatNumber(
       total,
-    )}
+    )}`}
     <IconButton
       icon="right"
-      label="Next page"
+      label={t`Next page`}
       disabled={offset + size >= total}
       onclick={() => (offset += size)}
     />

@@ -3,6 +3,7 @@
   import { query } from '../core/api';
   import { resource } from '../core/resource.svelte';
   import { session } from '../core/session.svelte';
+  import { t } from '../language/language';
   import TextField from './TextField.svelte';
 
   interface Props {
@@ -26,7 +27,7 @@
   });
 </script>
 
-<TextField {...field} list={id} placeholder="workspace/folder" bind:value />
+<TextField {...field} list={id} placeholder={t`workspace/folder`} bind:value />
 <datalist {id}>
   {#each suggestions.value ?? [] as path}<option value={path}></option>{/each}
 </datalist>

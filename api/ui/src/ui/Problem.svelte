@@ -1,5 +1,6 @@
 <script lang="ts">
   import { ApiError, messageOf } from '../core/errors';
+  import { t } from '../language/language';
   import Icon from './Icon.svelte';
 
   let { error, retry }: { error: unknown; retry?: () => unknown } = $props();
@@ -11,11 +12,11 @@
     <span class="grow">
       {messageOf(error)}
       {#if error instanceof ApiError && error.status >= 500 && error.requestId}
-        <span class="soft nobreak">Request ID {error.requestId.slice(0, 8)}</span>
+        <span class="soft nobreak">{t`Request ID ${error.requestId.slice(0, 8)}`}</span>
       {/if}
     </span>
     {#if retry}<button class="btn btn-s" type="button" onclick={() => retry()}>
-        Try again
+        {t`Try again`}
       </button>{/if}
   </div>
 {/if}

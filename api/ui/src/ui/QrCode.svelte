@@ -1,8 +1,10 @@
 <script lang="ts">
+  import { t } from '../language/language';
+
   let { svg }: { svg: string } = $props();
 </script>
 
-<img alt="QR code" width="180" height="180" src="data:image/svg+xml,{encodeURIComponent(svg)}" />
+<img alt={t`QR code`} width="180" height="180" src="data:image/svg+xml,{encodeURIComponent(svg)}" />
 
 <style>
   img {

@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
+  import { t } from '../language/language';
   import IconButton from './IconButton.svelte';
 
   interface Props {
@@ -17,7 +18,7 @@
       <h2>{title}</h2>
       {#if subtitle}<p class="small faint">{subtitle}</p>{/if}
     </div>
-    <IconButton icon="close" label="Close panel" onclick={onclose} />
+    <IconButton icon="close" label={t`Close panel`} onclick={onclose} />
   </header>
   <div class="scroll page anywhere">{@render children()}</div>
 </aside>

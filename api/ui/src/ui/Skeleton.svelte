@@ -1,8 +1,10 @@
 <script lang="ts">
+  import { t } from '../language/language';
+
   const WIDTHS = [40, 55, 30, 48, 36];
 </script>
 
-<div class="grow" role="status" aria-label="Loading">
+<div class="grow" role="status" aria-label={t`Loading`}>
   {#each WIDTHS as width (width)}
     <p class="line">
       <span class="bone bone-i"></span><span class="bone" style:inline-size="{width}%"></span>

@@ -1,8 +1,9 @@
-<!-- A table whose rows can have a menu. On a phone, each row becomes a list of labelled values. -->
+<!-- A table whose rows can have a menu. In a narrow window, rows become labelled values. -->
 <script lang="ts" generics="Row">
   import type { Snippet } from 'svelte';
   import type { MenuEntry } from '../core/overlays.svelte';
   import { openMenu } from '../core/overlays.svelte';
+  import { t } from '../language/language';
   import IconButton from './IconButton.svelte';
 
   interface Props {
@@ -13,7 +14,14 @@
     empty?: string;
     menu?: (row: Row) => { name: string; entries: (MenuEntry | false)[] };
   }
-  let { label, columns, rows, cells, empty = 'There is nothing here yet.', menu }: Props = $props();
+  let {
+    label,
+    columns,
+    rows,
+    cells,
+    empty = t`There is nothing here yet.`,
+    menu,
+  }: Props = $props();
 
   function labelCells(row: HTMLTableRowElement) {
     columns.forEach(
@@ -27,7 +35,7 @@
     <thead>
       <tr>
         {#each columns as column}<th>{column}</th>{/each}{#if menu}<th>
-            <span class="unseen">Actions</span>
+            <span class="unseen">{t`Actions`}</span>
           </th>{/if}
       </tr>
     </thead>
@@ -41,7 +49,7 @@
               {#if entries.some(Boolean)}
                 <IconButton
                   icon="more"
-                  label="Actions for {name}"
+                  label={t`Actions for ${name}`}
                   aria-haspopup="menu"
                   onclick={(event) =>
                     openMenu(event, name, [entries.filter((entry) => entry !== false)])}
@@ -66,14 +74,15 @@
     inline-size: var(--control);
     padding: 0;
   }
-  @media (width < 640px) {
+  @media (width < 900px) {
     thead {
       display: none;
     }
     tbody tr {
       position: relative;
-      display: grid;
-      gap: 3px;
+      display: flex;
+      flex-wrap: wrap;
+      gap: 3px var(--s5);
       block-size: auto;
       padding-block: 10px;
       padding-inline-end: 44px;
@@ -82,6 +91,9 @@
     tr :global(td) {
       padding: 0;
       border: 0;
+    }
+    tr :global(td:is(:first-child, :has(ol))) {
+      flex-basis: 100%;
     }
     tr :global(td[data-label]:not(:empty)::before) {
       content: attr(data-label) ': ';

@@ -1,4 +1,6 @@
 <script lang="ts" generics="Id extends string">
+  import { isRightToLeft } from '../language/language';
+
   interface Props {
     tabs: readonly { id: Id; label: string; count?: number }[];
     value: Id;
@@ -8,7 +10,8 @@
   let list: HTMLElement;
 
   function move(event: KeyboardEvent, from: number) {
-    const to = { ArrowLeft: from - 1, ArrowRight: from + 1, Home: 0, End: -1 }[event.key];
+    const right = isRightToLeft ? -1 : 1;
+    const to = { ArrowLeft: from - right, ArrowRight: from + right, Home: 0, End: -1 }[event.key];
     if (to === undefined) return;
     event.preventDefault();
     const index = (to + tabs.length) % tabs.length;

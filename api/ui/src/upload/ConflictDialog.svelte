@@ -1,5 +1,6 @@
 <script lang="ts">
   import { formatBytes, formatWhen, plural } from '../core/format';
+  import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import Outcome from '../ui/Outcome.svelte';
   import { uploads, type Choice, type Upload } from './queue.svelte';
@@ -20,21 +21,21 @@
 </script>
 
 {#snippet options(isFolder = false)}
-  <option value="version" disabled={isFolder}>New version</option>
-  <option value="both">Keep both</option>
-  <option value="skip">Skip</option>
+  <option value="version" disabled={isFolder}>{t`New version`}</option>
+  <option value="both">{t`Keep both`}</option>
+  <option value="skip">{t`Skip`}</option>
 {/snippet}
 
 <Dialog
   title={plural(conflicts.length, 'file already exists', 'files already exist')}
-  subtitle="Other files keep uploading."
-  action="Continue"
+  subtitle={t`Other files keep uploading.`}
+  action={t`Continue`}
   {onsubmit}
   {onclose}
 >
   {#if conflicts.length > 1}
     <label class="line">
-      <span class="grow">For all {plural(conflicts.length, 'file')}</span>
+      <span class="grow">{t`For all ${plural(conflicts.length, 'file')}`}</span>
       <select class="select" bind:value={common} onchange={() => (choices = {})}>
         {@render options()}
       </select>
@@ -43,7 +44,9 @@
   <table class="versus">
     <thead>
       <tr>
-        <th>Name</th><th>Existing</th><th>Yours</th><th><span class="unseen">What to do</span></th>
+        <th>{t`Name`}</th><th>{t`Existing`}</th><th>{t`Yours`}</th><th>
+          <span class="unseen">{t`What to do`}</span>
+        </th>
       </tr>
     </thead>
     <tbody>
@@ -74,8 +77,7 @@
     </tbody>
   </table>
   <Outcome icon="versions">
-    With “New version”, the existing file stays as an earlier version for as long as this workspace
-    keeps versions.
+    {t`With “New version”, the existing file stays as an earlier version for as long as this workspace keeps versions.`}
   </Outcome>
 </Dialog>
 

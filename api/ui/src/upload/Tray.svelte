@@ -2,6 +2,7 @@
   import { formatBytes, formatDuration, plural } from '../core/format';
   import { confirm, openDialog } from '../core/overlays.svelte';
   import { nameOf, parentOf } from '../files/item';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Level from '../ui/Level.svelte';
@@ -46,9 +47,9 @@
 
   async function close() {
     const question = {
-      title: `Give up ${plural(left + earlier.length, 'upload')}?`,
-      text: 'Files that have already arrived will stay.',
-      action: 'Give up',
+      title: t`Give up ${plural(left + earlier.length, 'upload')}?`,
+      text: t`Files that have already arrived will stay.`,
+      action: t`Give up`,
     };
     if (left + earlier.length > 0 && !(await confirm(question))) return;
     uploads.cancel(uploads.snapshot);
@@ -72,54 +73,54 @@
 />
 
 {#if groups.length + earlier.length > 0}
-  <section class="tray tray-float" aria-label="Uploads">
+  <section class="tray tray-float" aria-label={t`Uploads`}>
     <header>
       <span class="grow clip">
         <b class="strong" role="status">
           {totals.active
             ? uploads.isPaused
-              ? 'Paused'
-              : 'Uploading'
+              ? t`Paused`
+              : t`Uploading`
             : groups.length
-              ? `${plural(totals.done, 'file')} uploaded`
-              : 'Unfinished uploads'}
+              ? t`${plural(totals.done, 'file')} uploaded`
+              : t`Unfinished uploads`}
         </b>
         {#if totals.active && !uploads.isPaused && bytesPerSecond > 0}
           <span class="soft tiny">
-            {formatBytes(bytesPerSecond)}/s · {formatDuration(
+            {t`${formatBytes(bytesPerSecond)}/s · ${formatDuration(
               (totals.bytes - totals.sentBytes) / bytesPerSecond,
-            )} left
+            )} left`}
           </span>
         {:else if totals.failed.length}<span class="is-bad small">
-            · {totals.failed.length} failed
+            · {t`${totals.failed.length} failed`}
           </span>{/if}
       </span>
       {#if totals.active}
         <IconButton
           small
           icon={uploads.isPaused ? 'upload' : 'pause'}
-          label={uploads.isPaused ? 'Resume all' : 'Pause all'}
+          label={uploads.isPaused ? t`Resume all` : t`Pause all`}
           onclick={() => uploads.togglePause()}
         />
       {:else if totals.failed.length}
         <IconButton
           small
           icon="retry"
-          label="Retry all"
+          label={t`Retry all`}
           onclick={() => uploads.retry(totals.failed)}
         />
       {/if}
       <IconButton
         small
         icon={isExpanded ? 'down' : 'up'}
-        label={isExpanded ? 'Collapse' : 'Expand'}
+        label={isExpanded ? t`Collapse` : t`Expand`}
         onclick={() => (isExpanded = !isExpanded)}
       />
-      <IconButton small icon="close" label="Close uploads" onclick={close} />
+      <IconButton small icon="close" label={t`Close uploads`} onclick={close} />
     </header>
     {#if totals.active}<Level
         value={totals.percent / 100}
-        label="{totals.percent} percent uploaded"
+        label={t`${totals.percent} percent uploaded`}
       />{/if}
     {#if totals.conflict.length}
       <p class="note is-warn" role="alert">
@@ -130,7 +131,7 @@
           class="btn btn-s"
           onclick={() => openDialog(ConflictDialog, { conflicts: totals.conflict })}
         >
-          Review
+          {t`Review`}
         </button>
       </p>
     {/if}
@@ -139,9 +140,9 @@
         <li>
           <Icon name="pause" /><bdi class="clip">{nameOf(path)}</bdi>
           <span class="sub">
-            {Math.floor(share * 100)}% is already uploaded.
+            {t`${Math.floor(share * 100)}% is already uploaded.`}
             <button class="linkish textlink" onclick={() => chooseUploads(parentOf(path), 'files')}>
-              Choose it again
+              {t`Choose it again`}
             </button>
           </span>
         </li>

@@ -3,6 +3,7 @@
   import { formatBytes, formatNumber, plural } from '../core/format';
   import { itemUrl } from '../core/router.svelte';
   import { isWithin, kindOf, nameOf, parentOf } from '../files/item';
+  import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import { totalsOf, uploads, type Upload } from './queue.svelte';
@@ -16,10 +17,10 @@
   const totals = $derived(totalsOf(members));
   const status = $derived.by(() => {
     const obstacle = totals.running.find(({ transfer }) => transfer.obstacle)?.transfer.obstacle;
-    if (obstacle) return `${messageOf(obstacle)} Trying again…`;
-    if (isFolder) return `${formatNumber(totals.done)} of ${plural(members.length, 'file')}`;
-    if (totals.active) return `${totals.percent}% of ${formatBytes(totals.bytes)}`;
-    if (totals.conflict.length) return 'Waiting for your decision';
+    if (obstacle) return t`${messageOf(obstacle)} Trying again…`;
+    if (isFolder) return t`${formatNumber(totals.done)} of ${plural(members.length, 'file')}`;
+    if (totals.active) return t`${totals.percent}% of ${formatBytes(totals.bytes)}`;
+    if (totals.conflict.length) return t`Waiting for your decision`;
     return totals.done ? formatBytes(members[0].transfer.file.size) : '';
   });
 </script>
@@ -31,13 +32,18 @@
     <IconButton
       small
       icon="retry"
-      label="Retry {name}"
+      label={t`Retry ${name}`}
       onclick={() => uploads.retry(totals.failed)}
     />
   {:else if totals.done < members.length}
-    <IconButton small icon="close" label="Cancel {name}" onclick={() => uploads.cancel(members)} />
+    <IconButton
+      small
+      icon="close"
+      label={t`Cancel ${name}`}
+      onclick={() => uploads.cancel(members)}
+    />
   {:else}
-    <Icon small name="check" class="is-good" label="Uploaded" />
+    <Icon small name="check" class="is-good" label={t`Uploaded`} />
   {/if}
   <span class="sub">{status}</span>
   {#each totals.failed.slice(0, FAILURES_SHOWN_MAX) as { transfer, error } (transfer)}

@@ -1,6 +1,7 @@
 // Finds the files that a person has chosen or dropped.
 
 import { createFolder } from '../files/operations';
+import { t } from '../language/language';
 import { uploads } from './queue.svelte';
 
 export function chooseUploads(folder: string, what: 'files' | 'folder') {
@@ -38,7 +39,7 @@ export async function uploadDropped({ items }: DataTransfer, folder: string) {
     if (found instanceof File) uploads.add(found, folder, found.name);
     else if (found) await walk(found);
   }
-  if (failed.length > 0) throw new Error(`These items were left out: ${failed.join(', ')}`);
+  if (failed.length > 0) throw new Error(t`These items were left out: ${failed.join(', ')}`);
 }
 
 async function membersOf(folder: FileSystemDirectoryEntry) {

@@ -23,13 +23,14 @@ export class Client {
     let response!: Response;
     await waitUntil(`${path} is available`, async () => {
       response = await fetch(api + path, request);
+      if (response.status === 504 && 'idempotency-key' in headers) return false;
       return response.status !== 503 && response.status !== 429;
     });
     return response;
   }
 
-  async call(method: string, path: string, json?: unknown) {
-    const headers = { 'content-type': 'application/json' };
+  async call(method: string, path: string, json?: unknown, extra = {}) {
+    const headers = { 'content-type': 'application/json', ...extra };
     const response = await succeeded(this.send(method, path, JSON.stringify(json), headers));
     return JSON.parse((await response.text()) || '{}');
   }

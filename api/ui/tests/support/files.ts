@@ -13,7 +13,12 @@ export async function folderWith(client: Client, files: Record<string, string> =
     Recursive: name.includes('/'),
   }));
   while (steps.length > 0)
-    await client.call('POST', '/a/tree/batch', { Operations: steps.splice(0, 500) });
+    await client.call(
+      'POST',
+      '/a/tree/batch',
+      { Operations: steps.splice(0, 500) },
+      { 'idempotency-key': unique('batch') },
+    );
   return folder;
 }
 

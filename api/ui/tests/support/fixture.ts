@@ -73,5 +73,5 @@ export async function checkAccessibility(page: Page) {
   const found = [...dark.violations, ...light.violations].flatMap(({ id, nodes }) =>
     nodes.map((node) => `${id}: ${node.html}\n${node.failureSummary}`),
   );
-  expect(found, page.url()).toEqual([]);
+  expect.soft(found, page.url()).toEqual([]);
 }

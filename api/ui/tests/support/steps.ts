@@ -34,3 +34,8 @@ export async function chooseAction(page: Page, subject: string, action: string) 
 
 export const goTo = (page: Page, name: string) =>
   page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name }).click();
+
+export async function say(page: Page, text: string) {
+  await page.locator('.say textarea').fill(text);
+  await page.keyboard.press('Enter');
+}

@@ -94,8 +94,12 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
         steps.push(BROWSER_TESTS);
     }
     steps.push(TestStep { title: "Models", work: StepAction::Cargo(models) });
-    // Counting instructions needs a release build, which takes another ten minutes.
+    // These steps need builds of their own, which take another ten minutes.
     if options.filter.is_none() && options.long {
+        steps.push(cargo(
+            "Histories with porcupine",
+            "test --package skep-chaos-tests --features porcupine --test it chaos::histories",
+        ));
         steps.push(TestStep { title: "Instruction counts", work: StepAction::Instructions });
     }
     steps

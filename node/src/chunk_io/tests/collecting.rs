@@ -6,23 +6,38 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use skep_api::ports::{ChunkIo, ReadRequest};
-use skep_placement::ids::{BootNumber, DatasourceId, NodeId};
+use skep_placement::ids::{BootNumber, ChunkId, DatasourceId, NodeId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use super::local_group::{LocalGroup, put};
-use super::rig::{DATASOURCE, Rig, Settings, large, map, read_to_end};
+use super::rig::{DATASOURCE, Rig, Settings, chunk_of, large, map, read_to_end};
 use crate::chunk_io::{Chunks, ChunksOptions, Repaired, Times};
 use crate::workers::collect::CollectWorker;
 use crate::workers::sweep::SweepWorker;
 
-async fn sweep(rig: &Rig, group: &Arc<LocalGroup>, datasource: DatasourceId) -> u64 {
+/// Returns a second gateway, which uses the real state machine.
+pub(super) fn gateway(rig: &Rig, group: &Arc<LocalGroup>) -> Chunks {
+    Chunks::new(ChunksOptions {
+        node: NodeId(2),
+        boot: watch::channel(Some(BootNumber(1))).1,
+        maps: rig.maps.clone(),
+        health: rig.health.clone(),
+        transport: rig.devices.clone(),
+        metadata: group.clone(),
+        budget_bytes: 64 << 20,
+        damages: mpsc::channel(1).0,
+        times: Times { grace: Duration::from_secs(2), ..Times::default() },
+    })
+}
+
+pub(super) async fn sweep(rig: &Rig, group: &Arc<LocalGroup>, datasource: DatasourceId) -> u64 {
     let worker =
         SweepWorker::new(group.clone(), rig.maps.clone(), rig.devices.clone(), Duration::ZERO);
     worker.sweep(datasource).await.unwrap()
 }
 
-async fn collect(rig: &Rig, group: &Arc<LocalGroup>, replicated: u64) -> usize {
+pub(super) async fn collect(rig: &Rig, group: &Arc<LocalGroup>, replicated: u64) -> usize {
     let worker = CollectWorker::new(group.clone(), rig.maps.clone(), rig.devices.clone());
     worker.process(DATASOURCE.into(), replicated).await.unwrap()
 }
@@ -35,6 +50,22 @@ async fn the_sweep_commits_its_horizon_before_it_reads_records() {
     assert_eq!(sweep(&rig, &group, DATASOURCE).await, 3, "only one instance is an orphan");
     assert_eq!(rig.read_file(&early).await, Ok(large()));
     assert!(group.apply(put("late", &late)).is_err(), "a swept instance cannot be committed");
+}
+
+#[tokio::test]
+async fn the_sweep_spares_a_forgotten_reencoding_if_it_is_the_last_instance() {
+    for (replicated, swept) in [(0, 3), (u64::MAX, 0)] {
+        let rig = Rig::new(&Settings { profile: "1+1", ..Settings::default() });
+        let (lost, recovered) = (Arc::new(LocalGroup::default()), Arc::new(LocalGroup::default()));
+        let stored = rig.store(&large()).await;
+        lost.apply(put("f", &stored)).unwrap();
+        recovered.apply(put("f", &stored)).unwrap();
+        rig.maps.publish(map(&Settings::default(), 2, 1, None));
+        let repaired = gateway(&rig, &lost).repair(DATASOURCE, chunk_of(&stored[0])).await;
+        assert_eq!(repaired.unwrap(), Repaired::Done);
+        collect(&rig, &lost, replicated).await;
+        assert_eq!(sweep(&rig, &recovered, DATASOURCE).await, swept);
+    }
 }
 
 #[tokio::test]
@@ -68,17 +99,7 @@ async fn a_reader_finishes_although_its_file_is_reencoded_and_deleted() {
     let bytes = Bytes::from(large().repeat(60));
     group.apply(put("f", &rig.store(&bytes).await)).unwrap();
     let old_shards = rig.devices.stored();
-    let gateway = Chunks::new(ChunksOptions {
-        node: NodeId(2),
-        boot: watch::channel(Some(BootNumber(1))).1,
-        maps: rig.maps.clone(),
-        health: rig.health.clone(),
-        transport: rig.devices.clone(),
-        metadata: group.clone(),
-        budget_bytes: 64 << 20,
-        damages: mpsc::channel(1).0,
-        times: Times { grace: Duration::from_secs(2), ..Times::default() },
-    });
+    let gateway = gateway(&rig, &group);
     let file = group.file("f");
     let mut reading = gateway.read(ReadRequest {
         datasource: DATASOURCE,
@@ -92,6 +113,7 @@ async fn a_reader_finishes_although_its_file_is_reencoded_and_deleted() {
 
     rig.maps.publish(map(&Settings::default(), 2, 1, None));
     for chunk in &file.chunks {
+        let chunk = ChunkId(chunk.chunk.unwrap().into());
         assert_eq!(gateway.repair(DATASOURCE, chunk).await.unwrap(), Repaired::Done);
     }
     assert!(rig.devices.deleted().is_empty(), "only the delete list removes a replaced instance");

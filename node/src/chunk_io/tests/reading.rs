@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use skep_api::ports::BodyError;
 use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::DeviceId;
 
-use super::rig::{DeviceFault, Rig, Settings, instance_of, large, map};
+use super::rig::{DeviceFault, Rig, Settings, instance_of, large};
 use crate::chunk_io::Times;
-use crate::cluster_map::ClusterMap;
 
 /// Returns settings that effectively disable hedging.
 fn without_hedging() -> Settings {
@@ -78,33 +78,6 @@ async fn a_shard_that_is_gone_is_read_around_and_reported() {
     assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
     let damage = rig.damage().await;
     assert_eq!((damage.instance, damage.missing), (instance_of(&stored), 0b001));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn read_waits_for_the_map_if_the_record_is_newer() {
-    let rig = Rig::new(&without_hedging());
-    let bytes = large();
-    let mut stored = rig.store(&bytes).await.remove(0);
-    assert!(stored.devices.is_empty(), "at home");
-    let known = |index, epoch| map(&without_hedging(), index, epoch, Some(rig.set[..3].to_vec()));
-    // First the node's map lacks the pool. Then it has an older set on other devices.
-    let elsewhere = map(&without_hedging(), 4, 1, Some(vec![rig.set[3], rig.set[2], rig.set[0]]));
-    for (old, new, epoch) in [
-        (ClusterMap { pools: Default::default(), ..known(2, 1) }, known(3, 1), 1),
-        (elsewhere, known(5, 2), 2),
-    ] {
-        rig.maps.publish(old);
-        stored.epoch = epoch;
-        let (maps, later) = (rig.maps.clone(), Duration::from_millis(100));
-        let published = tokio::spawn(async move {
-            tokio::time::sleep(later).await;
-            maps.publish(new);
-        });
-        let asked = std::time::Instant::now();
-        assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
-        assert!(asked.elapsed() >= later, "epoch {epoch}: it was read before its set was known");
-        published.await.unwrap();
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -182,4 +155,24 @@ async fn unrecoverable_chunk_is_neither_returned_nor_deleted() {
     };
     assert!(why.contains("the readable shards do not match the chunk's hash"), "{why}");
     assert!(rig.devices.deleted().is_empty(), "the wrong shards cannot be identified");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_whole_chunk_takes_one_remote_call_whichever_shard_is_local() {
+    // The gateway has device 1.
+    for (local, set) in (0..).zip([[1, 2, 3], [2, 1, 3], [2, 3, 1]]) {
+        let mut rig = Rig::new(&without_hedging());
+        let set = set.map(DeviceId).to_vec();
+        rig.maps.publish(super::rig::map(&without_hedging(), 2, 2, Some(set)));
+        let bytes = large();
+        let stored = rig.store(&bytes).await.remove(0);
+        assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
+        let reads = rig.devices.reads();
+        assert!(reads.len() == 2 && reads.contains(&(DeviceId(1), local)), "{reads:?}");
+        rig.devices.spoil(DeviceId(1), local);
+        for _wrong_then_deleted in 0..2 {
+            assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
+            assert_eq!(rig.damage().await.missing, 1 << local);
+        }
+    }
 }

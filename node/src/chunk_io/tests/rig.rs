@@ -16,7 +16,7 @@ use skep_placement::checksum::block_checksums;
 use skep_placement::chunk::PgCount;
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
 use skep_placement::ids::{
-    BootNumber, ChunkId, DatasourceId, DeviceId, Epoch, InstanceId, NodeId, PgId, PoolId,
+    BootNumber, ChunkId, DatasourceId, DeviceId, InstanceId, NodeId, PoolId, Revision,
 };
 use skep_placement::limits::CHECKSUM_BLOCK_LENGTH_BYTES;
 use skep_placement::placement_map::{PlacementGroup, preference_list};
@@ -30,7 +30,7 @@ use super::scripted_groups::ScriptedGroups;
 use crate::chunk_io::{Chunks, ChunksOptions, Damage, Groups, Times, instance_id};
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 use crate::chunk_rpc::{NodeReport, ShardTransport, TransportError};
-use crate::cluster_map::{ClusterMap, ClusterMaps, DatasourceMap, PgSets, PoolMap};
+use crate::cluster_map::{ClusterMap, ClusterMaps, DatasourceMap, PoolMap};
 use crate::device_health::DeviceHealth;
 use crate::device_store::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
@@ -46,15 +46,12 @@ pub(super) enum DeviceFault {
     Silent,
     /// The node is unreachable.
     Down,
-    /// Writes with an older epoch are rejected.
-    Fenced(Epoch),
 }
 
 #[derive(Debug, Default)]
 struct FakeDeviceState {
     shards: BTreeMap<(DeviceId, ShardKey), ShardRecord>,
     faults: BTreeMap<DeviceId, DeviceFault>,
-    puts: Vec<(DeviceId, ShardKey)>,
     reads: Vec<(DeviceId, u8)>,
     deleted: BTreeSet<(DeviceId, ShardKey)>,
 }
@@ -89,11 +86,6 @@ impl Devices {
     /// Returns every shard that was ever deleted.
     pub(super) fn deleted(&self) -> BTreeSet<(DeviceId, ShardKey)> {
         self.state().deleted.clone()
-    }
-
-    /// Returns the number of put requests, successful or not.
-    pub(super) fn sent(&self) -> usize {
-        self.state().puts.len()
     }
 
     /// Returns the device and shard index of each read request.
@@ -135,7 +127,7 @@ impl Devices {
         assert!(waited.is_ok(), "timed out waiting for: {what}");
     }
 
-    async fn fault(&self, device: DeviceId) -> Result<Option<DeviceFault>, TransportError> {
+    async fn fault(&self, device: DeviceId) -> Result<(), TransportError> {
         let fault = self.state().faults.get(&device).cloned();
         match fault {
             Some(DeviceFault::Silent) => std::future::pending().await,
@@ -143,7 +135,7 @@ impl Devices {
                 node: NodeId(device.0),
                 why: "injected fault".into(),
             }),
-            fault => Ok(fault),
+            None => Ok(()),
         }
     }
 }
@@ -155,14 +147,7 @@ impl ShardTransport for Devices {
         record: ShardRecord,
     ) -> BoxFuture<'_, Result<(), TransportError>> {
         Box::pin(async move {
-            self.state().puts.push((device, record.header.key()));
-            self.notify();
-            match self.fault(device).await? {
-                Some(DeviceFault::Fenced(current)) if record.header.epoch < current => {
-                    return Err(TransportError::StaleEpoch { current });
-                }
-                _ => {}
-            }
+            self.fault(device).await?;
             // Copy the payload, since a slice would hold the gateway's memory reservation forever.
             let record = ShardRecord { payload: Bytes::copy_from_slice(&record.payload), ..record };
             self.state().shards.insert((device, record.header.key()), record);
@@ -213,9 +198,14 @@ impl ShardTransport for Devices {
         })
     }
 
-    fn delete(&self, device: DeviceId, key: ShardKey) -> BoxFuture<'_, Result<(), TransportError>> {
+    fn delete_up_to(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        up_to: Revision,
+    ) -> BoxFuture<'_, Result<(), TransportError>> {
         let mut state = self.state();
-        state.shards.remove(&(device, key));
+        state.shards.retain(|at, record| *at != (device, key) || record.header.revision > up_to);
         state.deleted.insert((device, key));
         drop(state);
         self.notify();
@@ -233,7 +223,6 @@ impl ShardTransport for Devices {
     fn list(
         &self,
         device: DeviceId,
-        _: PgId,
         after: Option<ShardKey>,
         limit: u32,
     ) -> BoxFuture<'_, Result<Vec<ShardHeader>, TransportError>> {
@@ -287,7 +276,7 @@ impl Default for Settings {
 pub(super) fn map(
     settings: &Settings,
     index: u64,
-    epoch: u64,
+    topology: u64,
     acting: Option<Vec<DeviceId>>,
 ) -> ClusterMap {
     let device = |node: u64| Device {
@@ -305,16 +294,12 @@ pub(super) fn map(
     let acting = acting.unwrap_or_else(|| {
         preference_list(&view, pg, profile.domain).into_iter().take(total).collect()
     });
-    let group = PlacementGroup { epoch: Epoch(epoch), acting, target: None, past: Vec::new() };
-    let pool = PoolMap {
-        profile,
-        automatic: false,
-        count,
-        groups: vec![PgSets { group, past: Vec::new() }],
-    };
+    let group = PlacementGroup::new(acting);
+    let pool = PoolMap { profile, automatic: false, count, topology, groups: vec![group] };
     let datasource = DatasourceMap { pool: POOL, name: "test".into(), degraded_to_devices: false };
     ClusterMap {
         index,
+        topology,
         view,
         nodes: (1..=settings.nodes)
             .map(|node| (NodeId(node), meta::NodeRecord::default()))
@@ -478,6 +463,11 @@ pub(super) fn large() -> Bytes {
     (0..300_001_u32)
         .map(|place| (place.wrapping_mul(2_654_435_761) >> 24).to_le_bytes()[0])
         .collect()
+}
+
+/// Returns the id of a stored chunk.
+pub(super) fn chunk_of(stored: &meta::StoredChunk) -> ChunkId {
+    ChunkId(stored.chunk.unwrap().into())
 }
 
 /// Returns the instance id of a stored chunk.

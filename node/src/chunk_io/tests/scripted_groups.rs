@@ -184,7 +184,7 @@ impl ScriptedGroups {
                 if let Some(record) =
                     kept.records.get_mut(&instance_id(repaired.chunk.as_ref().unwrap()))
                 {
-                    (record.missing, record.epoch) = (repaired.missing, repaired.epoch);
+                    (record.missing, record.away) = (repaired.missing, repaired.away);
                     record.devices.clone_from(&repaired.devices);
                 }
             }

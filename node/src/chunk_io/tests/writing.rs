@@ -1,4 +1,4 @@
-//! Tests for writes with slow, failed or fenced devices, slow clients, and groups that reject
+//! Tests for writes with slow or failed devices, slow clients, and groups that reject
 //! commands or do not reply.
 
 use std::time::Duration;
@@ -7,10 +7,10 @@ use bytes::Bytes;
 use skep_api::ports::{ChunkIo, WriteError};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_metadata::wire::meta::v1::content_command::What;
-use skep_placement::ids::{DeviceId, Epoch};
+use skep_placement::ids::DeviceId;
 use skep_raft::errors::ProposeError;
 
-use super::rig::{DeviceFault, Rig, Settings, at_once, body, instance_of, large, map, request};
+use super::rig::{DeviceFault, Rig, Settings, at_once, body, instance_of, large, request};
 use crate::chunk_io::Times;
 
 fn code(stored: &meta::StoredChunk) -> (u32, u32) {
@@ -78,33 +78,6 @@ async fn with_too_few_domains_the_write_is_refused_and_nothing_is_left() {
     rig.devices.heal(rig.set[2]);
     let stored = rig.store(&large()).await.remove(0);
     assert_eq!((code(&stored), stored.missing), ((2, 1), 0));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn fenced_write_waits_for_the_newer_set() {
-    let settings = Settings::default();
-    let rig = Rig::new(&settings);
-    for device in &rig.set {
-        rig.devices.set(*device, DeviceFault::Fenced(Epoch(2)));
-    }
-    let moved = vec![rig.set[0], rig.set[3], rig.set[2]];
-    let (maps, newer) = (rig.maps.clone(), map(&settings, 2, 2, Some(moved.clone())));
-    let (bytes, devices) = (large(), std::sync::Arc::clone(&rig.devices));
-    let published = tokio::spawn(async move {
-        devices.until("a shard was sent", |devices| devices.sent() >= 1).await;
-        maps.publish(newer);
-    });
-    let stored = rig.store(&bytes).await.remove(0);
-    published.await.unwrap();
-    assert_eq!((stored.epoch, stored.missing, code(&stored)), (2, 0, (2, 1)));
-    assert!(stored.devices.is_empty(), "at home in the newer set");
-    let at: Vec<(DeviceId, u8)> =
-        rig.devices.stored().into_iter().map(|(device, key)| (device, key.shard)).collect();
-    assert!(
-        (0..).zip(&moved).all(|(shard, device)| at.contains(&(*device, shard))) && at.len() == 3,
-        "{at:?}"
-    );
-    assert_eq!(rig.read(&stored, 0..300_001).await.unwrap(), bytes);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

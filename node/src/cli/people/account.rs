@@ -64,6 +64,9 @@ pub(in crate::cli) enum AccountCommand {
         /// The new owner of the user's shares and personal files.
         #[arg(long, value_name = "LOGIN", required_unless_present = "end")]
         heir: Option<String>,
+        /// Keeps public links open, with the heir's rights.
+        #[arg(long, requires = "heir")]
+        keep_links: bool,
         /// Ends the shares instead.
         #[arg(long, conflicts_with = "heir")]
         end: bool,
@@ -107,12 +110,13 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
             let call = format!("POST /a/skep/factors/remove?user={name}");
             (call, json!({}), "removed the second factors of")
         }
-        HandOver { heir, end, .. } => {
+        HandOver { heir, end, keep_links, .. } => {
             let call = format!("POST /a/skep/user/{name}/hand-over");
             if *end {
                 (call, json!({"End": true}), "ended the shares of, and disabled,")
             } else {
-                (call, json!({"Heir": heir}), "handed over the shares of, and disabled,")
+                let body = json!({"Heir": heir, "KeepLinks": keep_links});
+                (call, body, "handed over the shares of, and disabled,")
             }
         }
     };

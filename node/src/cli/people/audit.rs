@@ -56,6 +56,13 @@ enum AuditCommand {
         #[arg(long, default_value_t = 100, value_name = "COUNT")]
         limit: usize,
     },
+    /// Copies each day's lines to a folder from now on. Without a folder, shows the progress.
+    Archive {
+        /// The folder, starting with a workspace. An empty text stops archiving.
+        folder: Option<String>,
+        #[command(flatten)]
+        target: RestTarget,
+    },
     /// Writes matching lines to a file, up to 60 MiB.
     Export {
         /// The file to write. It is a workbook if its name ends in .xlsx, and otherwise CSV.
@@ -69,6 +76,16 @@ pub(in crate::cli) fn run(arguments: &AuditArguments) -> Result<(), CliError> {
     match &arguments.command {
         AuditCommand::Search { selection, limit } => {
             selection.target.list(&selection.lines(*limit)?, &COLUMNS, "no matching line");
+        }
+        AuditCommand::Archive { folder, target } => {
+            let answer = match folder {
+                Some(path) => target.call("PUT /a/skep/audit/archive", &json!({"Path": path}))?,
+                None => target.get("/a/skep/audit/archive")?,
+            };
+            let columns: [Column; 2] =
+                [("folder", "/Path", text), ("archived until", "/ArchivedUntil", moment)];
+            let rows = Vec::from_iter((answer["Path"] != "").then_some(answer));
+            target.list(&rows, &columns, "the audit log is not archived");
         }
         AuditCommand::Export { file, selection } => {
             let is_workbook = file.extension().is_some_and(|extension| extension == "xlsx");

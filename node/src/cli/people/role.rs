@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::account::USER_COLUMNS;
-use super::rest::{RestTarget, encoded, items};
+use super::rest::RestTarget;
 use super::table::{Column, text};
 use crate::cli::errors::CliError;
 use crate::clock::System;
@@ -192,14 +192,7 @@ impl RoleKind {
                 (json!({"Remove": [login]}), format!("removed {login} from {name}"))
             }
         };
-        if self == Self::Team {
-            return target.change(&format!("PATCH /a/skep/team/{id}/members"), &body, &done);
-        }
-        let login = encoded(login);
-        let mut roles = items(&target.get(&format!("/a/user/{login}"))?["Roles"]).to_vec();
-        roles.retain(|role| role["Uuid"] != id);
-        roles.extend(matches!(change, MemberChange::Add).then(|| json!({"Uuid": id})));
-        target.change(&format!("PUT /a/user/roles/{login}"), &json!({"Roles": roles}), &done)
+        target.change(&format!("PATCH /a/skep/team/{id}/members"), &body, &done)
     }
 }
 

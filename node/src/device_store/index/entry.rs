@@ -5,7 +5,7 @@
 //!
 //! Numbers in keys are big-endian, so keys sort in the order of their fields.
 
-use skep_placement::ids::{ChunkId, DatasourceId, Epoch, InstanceId, PgId, PoolId, Stamp};
+use skep_placement::ids::{ChunkId, DatasourceId, InstanceId, PgId, PoolId, Revision, Stamp};
 use skep_placement::profile::Code;
 
 use crate::device_store::fields::{DeviceFields, put};
@@ -98,7 +98,7 @@ impl IndexEntry {
             code,
             began,
             pg,
-            epoch,
+            revision,
             plaintext_length,
             payload_length,
             key_version,
@@ -115,7 +115,7 @@ impl IndexEntry {
         put(&mut bytes, began.0.to_le_bytes());
         put(&mut bytes, pg.pool.0.to_le_bytes());
         put(&mut bytes, pg.index.to_le_bytes());
-        put(&mut bytes, epoch.0.to_le_bytes());
+        put(&mut bytes, revision.0.to_le_bytes());
         put(&mut bytes, plaintext_length.to_le_bytes());
         put(&mut bytes, payload_length.to_le_bytes());
         bytes
@@ -138,7 +138,7 @@ impl IndexEntry {
             code: Code::new(data, parity).ok()?,
             began: Stamp(fields.u64()?),
             pg: PgId { pool: PoolId(fields.u64()?), index: fields.u32()? },
-            epoch: Epoch(fields.u64()?),
+            revision: Revision(fields.u64()?),
             plaintext_length: fields.u32()?,
             payload_length: fields.u32()?,
             key_version: (encrypted != 0).then_some(key_version),

@@ -51,9 +51,9 @@ async fn put_is_idempotent_and_rejects_different_content() {
     let store = bench.open();
     let written = shard(1, 70_000);
     store.put(written.clone()).await.expect("stored");
-    let mut later_epoch = written.clone();
-    later_epoch.header.epoch = Epoch(11);
-    for again in [written.clone(), later_epoch] {
+    let mut older = written.clone();
+    older.header.revision = Revision(9);
+    for again in [written.clone(), older] {
         store.put(again).await.expect("the same again");
     }
     let mut other_bytes = written.payload.to_vec();
@@ -164,23 +164,21 @@ async fn deleted_shards_stay_deleted_and_free_their_space() {
 }
 
 #[tokio::test]
-async fn fence_rejects_older_epochs_across_restarts() {
-    let bench = TestDevice::new();
-    let store = bench.open();
-    store.put(shard(1, 50)).await.expect("stored");
-    assert_eq!(store.fence(pg(1), Epoch(11)).await, Ok(Epoch(11)));
-    assert_eq!(store.fence(pg(1), Epoch(4)).await, Ok(Epoch(11)));
-    let stale = Err(PutError::StaleEpoch { current: Epoch(11) });
-    assert_eq!(store.put(shard(5, 50)).await, stale);
-    assert_eq!(store.put(shard(1, 50)).await, stale, "also what is stored");
-    store.put(shard(2, 50)).await.expect("another group is open");
-    store.crash().await;
-    let store = bench.open();
-    assert_eq!(store.put(shard(5, 50)).await, stale);
-    let mut fresh = shard(5, 50);
-    fresh.header.epoch = Epoch(11);
-    store.put(fresh).await.expect("the new epoch is taken");
-    assert_eq!(store.list_pg(pg(1), None, 10).await.expect("a page").len(), 2);
+async fn a_late_deletion_spares_a_copy_for_a_higher_revision() {
+    for length in [50, 300_000] {
+        let bench = TestDevice::new();
+        let store = bench.open();
+        let (old, mut new) = (shard(1, length), shard(1, length));
+        new.header.revision = Revision(12);
+        for record in [&old, &new, &old] {
+            store.put(record.clone()).await.expect("stored");
+        }
+        store.crash().await;
+        let store = bench.open();
+        assert_eq!(store.delete_up_to(key(1), Revision(11)).await, Ok(false));
+        assert_stored(&store, &new).await;
+        assert_eq!(store.delete_up_to(key(1), Revision(12)).await, Ok(true));
+    }
 }
 
 #[tokio::test]
@@ -256,7 +254,6 @@ async fn failed_sync_makes_the_device_read_only() {
         "out until the next start"
     );
     assert!(matches!(store.delete(key(1)).await, Err(ChangeError::Failed { .. })));
-    assert!(matches!(store.fence(pg(1), Epoch(99)).await, Err(ChangeError::Failed { .. })));
     assert_stored(&store, &shard(1, 5_000)).await;
     assert!(
         matches!(read_all(&store, key(2)).await, Err(ReadError::NotFound)),

@@ -80,8 +80,7 @@ async fn copy_is_refused_unless_accepted_once() {
     let copy = tempfile::tempdir().expect("a folder");
     let folder = copy.path().to_owned();
     std::fs::create_dir(folder.join(SEGMENT_FOLDER)).expect("a folder");
-    for name in [IDENTITY_FILE, FENCE_FILE, &format!("{SEGMENT_FOLDER}/small-0000000000000001.seg")]
-    {
+    for name in [IDENTITY_FILE, &format!("{SEGMENT_FOLDER}/small-0000000000000001.seg")] {
         std::fs::copy(bench.folder.path().join(name), folder.join(name)).expect("copied");
     }
     let options = DeviceOptions { folder, ..bench.options() };
@@ -116,16 +115,6 @@ async fn damaged_or_newer_identity_is_refused() {
     assert!(old.contains(expected), "{old}");
     std::fs::write(&path, text).expect("written");
     bench.open().close().await.expect("closed");
-}
-
-#[tokio::test]
-async fn lost_fences_are_refused() {
-    let bench = closed().await;
-    let path = bench.folder.path().join(FENCE_FILE);
-    flip_bit(&path, 90);
-    assert!(matches!(refused(bench.options()), OpenError::FencesDamaged { .. }));
-    std::fs::remove_file(&path).expect("removed");
-    assert!(matches!(refused(bench.options()), OpenError::FencesDamaged { .. }));
 }
 
 #[tokio::test]

@@ -1,7 +1,6 @@
 //! Frozen byte vectors for each version of the on-disk formats.
 
 use super::*;
-use crate::device_store::fences::Fences;
 use crate::device_store::record::{ChecksumSeed, HEADER_LENGTH};
 
 fn hex(bytes: &[u8]) -> String {
@@ -87,21 +86,6 @@ fn segment_header_is_frozen() {
     }
 }
 
-#[test]
-fn fences_are_frozen() {
-    let mut fences = Fences::new(DeviceId(12));
-    assert_eq!(fences.raise(pg(2), Epoch(11)), (Epoch(11), true));
-    assert_eq!(fences.raise(pg(2), Epoch(10)), (Epoch(11), false));
-    let bytes = fences.encode();
-    assert_eq!(hex(&bytes), FENCES_V1);
-    assert_eq!(Fences::decode(&bytes, DeviceId(12)), Some(fences));
-    assert_eq!(Fences::decode(&bytes, DeviceId(13)), None, "another device's");
-    assert!(
-        (0..bytes.len()).all(|length| Fences::decode(&bytes[..length], DeviceId(12)).is_none()),
-        "cut"
-    );
-}
-
 const RECORD_V2: &str = concat!(
     "534b7368020001010c00000000000000050000000000000001000000000000000200000000000000",
     "800100000000000001000000000000000200000000000000010300000000000041450f0000000000",
@@ -112,5 +96,3 @@ const SEGMENT_V1: &str = concat!(
     "534b45505345470a0100020000000000070707070707070707070707070707070100000000000000",
     "0c00000000000000090000000000000008070605040302014d8ed25a",
 );
-const FENCES_V1: &str =
-    "534b4550464e430a01000c000000000000000300000000000000020000000b000000000000003f038925";

@@ -124,8 +124,7 @@ fn chunk(number: u64) -> StoredChunk {
         blake3: vec![7; 32].into(),
         begun: 1_000_000,
         code: Some(Code { data: 4, parity: 2 }),
-        pool: 1,
-        epoch: 1,
+        devices: (1..=6).collect(),
         ..StoredChunk::default()
     }
 }

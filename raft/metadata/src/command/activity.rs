@@ -6,13 +6,13 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_placement::ids::{EntryId, RecordId};
+use skep_placement::ids::{EntryId, RecordId, Stamp};
 
 use super::chat::{delete_page, first_keys, progress};
 use super::owned::check_count;
 use crate::keys::{
-    ActivityPositionKey, Descending, InboxKey, ParticipantKey, Room, RoomKey, SignalKey,
-    WatchByUserKey, WatchKey,
+    ActivityPositionKey, Descending, InboxKey, MailDueKey, ParticipantKey, Room, RoomKey,
+    SignalKey, WatchByUserKey, WatchKey,
 };
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
@@ -20,7 +20,7 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, notice, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    Done, FeedPosition, NoticeRecord, PutNotices, PutWatch, RejectionCode,
+    Done, FeedPosition, NoticeRecord, ParticipantRecord, PutNotices, PutWatch, RejectionCode,
 };
 
 /// Starts or ends a watch of the actor.
@@ -134,6 +134,29 @@ pub(super) fn read_inbox(transaction: &mut Transaction<'_>, until: u64) -> Resul
     Ok(Done::default())
 }
 
+/// Takes a user out of the queue for mail, or to its end if there are notices after `until`.
+pub(super) fn mark_mailed(
+    transaction: &mut Transaction<'_>,
+    user: RecordId,
+    until: u64,
+) -> Result<Done, Stop> {
+    if let Some(mut counters) = transaction.get(&ParticipantKey { user })? {
+        transaction.delete(&MailDueKey { due_at: Stamp(counters.mail_due_at), user });
+        counters.mail_due_at = 0;
+        counters.mailed = counters.mailed.max(until.min(counters.notices));
+        if counters.mailed < counters.notices {
+            schedule_mail(transaction, user, &mut counters);
+        }
+        transaction.put(&ParticipantKey { user }, &counters);
+    }
+    Ok(Done::default())
+}
+
+fn schedule_mail(transaction: &mut Transaction<'_>, user: RecordId, of: &mut ParticipantRecord) {
+    of.mail_due_at = transaction.stamp_in(limits::NOTICE_MAIL_SECONDS);
+    transaction.put(&MailDueKey { due_at: Stamp(of.mail_due_at), user }, &());
+}
+
 /// Deletes a page of the watches and notices of a deleted user, and last the user's counters.
 pub(super) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Result<Done, Stop> {
     let watches = first_keys::<WatchByUserKey>(transaction, &user)?;
@@ -142,6 +165,7 @@ pub(super) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Resul
     }
     let more = watches.len() == limits::PAGE_MAX || delete_page::<InboxKey>(transaction, &user)?;
     if !more {
+        mark_mailed(transaction, user, u64::MAX)?;
         transaction.delete(&ParticipantKey { user });
     }
     Ok(progress(more))
@@ -158,6 +182,9 @@ pub(super) fn deliver(
     }
     let mut counters = transaction.get(&ParticipantKey { user })?.unwrap_or_default();
     counters.notices += 1;
+    if notice.is_mailed() && counters.mail_due_at == 0 {
+        schedule_mail(transaction, user, &mut counters);
+    }
     let number = counters.notices;
     let row = NoticeRecord { number, ..notice.clone() };
     transaction.put(&InboxKey { user, number: Descending(number) }, &row);

@@ -38,6 +38,9 @@ pub(super) fn apply(
         What::PutActivities(_) => activity::put_activities(transaction),
         What::PutNotices(command) => activity::put_notices(transaction, command),
         What::ReadInbox(command) => activity::read_inbox(transaction, command.until),
+        What::MarkMailed(mark) => {
+            activity::mark_mailed(transaction, id(&mark.user, "user id")?, mark.until)
+        }
         What::ForgetParticipant(user) => activity::forget(transaction, id(user, "user id")?),
     }
 }
@@ -54,6 +57,7 @@ pub(super) fn described(command: &PeopleCommand) -> Option<(&'static str, String
         What::DeleteRoom(_)
         | What::PutActivities(_)
         | What::PutNotices(_)
+        | What::MarkMailed(_)
         | What::ForgetParticipant(_) => return None,
     })
 }

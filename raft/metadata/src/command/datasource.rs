@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, GroupId, NodeId, PoolId, RecordId};
 
+use super::operator::capacity;
 use super::{node, placement, policy};
 use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, LimitsKey, TrailingName};
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
@@ -34,7 +35,9 @@ pub(super) fn create(
 ) -> Result<Done, Stop> {
     let bootstrap = NodeId(command.bootstrap_node);
     node::existing(transaction, bootstrap)?;
-    let pool = placement::pool_of(transaction, required(command.profile.as_ref(), "profile")?)?;
+    let profile = required(command.profile.as_ref(), "profile")?;
+    capacity::check_profile(transaction, profile)?;
+    let pool = placement::pool_of(transaction, profile)?;
     let new = DatasourceSettings {
         name: &command.name,
         pool,

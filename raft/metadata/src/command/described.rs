@@ -41,7 +41,7 @@ impl<'a> AuditDescription<'a> {
         Self { action: "set-metadata", subject, path: command.path.as_ref() }
     }
 
-    fn other(action: &'static str, subject: String) -> Self {
+    pub(super) fn other(action: &'static str, subject: String) -> Self {
         Self { action, subject, path: None }
     }
 }
@@ -63,7 +63,8 @@ pub(crate) fn about(command: &Command) -> Option<AuditDescription<'_>> {
         What::Job(JobCommand { what: Some(what) }) => job(what),
         What::People(command) => super::chat::described(command)
             .map(|(action, subject)| AuditDescription::other(action, subject)),
-        What::OpenSession(_)
+        What::Scrub(_)
+        | What::OpenSession(_)
         | What::CloseSessions(_)
         | What::PruneMeta(_)
         | What::Content(_)
@@ -97,7 +98,10 @@ pub(crate) fn about_upload(command: &Command) -> Option<AuditDescription<'static
         | Content::Reencoded(_)
         | Content::ReportDamage(_)
         | Content::AdvanceHorizon(_)
-        | Content::QueueRepairs(_)
+        | Content::BeginScan(_)
+        | Content::ContinueScan(_)
+        | Content::ReleaseCopy(_)
+        | Content::SurplusDeleted(_)
         | Content::TakeContentsApart(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
@@ -197,6 +201,10 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
         What::SetDeviceState(command) => {
             AuditDescription::other("set-device-state", command.device.to_string())
         }
+        What::SetDeviceOut(command) => {
+            let action = if command.out { "device-out" } else { "device-back" };
+            AuditDescription::other(action, command.device.to_string())
+        }
         What::DeclareNodeLost(command) => {
             AuditDescription::other("declare-node-lost", command.node.to_string())
         }
@@ -210,6 +218,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
             "put-policy",
             command.policy.as_ref().map_or_else(String::new, |policy| policy.uuid.clone()),
         ),
+        What::Operator(command) => super::operator::about(command)?,
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),
         What::PutJoinToken(_) => AuditDescription::other("make-join-token", String::new()),
@@ -260,10 +269,11 @@ fn identity(what: &identity_command::What) -> Option<AuditDescription<'static>> 
         What::DeletePolicyGroup(command) => {
             AuditDescription::other("delete-security-policy", command.uuid.clone())
         }
+        What::PutAuditArchive(to) => AuditDescription::other("put-audit-archive", to.path.clone()),
         What::PutAuditSettings(_) => AuditDescription::other("put-audit-settings", String::new()),
         // The request that used the token has a more informative audit record.
         What::ExtendToken(_) => return None,
-        What::ExpireTokens(_) | What::NoteRefusal(_) => return None,
+        What::ExpireTokens(_) | What::NoteRefusal(_) | What::AdvanceAuditArchive(_) => return None,
     })
 }
 

@@ -6,13 +6,14 @@ use skep_placement::ids::{DeviceId, NodeId};
 use skep_placement::limits::DEVICES_MAX;
 
 use super::node;
+use super::operator::capacity::{self, Redundancy};
 use crate::keys::{DeviceKey, DeviceNonceKey};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{cluster, limits, read};
 use crate::store::Direction;
 use crate::wire::meta::v1::{
-    AddDevice, DeviceRecord, DeviceState, Done, RejectionCode, SetDeviceState,
+    AddDevice, DeviceRecord, DeviceState, Done, RejectionCode, SetDeviceOut, SetDeviceState,
 };
 
 /// Adds a device. A device folder that was added before, identified by its nonce, keeps its id.
@@ -40,13 +41,7 @@ pub(super) fn create(
     device: DeviceRecord,
     nonce: Option<&[u8]>,
 ) -> Result<u64, Stop> {
-    if device.weight == 0 || u32::try_from(device.weight).is_err() {
-        return Err(invalid(format!(
-            "invalid device weight {}; it must be 1 to {} GiB",
-            device.weight,
-            u32::MAX
-        )));
-    }
+    check_weight(device.weight)?;
     text(&device.label, "label of the device", limits::TEXT_BYTES_MAX)?;
     let number = cluster::next(transaction, |cluster| &mut cluster.next_device)?;
     // Count the records, because a recovery skips ids.
@@ -80,22 +75,56 @@ pub(super) fn set_state(
     transaction: &mut Transaction<'_>,
     command: &SetDeviceState,
 ) -> Result<Done, Stop> {
+    let (key, mut record) = find(transaction, command.device)?;
+    if command.state() != DeviceState::Lost {
+        check_not_lost(&record)?;
+    }
+    record.state = command.state;
+    match command.state() {
+        DeviceState::Unspecified => return Err(invalid("the device state is not specified")),
+        DeviceState::Active => transaction.put(&key, &DeviceRecord { leaving_since: 0, ..record }),
+        DeviceState::Draining => capacity::put(transaction, &key, &record, Redundancy::Keep)?,
+        DeviceState::Lost => transaction.put(&key, &record),
+    }
+    Ok(Done { number: command.device, ..Done::default() })
+}
+
+/// Returns a device's key and record. Rejects the command if the device is unknown.
+pub(super) fn find(
+    transaction: &Transaction<'_>,
+    device: u64,
+) -> Result<(DeviceKey, DeviceRecord), Stop> {
+    let key = DeviceKey { device: DeviceId(device) };
+    let unknown = || refuse(RejectionCode::NotFound, format!("there is no device {device}"));
+    let record = transaction.get(&key)?.ok_or_else(unknown)?;
+    Ok((key, record))
+}
+
+pub(super) fn check_not_lost(record: &DeviceRecord) -> Result<(), Stop> {
+    if record.state() == DeviceState::Lost {
+        let detail = format!("device {} was declared lost; add it again under a new id", record.id);
+        return Err(refuse(RejectionCode::Stale, detail));
+    }
+    Ok(())
+}
+
+pub(super) fn check_weight(weight: u64) -> Result<(), Stop> {
+    if weight == 0 || u32::try_from(weight).is_err() {
+        let most = u32::MAX;
+        return Err(invalid(format!("invalid device weight {weight}; it must be 1 to {most} GiB")));
+    }
+    Ok(())
+}
+
+/// Records that a device has been silent beyond the grace period, or answers again.
+pub(super) fn set_out(
+    transaction: &mut Transaction<'_>,
+    command: &SetDeviceOut,
+) -> Result<Done, Stop> {
     let key = DeviceKey { device: DeviceId(command.device) };
-    let record = transaction.get(&key)?;
-    let mut record = record.ok_or_else(|| {
+    let record = transaction.get(&key)?.ok_or_else(|| {
         refuse(RejectionCode::NotFound, format!("there is no device {}", command.device))
     })?;
-    let state = DeviceState::try_from(command.state).unwrap_or_default();
-    if state == DeviceState::Unspecified {
-        return Err(invalid("the device state is not specified"));
-    }
-    if record.state == i32::from(DeviceState::Lost) && state != DeviceState::Lost {
-        return Err(refuse(
-            RejectionCode::Stale,
-            format!("device {} was declared lost; add it again under a new id", command.device),
-        ));
-    }
-    record.state = state.into();
-    transaction.put(&key, &record);
-    Ok(Done { number: command.device, ..Done::default() })
+    transaction.put(&key, &DeviceRecord { out: command.out, ..record });
+    Ok(Done::default())
 }

@@ -4,6 +4,7 @@ use skep_placement::ids::EntryId;
 
 use crate::state::feed::{self, TreeChange};
 use crate::state::rejection::{Stop, id, refuse};
+use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents};
 use crate::state::{entry, lock, path, root};
@@ -15,7 +16,16 @@ pub(super) fn create(
     command: &CreateFolder,
 ) -> Result<Done, Stop> {
     let entry_id: EntryId = id(&command.entry, "entry id")?;
-    let parents = Parents { recursive: command.recursive, ids: &command.parents };
+    let mut ids = command.parents.as_slice();
+    if command.parents_by_name {
+        let (base, names) = path::checked(command.path.as_ref())?;
+        if let path::Lookup::Missing { at, .. } =
+            transaction.sight().look_up(base, names, bits::ALL)?
+        {
+            ids = ids.get(at..).unwrap_or_default();
+        }
+    }
+    let parents = Parents { recursive: command.recursive, ids };
     let target = tree::target(transaction, command.path.as_ref(), parents)?;
     target.check_visible(transaction)?;
     let (located, created) = match target.existing {
@@ -48,7 +58,7 @@ pub(super) fn create(
 }
 
 /// Creates a detached folder, which has no parent. Repeating the command with the same id returns
-/// the same folder.
+/// the same folder with a new ETag, which lets a job fence off its earlier owners.
 pub(super) fn open_hidden(
     transaction: &mut Transaction<'_>,
     command: &OpenHidden,
@@ -74,6 +84,8 @@ pub(super) fn open_hidden(
                 superseded: false,
             },
         );
+    } else {
+        tree::touch(transaction, &[entry_id])?;
     }
     let located = path::existing(
         transaction.state(),

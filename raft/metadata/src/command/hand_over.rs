@@ -79,6 +79,11 @@ fn give(
     let was = read::expect(transaction.state(), &WorkspaceKey { workspace })?;
     let mut share = was.clone();
     share.owner.clone_from(&command.heir);
+    // The former owner knows the address, and the heir may see more below it.
+    let now = transaction.stamp();
+    if share.link.is_some() && !command.keeps_links && !(1..now).contains(&share.access_end) {
+        (share.access_start, share.access_end) = (0, now);
+    }
     for root in &mut share.roots {
         follow_home(transaction, root, &command.homes)?;
     }

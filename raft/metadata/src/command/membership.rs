@@ -47,18 +47,23 @@ pub(super) fn set_roles(
     Ok(Done::default())
 }
 
-/// Adds users to a team and removes others.
+/// Adds users to a team or role, and removes others. A new role comes last in a user's list.
 pub(super) fn set_members(
     transaction: &mut Transaction<'_>,
     command: &SetMembers,
 ) -> Result<Done, Stop> {
-    let team = existing_team(transaction, &command.team)?;
+    let (team, record) = role::existing(transaction, &command.team)?;
     if command.add.len() + command.remove.len() > limits::USERS_NAMED_MAX {
         return Err(invalid(format!("name at most {} users at once", limits::USERS_NAMED_MAX)));
     }
     for user in &command.add {
         let user = user::existing(transaction, user)?.0.user;
-        change(transaction, user, |list| list.teams.push(command.team.clone()))?;
+        change(transaction, user, |list| {
+            let held = if record.is_team { &mut list.teams } else { &mut list.roles };
+            if !held.contains(&command.team) {
+                held.push(command.team.clone());
+            }
+        })?;
     }
     for user in &command.remove {
         remove(transaction, &MemberKey { role: team, user: id(user, "user id")? })?;
@@ -145,6 +150,22 @@ fn existing_team(transaction: &Transaction<'_>, team: &[u8]) -> Result<RecordId,
     if record.is_team { Ok(team) } else { Err(invalid(format!("{team} is not a team"))) }
 }
 
+/// Keeps one owner from using up all the teams that a user can belong to.
+fn check_owners(transaction: &Transaction<'_>, teams: &[Bytes], old: &[Bytes]) -> Result<(), Stop> {
+    let most = limits::TEAMS_OF_ONE_OWNER_MAX;
+    if teams.len() <= most {
+        return Ok(());
+    }
+    let records = teams.iter().map(|team| Ok(role::existing(transaction, team)?.1));
+    let records = records.collect::<Result<Vec<_>, Stop>>()?;
+    let mut joined = records.iter().filter(|team| !old.contains(&team.id));
+    if joined.any(|new| records.iter().filter(|team| team.owner == new.owner).count() > most) {
+        let detail = format!("a user can belong to at most {most} teams of the same owner");
+        return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    Ok(())
+}
+
 fn check_members(transaction: &Transaction<'_>, role: RecordId) -> Result<(), Stop> {
     let most = u64::try_from(limits::ROLE_MEMBERS_MAX).unwrap_or(u64::MAX);
     owned::check_count::<MemberKey>(transaction, &[&role], most, "members per role or team")
@@ -172,6 +193,10 @@ fn change(
         return Ok(());
     }
     check_length(&is.teams, "teams per user")?;
+    check_length(&is.roles, "roles per user")?;
+    if is.teams.iter().any(|team| !was.teams.contains(team)) {
+        check_owners(transaction, &is.teams, &was.teams)?;
+    }
     for (before, after) in [(&was.roles, &is.roles), (&was.teams, &is.teams)] {
         for role in before.iter().filter(|role| !after.contains(role)) {
             transaction.delete(&MemberKey { role: id(role, "role id")?, user });

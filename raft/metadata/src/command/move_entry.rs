@@ -8,6 +8,7 @@ use super::note;
 use super::recycle::{self, Bin};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
+use crate::state::reach::origin::{self, BinOrigin};
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -61,8 +62,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         lock::check_new_member(transaction, &target.folder)?;
     }
     // Recycling may have created a bin, but the locations of `source` and `target` are still valid.
-    let moved =
-        tree::relink(transaction, &source, &target.folder, &target.name, Change::MovedAway)?;
+    let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
     if command.restore {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;
@@ -79,6 +79,29 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         final_path,
         ..Done::default()
     })
+}
+
+/// Moves the source to the target's name, which is free, and records where it came from.
+fn relink(
+    transaction: &mut Transaction<'_>,
+    command: &MoveEntry,
+    source: &Located,
+    target: &Target,
+) -> Result<Located, Stop> {
+    let enters_bin = origin::may_be_bin(&target.folder) && source.is_within(EntryId::ROOT);
+    let from =
+        enters_bin.then(|| BinOrigin::of(transaction, source.entry, &target.folder)).transpose()?;
+    let moved = tree::relink(transaction, source, &target.folder, &target.name, Change::MovedAway)?;
+    match from {
+        Some(from) => from.store(transaction, &moved)?,
+        None => origin::inherit(transaction, &target.folder, &moved)?,
+    }
+    if command.keeps_past {
+        let (key, mut record) = tree::by_id(transaction, moved.entry)?;
+        record.former_places.retain(|place| place.left_at != transaction.stamp());
+        transaction.put(&key, &record);
+    }
+    Ok(moved)
 }
 
 /// Rejects a target that is the source itself, or a descendant or ancestor of it.

@@ -1,26 +1,29 @@
 //! Pools and the device sets of their placement groups.
 //!
-//! Invariants: a placement group's epoch increases whenever its device set changes. The sets of
-//! older epochs are retained, because instances are still stored on them.
+//! A set says where chunks belong. Only their records say where they are, so a set that is replaced
+//! is forgotten at once.
+//!
+//! Invariant: the sets of a pool change together with the topology that the pool records.
 
 use std::collections::BTreeSet;
 
 use skep_placement::chunk::PgCount;
-use skep_placement::cluster_view::{self, ClusterView, Device};
-use skep_placement::ids::{DeviceId, NodeId, PoolId};
+use skep_placement::cluster_view::{self, ClusterView};
+use skep_placement::ids::{DeviceId, PoolId};
 use skep_placement::limits::SHARDS_MAX;
 use skep_placement::placement_map;
 use skep_placement::profile::{self, FailureDomain};
 
-use crate::keys::{DeviceKey, NodeKey, PgKey, PoolKey};
+use crate::keys::{ClusterKey, PgKey, PoolKey};
 use crate::state::rejection::{Stop, invalid, refuse, refuse_at};
+use crate::state::topology::view;
 use crate::state::transaction::Transaction;
 use crate::state::{chunk, cluster};
 use crate::state::{limits, read};
-use crate::store::{Direction, ReadState, StateError};
+use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    Code, DeviceState, DomainKind, Done, NodeState, PgChange, PgRecord, PgSet, PoolRecord, Profile,
-    RejectionCode, ResizePool, SetPlacement,
+    Code, DomainKind, Done, PgChange, PgRecord, PoolRecord, Profile, RejectionCode, ResizePool,
+    SetPlacement,
 };
 
 /// Returns the pool for a profile, creating it and its placement groups if necessary.
@@ -39,14 +42,14 @@ pub(super) fn pool_of(transaction: &mut Transaction<'_>, wanted: &Profile) -> Re
     let pool = PoolId(cluster::next(transaction, |cluster| &mut cluster.next_pool)?);
     let groups = placement_map::initial_map(&view, pool, profile);
     let count = PgCount::NEW_POOL.get();
+    let topology = read::expect(transaction.state(), &ClusterKey {})?.topology;
     transaction.put(
         &PoolKey { pool },
-        &PoolRecord { id: pool.0, profile: Some(stored), placement_groups: count },
+        &PoolRecord { id: pool.0, profile: Some(stored), placement_groups: count, topology },
     );
     for (index, group) in (0..count).zip(groups) {
         let acting = group.acting.iter().map(|device| device.0).collect();
-        let record =
-            PgRecord { epoch: group.epoch.0, acting, target: Vec::new(), past: Vec::new() };
+        let record = PgRecord { epoch: group.epoch.0, acting };
         transaction.put(&PgKey { pool, index }, &record);
     }
     Ok(pool)
@@ -57,14 +60,17 @@ pub(super) fn pool_of(transaction: &mut Transaction<'_>, wanted: &Profile) -> Re
 pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetPlacement) -> Result<Done, Stop> {
     let key = PoolKey { pool: PoolId(command.pool) };
     let mut pool = existing(transaction, &key)?;
+    if command.topology < pool.topology {
+        return Err(refuse(RejectionCode::Stale, "the pool was placed for a later topology"));
+    }
+    pool.topology = command.topology;
     if let Some(wanted) = &command.profile {
         pool.profile = Some(stored_profile(profile(wanted)?, wanted.automatic));
-        transaction.put(&key, &pool);
     }
+    transaction.put(&key, &pool);
     let view = view(transaction.state())?;
     let mut count = 0;
     for (place, change) in command.changes.iter().enumerate() {
-        check_set(&view, change, place)?;
         let key = PgKey { pool: key.pool, index: change.index };
         let group = transaction.get(&key)?;
         let no_group = || {
@@ -75,6 +81,7 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetPlacement) -> 
             )
         };
         let mut group = group.ok_or_else(no_group)?;
+        check_set(&view, &group, change, place)?;
         if group.epoch != change.epoch_was {
             let detail = format!(
                 "placement group {} is at epoch {}, not {}",
@@ -85,16 +92,7 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetPlacement) -> 
         if group.acting == change.acting {
             continue;
         }
-        if group.past.len() >= limits::PAST_SETS_MAX {
-            let detail = format!(
-                "placement group {} already has the maximum of {} past device sets",
-                change.index,
-                group.past.len()
-            );
-            return Err(refuse_at(RejectionCode::LimitReached, detail, place));
-        }
-        let devices = std::mem::replace(&mut group.acting, change.acting.clone());
-        group.past.insert(0, PgSet { epoch: group.epoch, devices });
+        group.acting.clone_from(&change.acting);
         group.epoch += 1;
         transaction.put(&key, &group);
         count += 1;
@@ -102,7 +100,12 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetPlacement) -> 
     Ok(Done { count, ..Done::default() })
 }
 
-fn check_set(view: &ClusterView, change: &PgChange, place: usize) -> Result<(), Stop> {
+fn check_set(
+    view: &ClusterView,
+    group: &PgRecord,
+    change: &PgChange,
+    place: usize,
+) -> Result<(), Stop> {
     let distinct: BTreeSet<&u64> = change.acting.iter().collect();
     if change.acting.is_empty()
         || change.acting.len() > usize::from(SHARDS_MAX)
@@ -114,9 +117,11 @@ fn check_set(view: &ClusterView, change: &PgChange, place: usize) -> Result<(), 
             place,
         ));
     }
+    // A lost device keeps its place while there is no substitute.
     match change
         .acting
         .iter()
+        .filter(|device| !group.acting.contains(device))
         .find(|device| view.state(DeviceId(**device)) == cluster_view::DeviceState::Lost)
     {
         Some(device) => Err(refuse_at(
@@ -172,35 +177,7 @@ fn existing(transaction: &Transaction<'_>, key: &PoolKey) -> Result<PoolRecord, 
         .ok_or_else(|| refuse(RejectionCode::NotFound, format!("there is no pool {}", key.pool)))
 }
 
-/// Builds the cluster view from the committed device records. A device on a draining or removed
-/// node inherits that state.
-fn view(state: &dyn ReadState) -> Result<ClusterView, StateError> {
-    let mut devices = Vec::new();
-    for row in read::rows::<DeviceKey>(state, &[], Direction::Forward) {
-        let (key, record) = row?;
-        let node = read::expect(state, &NodeKey { node: NodeId(record.node) })?;
-        let node_state = NodeState::try_from(node.state).unwrap_or_default();
-        let device = match (DeviceState::try_from(record.state).unwrap_or_default(), node_state) {
-            (DeviceState::Lost | DeviceState::Unspecified, _)
-            | (_, NodeState::Removed | NodeState::Unspecified) => cluster_view::DeviceState::Lost,
-            (DeviceState::Draining, _) | (_, NodeState::Draining) => {
-                cluster_view::DeviceState::Draining
-            }
-            (DeviceState::Active, NodeState::Active) => cluster_view::DeviceState::Up,
-        };
-        let weight = u32::try_from(record.weight).unwrap_or(u32::MAX);
-        devices.push(Device {
-            id: key.device,
-            node: NodeId(record.node),
-            zone: node.zone,
-            weight,
-            state: device,
-        });
-    }
-    Ok(ClusterView::new(devices))
-}
-
-fn profile(profile: &Profile) -> Result<profile::Profile, Stop> {
+pub(super) fn profile(profile: &Profile) -> Result<profile::Profile, Stop> {
     let domain = match DomainKind::try_from(profile.domain).unwrap_or_default() {
         DomainKind::Device => FailureDomain::Device,
         DomainKind::Node => FailureDomain::Node,

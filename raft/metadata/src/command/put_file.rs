@@ -101,6 +101,7 @@ pub(super) fn new_file(
     tree::add(transaction, &chain, Weight::file(version.size))?;
     let made = Located::linked(target.folder.entry, &target.name, current, chain)?;
     feed::record_change(transaction, TreeChange::in_place(ChangeKind::Created, &made, false));
+    reach::origin::inherit(transaction, &target.folder, &made)?;
     reach::check_arrival(transaction, &made, None)?;
     Ok(made)
 }

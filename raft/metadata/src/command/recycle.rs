@@ -4,11 +4,12 @@
 //! Invariants: a recycled entry keeps its id, versions and descendants, and a note records its
 //! original location. An entry that is already in the bin is not recycled again.
 
-use skep_placement::ids::{EntryId, Stamp};
+use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, CurrentKey, RecycledKey, StateKey};
 use crate::state::path::{self, Located};
 use crate::state::reach::BIN;
+use crate::state::reach::origin::BinOrigin;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read, root, tree};
@@ -69,14 +70,10 @@ pub(super) fn recycle(
     };
     let wanted = located.place.as_ref().map_or("", |(_, name)| name);
     let name = free_name(transaction, bin.entry, wanted, located.is_folder())?;
-    let origin = origin(transaction, located, &root)?;
+    let mut origin = BinOrigin::of(transaction, located.entry, &bin)?;
+    origin.recycled_at = transaction.stamp();
     let moved = tree::relink(transaction, located, &bin, &name, why)?;
-    let (by_id, mut record) = tree::by_id(transaction, moved.entry)?;
-    // This must follow `relink`, which removes the entry from the recycle queue.
-    record.recycled_at = transaction.stamp();
-    record.recycled_from = origin;
-    transaction.put(&by_id, &record);
-    transaction.put(&RecycledKey { since: Stamp(record.recycled_at), entry: moved.entry }, &());
+    origin.store(transaction, &moved)?;
     super::note::write(
         transaction,
         moved.entry,
@@ -84,24 +81,6 @@ pub(super) fn recycle(
         (!note.is_empty()).then(|| note.to_owned()),
     )?;
     Ok(Recycled::Moved(Box::new(moved)))
-}
-
-/// Returns the folders whose protection an entry keeps in the bin of `root`. If it comes from
-/// another bin, they include those that it was first deleted from.
-fn origin(
-    transaction: &Transaction<'_>,
-    located: &Located,
-    root: &Located,
-) -> Result<Vec<bytes::Bytes>, Stop> {
-    let mut folders = Vec::new();
-    for entry in located.chain_with_self().into_iter().filter(|entry| !root.is_within(*entry)) {
-        folders.extend(transaction.get(&ByIdKey { entry })?.unwrap_or_default().recycled_from);
-        folders.extend((entry != located.entry).then(|| tree::bytes_of(entry)));
-    }
-    if u32::try_from(folders.len()).is_ok_and(|count| count <= 2 * limits::FOLDER_DEPTH_MAX) {
-        return Ok(folders);
-    }
-    Err(refuse(RejectionCode::LimitReached, "it was in too many bins; delete it permanently"))
 }
 
 /// Permanently deletes entries that have been in a bin too long, and the oldest entries of bins

@@ -5,26 +5,25 @@
 //! now has a different one.
 
 use skep_placement::ids::ChunkId;
-use skep_placement::profile::{Code, FailureDomain, Profile};
 
+use super::surplus;
 use crate::keys::{ChunkKey, HorizonKey};
-use crate::state::chunk;
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::transaction::Transaction;
-use crate::state::{limits, read};
-use crate::store::StateError;
+use crate::state::{chunk, repair_queue};
 use crate::wire::meta::v1::{
-    self, AdvanceHorizon, ChunkRecord, CountSilent, Done, QueueRepairs, Reencoded, RejectionCode,
-    ReportDamage, ShardRepaired,
+    self, AdvanceHorizon, ChunkRecord, CountSilent, Done, Reencoded, RejectionCode, ReportDamage,
+    ShardCopy, ShardRepaired,
 };
 
-/// Records that shards of an instance have become durable.
+/// Records that shards of an instance have become durable, and lists the copies that they replace.
 pub(super) fn shard_repaired(
     transaction: &mut Transaction<'_>,
     command: &ShardRepaired,
 ) -> Result<Done, Stop> {
     let (key, mut record) =
         record_of(transaction, command.chunk.as_ref(), command.instance.as_ref())?;
+    check_revision(&record, command.revision_was)?;
     if record.missing != command.missing_was {
         let detail =
             format!("shards {:#b} are missing now, not {:#b}", record.missing, command.missing_was);
@@ -40,11 +39,20 @@ pub(super) fn shard_repaired(
     let code = chunk::code(record.code.as_ref(), 0)?;
     chunk::check_missing(command.missing, code, 0)?;
     chunk::check_devices(&command.devices, code, 0)?;
-    record.missing = command.missing;
-    record.devices.clone_from(&command.devices);
-    record.epoch = command.epoch;
-    transaction.put(&key, &record);
-    chunk::queue(transaction, key.chunk, &record, false)?;
+    let were = std::mem::replace(&mut record.devices, command.devices.clone());
+    for (shard, (device, now)) in (0_u32..).zip(were.into_iter().zip(&command.devices)) {
+        if device == *now {
+            continue;
+        }
+        if command.missing & (1 << shard) != 0 {
+            return Err(invalid("a shard must be durable on the device that it moves to"));
+        }
+        let copy = ShardCopy { instance: record.instance, shard, device };
+        surplus::list(transaction, &mut record, copy)?;
+    }
+    let ShardRepaired { missing, away, below_profile, topology, .. } = *command;
+    let record = ChunkRecord { missing, away, below_profile, topology, ..record };
+    repair_queue::put_placed(transaction, key.chunk, record)?;
     Ok(Done::default())
 }
 
@@ -84,10 +92,12 @@ pub(super) fn report_damage(
     if command.missing == 0 {
         return Err(invalid("the damage report lists no shards"));
     }
+    if let Some(revision) = command.revision {
+        check_revision(&record, revision)?;
+    }
     record.missing |= command.missing;
     record.damage_reports = record.damage_reports.wrapping_add(1);
-    transaction.put(&key, &record);
-    chunk::queue(transaction, key.chunk, &record, true)?;
+    repair_queue::put(transaction, key.chunk, &record)?;
     Ok(Done::default())
 }
 
@@ -103,8 +113,17 @@ pub(super) fn count_silent(
     Ok(Done::default())
 }
 
+/// Rejects a command whose sender read the record before one of its copies became surplus.
+pub(super) fn check_revision(record: &ChunkRecord, seen: u64) -> Result<(), Stop> {
+    if record.revision == seen {
+        return Ok(());
+    }
+    let detail = format!("the chunk is at revision {} now, not {seen}", record.revision);
+    Err(refuse(RejectionCode::Stale, detail))
+}
+
 /// Returns a chunk's record, provided that it still has the instance that the sender saw.
-fn record_of(
+pub(super) fn record_of(
     transaction: &Transaction<'_>,
     chunk: Option<&v1::InstanceId>,
     instance: Option<&v1::InstanceId>,
@@ -136,37 +155,4 @@ pub(super) fn advance_horizon(
     let horizon = transaction.get(&HorizonKey {})?.unwrap_or(0).max(command.collection);
     transaction.put(&HorizonKey {}, &horizon);
     Ok(Done { number: horizon, ..Done::default() })
-}
-
-/// Scans one page of chunks, and queues those whose erasure code is narrower than the profile
-/// requires.
-pub(super) fn queue_repairs(
-    transaction: &mut Transaction<'_>,
-    command: &QueueRepairs,
-) -> Result<Done, Stop> {
-    let profile = Profile {
-        code: chunk::code(command.profile.as_ref(), 0)?,
-        domain: FailureDomain::default(),
-    };
-    let most = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
-    // No chunk has the all-zero id, so the default starts at the first chunk.
-    let after = ChunkKey { chunk: ChunkId(command.after.unwrap_or_default().into()) };
-    let rows = read::rows_after::<ChunkKey>(transaction.state(), &[], &after).take(most);
-    let rows = rows.collect::<Result<Vec<(ChunkKey, ChunkRecord)>, StateError>>()?;
-    let cursor =
-        rows.get(most - 1).map(|(key, _)| key.chunk.0.to_bytes().to_vec()).unwrap_or_default();
-    let mut count = 0;
-    for (key, mut record) in rows {
-        let code = chunk::code(record.code.as_ref(), 0)?;
-        let wanted = Code::for_chunk(profile, u64::from(record.length));
-        let below = code.data() < wanted.data() || code.parity() < wanted.parity();
-        if below == record.below_profile {
-            continue;
-        }
-        record.below_profile = below;
-        transaction.put(&key, &record);
-        chunk::queue(transaction, key.chunk, &record, false)?;
-        count += u64::from(below);
-    }
-    Ok(Done { cursor: cursor.into(), count, ..Done::default() })
 }

@@ -17,6 +17,8 @@ use crate::wire::meta::v1::{
     RenewUpload, UploadRecord,
 };
 
+mod claim;
+
 /// Opens an upload. The outcome contains its id.
 pub(super) fn open(transaction: &mut Transaction<'_>, command: &OpenUpload) -> Result<Done, Stop> {
     check_lease(command.lease_seconds)?;
@@ -37,7 +39,9 @@ pub(super) fn open(transaction: &mut Transaction<'_>, command: &OpenUpload) -> R
         job: command.job.clone(),
         parts: 0,
         progress: command.progress.clone(),
+        claim: command.claim.as_ref().map(|asked| claim::by_id(transaction, asked)).transpose()?,
     };
+    claim::check(transaction, content, &upload)?;
     transaction.put(
         &ContentKey { content },
         &ContentRecord { references: 1, upload: Some(upload), ..ContentRecord::default() },
@@ -83,6 +87,7 @@ pub(super) fn append(
         ));
     }
     if let Some(upload) = &mut record.upload {
+        claim::check(transaction, content, upload)?;
         upload.parts += 1;
         upload.progress = command.progress.clone();
     }

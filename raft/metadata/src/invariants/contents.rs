@@ -156,12 +156,7 @@ impl InvariantChecker<'_> {
                 self.totals.coded_bytes += u64::from(record.length);
                 self.totals.coded_stored_bytes += stored;
             }
-            let wanted = record.missing != 0 || record.below_profile || !record.devices.is_empty();
-            let queued = read::get(self.state, &RepairKey { chunk: key.chunk })?.is_some();
-            self.ensure(wanted == queued, || {
-                format!("chunk {} wants repair: {wanted}, is queued: {queued}", key.chunk)
-            });
-            self.totals.repair_queue += u64::from(queued);
+            self.queued(key.chunk, &record)?;
         }
         let unknown = std::mem::take(&mut self.named);
         self.ensure(unknown.is_empty(), || {
@@ -171,6 +166,7 @@ impl InvariantChecker<'_> {
         self.ensure(queued == known, || {
             format!("{queued} chunks are queued for repair, {known} of them have a record")
         });
+        self.moves()?;
         self.delete_list(&live)
     }
 

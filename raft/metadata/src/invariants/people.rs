@@ -4,11 +4,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
+use skep_placement::ids::Stamp;
+
 use super::InvariantChecker;
 use crate::keys::{
-    InboxKey, MemberKey, MessageByIdKey, MessageKey, OwnedKind, ParticipantKey, RoleKey, Room,
-    RoomKey, StateKey, TrailingName, UserByGroupKey, UserGroupByNameKey, UserGroupKey, UserKey,
-    UserRolesKey, WatchByUserKey, WatchKey, WorkspaceKey,
+    InboxKey, MailDueKey, MemberKey, MessageByIdKey, MessageKey, OwnedKind, ParticipantKey,
+    RoleKey, Room, RoomKey, StateKey, TrailingName, UserByGroupKey, UserGroupByNameKey,
+    UserGroupKey, UserKey, UserRolesKey, WatchByUserKey, WatchKey, WorkspaceKey,
 };
 use crate::state::people::{self, group_of, owned_key, owned_workspace_key, parent_of};
 use crate::state::{limits, read};
@@ -88,13 +90,17 @@ impl InvariantChecker<'_> {
             self.has(&ParticipantKey { user })?;
             by_user.insert(WatchByUserKey { user, entry });
         }
+        let mut mails = BTreeSet::new();
         for (ParticipantKey { user }, counters) in self.all::<ParticipantKey>()? {
+            let due_at = Stamp(counters.mail_due_at);
+            mails.extend((due_at.0 != 0).then_some(MailDueKey { due_at, user }));
             let watches = read::count::<WatchByUserKey>(self.state, &[&user])?;
             let notices = read::count::<InboxKey>(self.state, &[&user])?;
             self.ensure(watches == counters.watches && notices <= limits::INBOX_ROWS_MAX, || {
                 format!("user {user} has {watches} watches and {notices} notices: {counters:?}")
             });
         }
+        self.has_exactly(&mails)?;
         self.has_exactly(&by_user)
     }
 

@@ -153,3 +153,13 @@ state_key!(
         slot: u8,
     } in Meta, Signal holds u64
 );
+
+state_key!(
+    /// The queue of users whose notices have yet to be mailed. The value is empty.
+    MailDueKey {
+        /// The stamp at which the mail is due.
+        due_at: Stamp,
+        /// The id of the user.
+        user: RecordId,
+    } in Meta, MailDue holds ()
+);

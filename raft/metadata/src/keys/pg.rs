@@ -1,4 +1,4 @@
-//! `pg/pool/index`: the device sets of a placement group.
+//! `pg/pool/index`: the device set of a placement group.
 
 use skep_placement::ids::PoolId;
 

@@ -1,4 +1,4 @@
-//! `repair/chunk`: the repair queue.
+//! `repair/chunk`: the repair queue. `damaged/spare/chunk`: its most urgent part, in order.
 
 use skep_placement::ids::ChunkId;
 
@@ -12,3 +12,17 @@ state_key!(
         chunk: ChunkId,
     } in Data, Repair holds RepairRecord
 );
+state_key!(
+    /// The key of a queued chunk that lacks shards.
+    DamagedKey {
+        /// The number of further shards that it can lose, up to [`DamagedKey::SPARE_MAX`].
+        spare: u32,
+        /// The id of the chunk.
+        chunk: ChunkId,
+    } in Data, Damaged holds ()
+);
+
+impl DamagedKey {
+    /// The number of spare shards from which chunks are equally urgent.
+    pub const SPARE_MAX: u32 = 2;
+}

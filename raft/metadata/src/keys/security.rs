@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::{TrailingName, state_key};
-use crate::wire::meta::v1::{AuditSettings, PolicyGroupRecord};
+use crate::wire::meta::v1::{AuditArchive, AuditSettings, PolicyGroupRecord};
 
 state_key!(
     /// The key of a stored policy group.
@@ -20,4 +20,8 @@ state_key!(
 state_key!(
     /// The settings of the audit log, for the whole cluster.
     AuditSettingsKey {} in Meta, AuditSettings holds AuditSettings
+);
+state_key!(
+    /// The archive of the audit log, for the whole cluster.
+    AuditArchiveKey {} in Meta, AuditArchive holds AuditArchive
 );

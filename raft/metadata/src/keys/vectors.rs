@@ -129,6 +129,7 @@ fn keys_of_feeds_locks_and_indexes_are_frozen() {
         ),
         (hex(&FeedBeginKey {}), "1c".to_owned()),
         (hex(&ChecksumKey {}), "2c".to_owned()),
+        (hex(&ScrubKey {}), "2f".to_owned()),
         (hex(&RecycledKey { since: Stamp(9), entry: ENTRY }), format!("1d0000000000000009{ab}")),
         (hex(&NoteIndexKey { namespace: name() }), "2a6ec3a9".to_owned()),
         (
@@ -289,4 +290,12 @@ proptest! {
         });
         holds(&grant, &other);
     }
+}
+
+#[test]
+fn the_keys_of_moves_are_frozen() {
+    let drawn = hex(&DeleteKey { instance: INSTANCE }).split_off(2);
+    assert_eq!(hex(&DamagedKey { spare: 1, chunk: CHUNK }), format!("3e00000001{drawn}"));
+    let surplus = SurplusKey { instance: INSTANCE, shard: 2, device: DeviceId(7) };
+    assert_eq!(hex(&surplus), format!("3f{drawn}000000020000000000000007"));
 }

@@ -58,6 +58,7 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
     // collected.
     let record = match read::get(state, &ContentKey { content })? {
         Some(record) if content::is_readable(&record) => record,
+        Some(record) if query.is_upload && record.upload.is_some() => record,
         Some(_) | None if query.content != 0 => return Ok(absent(0)),
         Some(_) | None => {
             return Err(StateError::corrupt(format!(

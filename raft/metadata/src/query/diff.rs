@@ -7,15 +7,17 @@
 
 use std::cmp::Ordering;
 
+use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
 
 use super::past::{self, NameState};
 use super::{Found, absent, not_a_folder, path_bytes};
-use crate::keys::{ByIdKey, SumsKey, VersionByIdKey};
+use crate::keys::{ByIdKey, CurrentKey, SumsKey, VersionByIdKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::reach::Sight;
 use crate::state::rights::bits;
-use crate::state::{entry, limits, read};
+use crate::state::tree::bytes_of;
+use crate::state::{entry, limits, lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
 
@@ -65,6 +67,10 @@ pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateE
         paths_bytes: 0,
         is_truncated: false,
     };
+    if is.as_ref().is_none_or(|is| is.entry != was.entry) {
+        walk.note_replaced_ancestors(&was.chain, names)?;
+    }
+    let former_parents = if is.is_none() { was.chain.clone() } else { Vec::new() };
     if let Some(is) = &is {
         let place = is.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
         walk.page.folder = Some(if query.until == 0 {
@@ -78,15 +84,7 @@ pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateE
         Some(is) if names.is_empty() && is.is_folder() => walk.compare(was.entry, is.entry)?,
         Some(_) | None => walk.pair(Some(was.current), is.map(|is| is.current))?,
     }
-    if walk.is_truncated {
-        // Callers recognize an incomplete list by a total that no answer can list.
-        walk.page.total = walk.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
-    }
-    if sight.reach.is_some() {
-        // The count includes hidden names.
-        walk.page.looked_at = 0;
-    }
-    Ok(Found::Diff(walk.page))
+    Ok(Found::Diff(walk.finish(&former_parents)))
 }
 
 /// A folder, and the record that a name has in it.
@@ -111,6 +109,52 @@ struct DiffWalk<'a> {
 }
 
 impl DiffWalk<'_> {
+    /// Completes the page. `former_parents` starts with the base of a path that is missing now.
+    fn finish(mut self, former_parents: &[EntryId]) -> DiffPage {
+        if let Some(first) = self.page.differences.first_mut() {
+            first.former_parents = former_parents.iter().skip(1).copied().map(bytes_of).collect();
+        }
+        if self.is_truncated {
+            // Callers recognize an incomplete list by a total that no answer can list.
+            self.page.total =
+                self.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
+        }
+        if self.sight.reach.is_some() {
+            // The count includes hidden names.
+            self.page.looked_at = 0;
+        }
+        self.page
+    }
+
+    /// Compares the folders that led to the path, from its base down, with those that do now.
+    fn note_replaced_ancestors(
+        &mut self,
+        former: &[EntryId],
+        names: &[String],
+    ) -> Result<(), StateError> {
+        let Some((&(mut here), below)) = former.split_first() else { return Ok(()) };
+        for (was, name) in below.iter().zip(names) {
+            let Some(is) = read::get(self.sight.state, &CurrentKey::new(here, name))? else {
+                break;
+            };
+            self.note_if_replaced(&bytes_of(*was), &is);
+            here = read::stored_id(&is.entry, "an entry id")?;
+        }
+        Ok(())
+    }
+
+    /// Lists `was` if its restrictions do not cover the entry that stands in for it.
+    fn note_if_replaced(&mut self, was: &Bytes, is: &CurrentRecord) {
+        if lineage::are_related(was, &is.entry) {
+            return;
+        }
+        if self.page.replaced.len() < LISTED_MAX {
+            self.page.replaced.push(was.clone());
+        } else {
+            self.is_truncated = true;
+        }
+    }
+
     /// Compares the old members of folder `was` with the new members of `is`, which is the same
     /// folder or its replacement.
     fn compare(&mut self, was: EntryId, is: EntryId) -> Result<(), StateError> {
@@ -211,6 +255,7 @@ impl DiffWalk<'_> {
                 );
                 let sums =
                     read::get(self.sight.state, &SumsKey { folder: now })?.unwrap_or_default();
+                self.note_if_replaced(&was.entry, &is);
                 let may_differ_below = then != now || sums.changed_at > self.at;
                 let is_reported_whole = self.is_reported_whole();
                 if was.mtime != is.mtime || (is_reported_whole && may_differ_below) {
@@ -225,6 +270,9 @@ impl DiffWalk<'_> {
             (Some(was), Some(is))
                 if !is_folder(&was) && !is_folder(&is) && is_same_file(&was, &is) =>
             {
+                if self.until != 0 {
+                    self.note_if_replaced(&was.entry, &is);
+                }
                 Ok(())
             }
             (was, is) => self.differs(was, is),
@@ -262,6 +310,12 @@ impl DiffWalk<'_> {
             Some(_) | None => None,
         };
         let is_moved = moved.is_some();
+        if let (Some(was), Some(is), 0) = (&was, &is, self.until)
+            && !is_moved
+            && was.kind == is.kind
+        {
+            self.note_if_replaced(&was.entry, is);
+        }
         self.report(was, is, moved)?;
         match folder {
             Some(_) if self.is_reported_whole() => Ok(()),

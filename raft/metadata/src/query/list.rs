@@ -13,7 +13,12 @@ pub(super) fn list(sight: &Sight<'_>, query: &ListQuery) -> Result<Found, StateE
     let state = sight.state;
     let (folder, trail) = match look_up_at(sight, query.path.as_ref(), query.at)? {
         Ok(found) => found,
-        Err(absence) => return Ok(Found::Absence(absence)),
+        Err(absence) => {
+            return match sight.look_up_way(query.path.as_ref())?.filter(|_| query.at == 0) {
+                Some(way) => visible::list(sight, &way, &sight.trail(&way)?, query),
+                None => Ok(Found::Absence(absence)),
+            };
+        }
     };
     if !folder.is_folder() {
         let depth = query.path.as_ref().map_or(0, |path| path.names.len());

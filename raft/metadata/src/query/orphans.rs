@@ -7,10 +7,10 @@
 use skep_placement::ids::{ChunkId, InstanceId};
 
 use super::Found;
-use crate::keys::{ChunkKey, DeleteKey, HorizonKey};
+use crate::keys::{ChunkKey, DeleteKey, HorizonKey, SurplusKey};
 use crate::state::{chunk, limits, read};
 use crate::store::{ReadState, StateError};
-use crate::wire::meta::v1::{FoundInstance, OrphansAnswer, OrphansQuery};
+use crate::wire::meta::v1::{FoundInstance, OrphansAnswer, OrphansQuery, ShardCopy, StrayCopy};
 
 pub(super) fn orphans(state: &dyn ReadState, query: &OrphansQuery) -> Result<Found, StateError> {
     let horizon = read::get(state, &HorizonKey {})?.unwrap_or(0);
@@ -18,6 +18,8 @@ pub(super) fn orphans(state: &dyn ReadState, query: &OrphansQuery) -> Result<Fou
     for (place, found) in (0_u32..).zip(query.instances.iter().take(limits::INSTANCES_NAMED_MAX)) {
         if found.begun < horizon && is_unknown(state, found)? {
             answer.places.push(place);
+        } else {
+            answer.strays.extend(stray(state, found, place)?);
         }
     }
     Ok(Found::Orphans(answer))
@@ -35,4 +37,23 @@ fn is_unknown(state: &dyn ReadState, found: &FoundInstance) -> Result<bool, Stat
         Some(record) => Ok(chunk::stored_instance(&record)? != instance),
         None => Ok(true),
     }
+}
+
+/// Describes a shard of a live instance that is not on its recorded device. The shards of a queued
+/// chunk are left out, because a repair may be about to record them.
+fn stray(
+    state: &dyn ReadState,
+    found: &FoundInstance,
+    place: u32,
+) -> Result<Option<StrayCopy>, StateError> {
+    let FoundInstance { chunk, instance, shard, device, .. } = *found;
+    let key = ChunkKey { chunk: ChunkId(chunk.unwrap_or_default().into()) };
+    let Some(record) = read::get(state, &key)? else { return Ok(None) };
+    let recorded = record.devices.get(usize::try_from(shard).unwrap_or(usize::MAX)).copied();
+    let Some(recorded_device) = recorded.filter(|recorded| *recorded != device) else {
+        return Ok(None);
+    };
+    let listed = read::get(state, &SurplusKey::from(ShardCopy { instance, shard, device }))?;
+    let is_stray = record.instance == instance && !record.needs_repair() && listed.is_none();
+    Ok(is_stray.then_some(StrayCopy { place, recorded_device, revision: record.revision }))
 }

@@ -299,6 +299,7 @@ pub(super) fn show(
         etag,
         created_at: 0,
         rights: None,
+        visible_since: 0,
     })
 }
 

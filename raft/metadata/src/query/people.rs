@@ -5,8 +5,8 @@ use bytes::Bytes;
 use skep_placement::ids::{RecordId, Stamp};
 
 use crate::keys::{
-    ChangeKey, DeletedMessageKey, InboxKey, MessageKey, ParticipantKey, Room, RoomKey, SignalKey,
-    StateKey, WatchByUserKey,
+    ChangeKey, DeletedMessageKey, InboxKey, MailDueKey, MessageKey, ParticipantKey, Room, RoomKey,
+    SignalKey, StateKey, WatchByUserKey,
 };
 use crate::state::people::{optional_id, record_bytes};
 use crate::state::{limits, notice, path, read};
@@ -31,6 +31,16 @@ pub(super) fn answer(
             let user = optional_id(user).unwrap_or_default();
             for row in read::rows::<WatchByUserKey>(state, &[&user], Direction::Forward) {
                 answer.ids.push(Bytes::copy_from_slice(&row?.0.entry.0));
+            }
+        }
+        Some(What::MailsDueAt(now)) => {
+            let rows = read::rows::<MailDueKey>(state, &[], Direction::Forward);
+            for row in rows.take(limits::PAGE_MAX) {
+                let (key, ()) = row?;
+                if key.due_at.0 > *now {
+                    break;
+                }
+                answer.ids.push(record_bytes(key.user));
             }
         }
         Some(What::Signals(_)) => {

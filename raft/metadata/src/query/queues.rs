@@ -1,4 +1,4 @@
-//! Paged listings for background workers: the repair queue, all chunks, and the delete list.
+//! Paged listings for background workers: the repair queue, all chunks, and what to delete.
 //!
 //! Each page starts after the id that the caller passes. No id is all zeros, so an absent id
 //! selects the first page.
@@ -6,11 +6,12 @@
 use skep_placement::ids::{ChunkId, InstanceId};
 
 use super::{Found, page};
-use crate::keys::{ChunkKey, DeleteKey, RepairKey, StateKey};
+use crate::keys::{ChunkKey, DamagedKey, DeleteKey, RepairKey, StateKey, SurplusKey};
 use crate::state::read;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
-    ChunkRecord, CondemnedQuery, DeletePage, PlacedChunk, PlacedQuery, RepairPage, RepairQuery,
+    ChunkRecord, CondemnedQuery, DamagedQuery, DeletePage, PlacedChunk, PlacedQuery, RepairPage,
+    RepairQuery, SurplusPage, SurplusQuery,
 };
 
 pub(super) fn repair(state: &dyn ReadState, query: &RepairQuery) -> Result<Found, StateError> {
@@ -20,6 +21,26 @@ pub(super) fn repair(state: &dyn ReadState, query: &RepairQuery) -> Result<Found
         Ok(placed_chunk(key.chunk, read::expect(state, &ChunkKey { chunk: key.chunk })?))
     });
     Ok(Found::Repair(RepairPage { chunks: chunks.collect::<Result<_, StateError>>()?, more }))
+}
+
+/// Returns the chunks that lack shards and are equally endangered, page by page.
+pub(super) fn damaged(state: &dyn ReadState, query: &DamagedQuery) -> Result<Found, StateError> {
+    let (spare, chunk) = (query.spare, ChunkId(query.after.unwrap_or_default().into()));
+    let limit = page(query.limit);
+    let mut chunks = Vec::new();
+    for row in read::rows_after(state, &[&spare], &DamagedKey { spare, chunk }).take(limit) {
+        let chunk = row?.0.chunk;
+        chunks.push(placed_chunk(chunk, read::expect(state, &ChunkKey { chunk })?));
+    }
+    Ok(Found::Repair(RepairPage { more: chunks.len() == limit, chunks }))
+}
+
+/// Returns the surplus list, page by page.
+pub(super) fn surplus(state: &dyn ReadState, query: &SurplusQuery) -> Result<Found, StateError> {
+    let after = SurplusKey::from(query.after.unwrap_or_default());
+    let (rows, more) = rows_after(state, &after, query.limit)?;
+    let copies = rows.into_iter().map(|(_, record)| record).collect();
+    Ok(Found::Surplus(SurplusPage { copies, more }))
 }
 
 /// Returns the records of all chunks, page by page.

@@ -3,10 +3,14 @@
 //! Invariant: hidden members are dropped before anything is skipped or counted, so pages and totals
 //! do not reveal them.
 
+use std::collections::BTreeSet;
+
+use skep_placement::ids::EntryId;
+
 use super::{Found, list, page, past};
 use crate::state::path::Located;
 use crate::state::reach::{Sight, Trail};
-use crate::state::{entry, limits};
+use crate::state::{entry, limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{EntryKind, EntryPage, ListQuery};
 
@@ -26,13 +30,16 @@ pub(super) fn list(
         EntryPage { folder: Some(sight.present(shown, trail)), ..EntryPage::default() };
     let (limit, mut skip, mut noted_bytes) = (page(query.limit), query.skip, 0);
     let start = if query.count_total { "" } else { &query.after };
+    let ways = if query.at == 0 { sight.ways()? } else { BTreeSet::new() };
     for row in past::members(sight.state, folder.entry, start, query.at) {
         let (name, current) = row?;
         if query.kind() != EntryKind::Unspecified && current.kind != query.kind {
             continue;
         }
         let member = sight.member_at(trail, &name, &current, query.at)?;
-        if !member.allows(sight.listing_needs()) {
+        if !member.allows(sight.listing_needs())
+            && !ways.contains(&read::stored_id::<EntryId>(&current.entry, "an entry id")?)
+        {
             continue;
         }
         answer.total += u64::from(query.count_total);

@@ -3,13 +3,15 @@
 
 pub mod event;
 
-use crate::keys::{AuditKey, AuditSettingsKey, Counter, CounterKey};
-use crate::state::rejection::{Stop, invalid};
+use crate::keys::{AuditArchiveKey, AuditKey, AuditSettingsKey, Counter, CounterKey};
+use crate::state::rejection::{Stop, invalid, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{AuditReads, AuditRecord, AuditSettings, Done, NoteRefusal, PruneMeta};
+use crate::wire::meta::v1::{
+    AuditArchive, AuditReads, AuditRecord, AuditSettings, Done, NoteRefusal, PruneMeta,
+};
 
 /// The length in bytes beyond which subjects and details are truncated.
 const SUBJECT_BYTES_MAX: usize = 1_024;
@@ -24,6 +26,36 @@ impl SystemView {
             AuditSettings { days: limits::AUDIT_DAYS_DEFAULT, reads: AuditReads::Downloads.into() };
         Ok(read::get(self.state(), &AuditSettingsKey {})?.unwrap_or(default))
     }
+
+    /// Returns the archive of the audit log, if there is one.
+    ///
+    /// # Errors
+    /// The store failed or is corrupt.
+    pub fn audit_archive(&self) -> Result<Option<AuditArchive>, StateError> {
+        Ok(read::get(self.state(), &AuditArchiveKey {})?.filter(|archive| !archive.path.is_empty()))
+    }
+}
+
+/// Sets the archive's folder. Its progress stays, so that no day is written again after some of
+/// its lines were dropped.
+pub(crate) fn put_archive(
+    transaction: &mut Transaction<'_>,
+    archive: &AuditArchive,
+) -> Result<Done, Stop> {
+    text(&archive.path, "path", limits::TEXT_BYTES_MAX)?;
+    let until = transaction.get(&AuditArchiveKey {})?.unwrap_or_default().until;
+    transaction.put(&AuditArchiveKey {}, &AuditArchive { until, ..archive.clone() });
+    Ok(Done::default())
+}
+
+/// Records that all lines before a stamp are archived.
+pub(crate) fn advance_archive(transaction: &mut Transaction<'_>, until: u64) -> Result<Done, Stop> {
+    if until > transaction.stamp() {
+        return Err(invalid("a day cannot be archived before it has ended"));
+    }
+    let was = transaction.get(&AuditArchiveKey {})?.unwrap_or_default();
+    transaction.put(&AuditArchiveKey {}, &AuditArchive { until: until.max(was.until), ..was });
+    Ok(Done::default())
 }
 
 /// Stores the settings of the audit log.
@@ -73,7 +105,10 @@ pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> R
     let days =
         if command.audit_days == 0 { limits::AUDIT_DAYS_DEFAULT } else { command.audit_days };
     let retention = u64::from(days).saturating_mul(24 * 3_600 * 1_000_000);
-    let oldest = transaction.clock().saturating_sub(retention);
+    let oldest = transaction
+        .clock()
+        .saturating_sub(retention)
+        .min(command.audit_kept_from.unwrap_or(u64::MAX));
     let rows = read::rows::<AuditKey>(transaction.state(), &[], Direction::Forward).take(limit);
     let count = |which| transaction.get(&CounterKey { which }).map(|count| count.unwrap_or(0));
     let lines = count(Counter::AuditWritten)?.saturating_sub(count(Counter::AuditPruned)?);

@@ -1,5 +1,5 @@
-//! Chunk records, which hold each chunk's instance and reference count, together with the repair
-//! queue and the delete list.
+//! Chunk records, which hold each chunk's instance and reference count, together with the delete
+//! list.
 //!
 //! Invariants, as in the `collection` model:
 //! - Only one command can register an instance. A command that presents a known instance as new is
@@ -8,20 +8,17 @@
 //!   shards may already have been swept.
 //! - A chunk has a record exactly as long as a manifest refers to it. The instance of a removed or
 //!   replaced record is put on the delete list.
-//! - A chunk is in the repair queue exactly as long as it needs repair.
 
 use skep_placement::chunk::ChunkChecksum;
 use skep_placement::ids::{ChunkId, InstanceId};
 use skep_placement::profile::Code;
 
-use crate::keys::{ChunkKey, DeleteKey, HorizonKey, RepairKey};
-use crate::state::read;
+use crate::keys::{ChunkKey, DeleteKey, HorizonKey};
 use crate::state::rejection::{Stop, refuse_at, required};
 use crate::state::transaction::{Transaction, take};
+use crate::state::{read, repair_queue};
 use crate::store::StateError;
-use crate::wire::meta::v1::{
-    self, ChunkRecord, DeleteRecord, RejectionCode, RepairCause, RepairRecord, StoredChunk,
-};
+use crate::wire::meta::v1::{self, ChunkRecord, DeleteRecord, RejectionCode, StoredChunk};
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
 
 /// The length of an AES-256-GCM nonce, in bytes.
@@ -113,12 +110,10 @@ pub(crate) fn check_missing(missing: u32, code: Code, place: usize) -> Result<()
     Ok(())
 }
 
-/// Checks that a device list is empty or has one distinct device per shard.
+/// Checks that a device list has one distinct device per shard.
 pub(crate) fn check_devices(devices: &[u64], code: Code, place: usize) -> Result<(), Stop> {
     let distinct: std::collections::BTreeSet<&u64> = devices.iter().collect();
-    if devices.is_empty()
-        || (distinct.len() == devices.len() && devices.len() == usize::from(code.total()))
-    {
+    if distinct.len() == devices.len() && devices.len() == usize::from(code.total()) {
         return Ok(());
     }
     Err(refuse_at(
@@ -198,9 +193,8 @@ pub(crate) fn begin(
     }
     check_begun(transaction, named.stored.begun, place)?;
     let record = ChunkRecord { contents: 1, ..ChunkRecord::from(named.stored) };
-    transaction.put(&key, &record);
     count(transaction, &record)?;
-    Ok(queue(transaction, named.chunk, &record, false)?)
+    Ok(repair_queue::put_placed(transaction, named.chunk, record)?)
 }
 
 /// Builds the rejection for a known chunk presented as new. Its code stops the writer from deleting
@@ -214,7 +208,10 @@ pub(crate) fn is_coded(record: &ChunkRecord) -> bool {
     record.code.is_some_and(|code| code.data > 1)
 }
 
-fn count(transaction: &mut Transaction<'_>, record: &ChunkRecord) -> Result<(), StateError> {
+pub(super) fn count(
+    transaction: &mut Transaction<'_>,
+    record: &ChunkRecord,
+) -> Result<(), StateError> {
     let stored = stored_bytes(record.length, record.code)?;
     transaction.count(|totals| {
         totals.chunks += 1;
@@ -228,7 +225,10 @@ fn count(transaction: &mut Transaction<'_>, record: &ChunkRecord) -> Result<(), 
     })
 }
 
-fn uncount(transaction: &mut Transaction<'_>, record: &ChunkRecord) -> Result<(), StateError> {
+pub(super) fn uncount(
+    transaction: &mut Transaction<'_>,
+    record: &ChunkRecord,
+) -> Result<(), StateError> {
     let stored = stored_bytes(record.length, record.code)?;
     transaction.count(|totals| {
         take(&mut totals.chunks, 1, "chunks")?;
@@ -251,11 +251,8 @@ pub(crate) fn release(transaction: &mut Transaction<'_>, chunk: ChunkId) -> Resu
         transaction.put(&key, &record);
         return Ok(());
     }
-    transaction.delete(&key);
+    repair_queue::remove(transaction, chunk)?;
     uncount(transaction, &record)?;
-    if transaction.get(&RepairKey { chunk })?.is_some() {
-        unqueue(transaction, chunk)?;
-    }
     list(transaction, chunk, &record)
 }
 
@@ -295,48 +292,6 @@ pub(crate) fn unlist(
     Ok(true)
 }
 
-/// Adds, updates or removes a chunk's row in the repair queue to match its record.
-pub(crate) fn queue(
-    transaction: &mut Transaction<'_>,
-    chunk: ChunkId,
-    record: &ChunkRecord,
-    damaged: bool,
-) -> Result<(), StateError> {
-    let key = RepairKey { chunk };
-    let queued = transaction.get(&key)?;
-    let was_damaged = queued.is_some_and(|queued| queued.cause == i32::from(RepairCause::Damaged));
-    let cause = if record.missing != 0 {
-        Some(if damaged || was_damaged { RepairCause::Damaged } else { RepairCause::MissingShards })
-    } else if record.below_profile {
-        Some(RepairCause::BelowProfile)
-    } else if !record.devices.is_empty() {
-        Some(RepairCause::Away)
-    } else {
-        None
-    };
-    match (queued, cause) {
-        (None, None) => Ok(()),
-        (None, Some(cause)) => {
-            transaction
-                .put(&key, &RepairRecord { since: transaction.stamp(), cause: cause.into() });
-            transaction.count(|totals| {
-                totals.repair_queue += 1;
-                Ok(())
-            })
-        }
-        (Some(queued), Some(cause)) => {
-            transaction.put(&key, &RepairRecord { since: queued.since, cause: cause.into() });
-            Ok(())
-        }
-        (Some(_), None) => unqueue(transaction, chunk),
-    }
-}
-
-fn unqueue(transaction: &mut Transaction<'_>, chunk: ChunkId) -> Result<(), StateError> {
-    transaction.delete(&RepairKey { chunk });
-    transaction.count(|totals| take(&mut totals.repair_queue, 1, "the repair queue"))
-}
-
 /// Replaces a chunk's instance with a complete new one, and puts the old one on the delete list.
 pub(crate) fn replace(
     transaction: &mut Transaction<'_>,
@@ -346,10 +301,9 @@ pub(crate) fn replace(
     // `new_instances` has rejected a re-encoding that presents the current instance as new.
     assert_ne!(named.stored.instance, record.instance, "the live instance would be deleted");
     let replacing = ChunkRecord { contents: record.contents, ..ChunkRecord::from(named.stored) };
-    transaction.put(&ChunkKey { chunk: named.chunk }, &replacing);
     uncount(transaction, record)?;
     count(transaction, &replacing)?;
-    queue(transaction, named.chunk, &replacing, false)?;
+    repair_queue::put_placed(transaction, named.chunk, replacing)?;
     list(transaction, named.chunk, record)
 }
 
@@ -361,8 +315,8 @@ fn as_stored(chunk: ChunkId, record: &ChunkRecord) -> StoredChunk {
         instance: record.instance,
         begun: record.begun,
         code: record.code,
-        pool: record.pool,
-        epoch: record.epoch,
+        away: record.away,
+        topology: record.topology,
         devices: record.devices.clone(),
         missing: record.missing,
         key_version: record.key_version,

@@ -63,6 +63,7 @@ pub(crate) fn show_record(
         etag,
         created_at: 0,
         rights: None,
+        visible_since: 0,
     })
 }
 

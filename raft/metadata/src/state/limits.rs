@@ -62,8 +62,6 @@ pub(crate) const SESSION_WINDOW: u64 = 4_096;
 pub(crate) const ROWS_DELETED_MAX: u64 = 8_192;
 /// The maximum number of groups in a cluster.
 pub(crate) const GROUPS_MAX: u64 = 64;
-/// The maximum number of former device sets per placement group.
-pub(crate) const PAST_SETS_MAX: usize = 256;
 /// The maximum number of placement groups that a pool can be split into.
 pub(crate) const PLACEMENT_GROUPS_MAX: u32 = 16_384;
 /// The maximum number of roots per workspace.
@@ -131,6 +129,12 @@ pub const RECOVERY_CODES: usize = 10;
 pub(crate) const WRONG_CODES_MAX: u32 = 10;
 /// The time for which the second step stays closed.
 pub(crate) const SECOND_STEP_CLOSED_SECONDS: u64 = 600;
+/// The number of times that this time doubles while the password stays the same.
+pub(crate) const SECOND_STEP_DOUBLINGS: u32 = 12;
+/// The time for which notices are collected before they are mailed.
+pub(crate) const NOTICE_MAIL_SECONDS: u64 = 600;
+/// The maximum size of the certificates that are trusted for the SMTP server.
+pub(crate) const MAIL_AUTHORITY_BYTES_MAX: usize = 16 * 1_024;
 /// The maximum number of valid password resets, and of valid invitations, per user.
 pub(crate) const MAILED_TICKETS_MAX: usize = 3;
 /// The maximum number of mails that wait to be sent.
@@ -183,6 +187,10 @@ pub(crate) const USER_GROUP_DEPTH_MAX: usize = 16;
 pub(crate) const ROLES_MAX: u64 = 110_000;
 /// The maximum number of roles of a user, of teams of a user, and of roles of a profile.
 pub const ROLES_PER_USER_MAX: usize = 64;
+/// The maximum number of a user's teams that have the same owner.
+pub(crate) const TEAMS_OF_ONE_OWNER_MAX: usize = ROLES_PER_USER_MAX / 2;
+/// The maximum size of the ids by which an entry remembers its former places.
+pub(crate) const FORMER_PLACES_BYTES_MAX: usize = 1_024;
 /// The maximum number of users who are given one role or added to one team.
 pub const ROLE_MEMBERS_MAX: usize = 10_000;
 /// The maximum number of users that one command adds to a team, removes from it, or notifies.
@@ -227,3 +235,9 @@ pub(crate) const RIGHTS_CACHED_MAX: usize = 65_536;
 pub(crate) const HOLDERS_EXAMINED_MAX: usize = 10_000;
 /// The maximum number of entries that one command inspects for rules on the properties of files.
 pub(crate) const ENTRIES_INSPECTED_MAX: u64 = 50_000;
+
+/// The number of pools beyond which a change of profile creates no further one.
+pub const POOLS_MAX: u64 = 64;
+
+/// The maximum number of workers with settings.
+pub const WORKERS_MAX: usize = 64;

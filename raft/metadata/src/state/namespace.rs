@@ -29,6 +29,7 @@ pub fn built_in() -> Vec<NamespaceRecord> {
         subject: "*".to_owned(),
         action: action.to_owned(),
         allow: true,
+        conditions_json: String::new(),
     };
     let namespace = |name: &str, label: &str, definition: &str| NamespaceRecord {
         name: name.to_owned(),

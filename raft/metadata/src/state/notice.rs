@@ -8,6 +8,14 @@ use crate::keys::{ActivityPositionKey, ChangeKey, WatchKey};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{ChangeKind, ChangeRecord, EntryPlace, NoticeKind, NoticeRecord};
 
+impl NoticeRecord {
+    /// Returns true if the notice is mailed unless it is read soon. A new share has its own mail.
+    #[must_use]
+    pub fn is_mailed(&self) -> bool {
+        self.kind() != NoticeKind::Shared
+    }
+}
+
 /// Returns the notice for a change. Notes, times, locks and the hidden work of jobs have none.
 pub(crate) fn of_change(change: &ChangeRecord) -> Option<NoticeRecord> {
     let [from, to] = [&change.from, &change.to].map(|place| place.as_ref().filter(is_in_tree));

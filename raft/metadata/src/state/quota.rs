@@ -99,7 +99,10 @@ fn is_maintenance(command: &Command) -> bool {
         | Content::ReportDamage(_)
         | Content::AdvanceHorizon(_)
         | Content::ExpireUploads(_)
-        | Content::QueueRepairs(_)
+        | Content::BeginScan(_)
+        | Content::ContinueScan(_)
+        | Content::ReleaseCopy(_)
+        | Content::SurplusDeleted(_)
         | Content::TakeContentsApart(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
@@ -122,7 +125,7 @@ fn entries(sums: &FolderSums) -> u64 {
 }
 
 /// Returns the id and sums of a quota's root folder, or `None` if it does not exist.
-fn folder_usage(
+pub(crate) fn folder_usage(
     transaction: &Transaction<'_>,
     root: &EntryPath,
 ) -> Result<Option<(EntryId, FolderSums)>, StateError> {

@@ -12,8 +12,13 @@
 
 mod checks;
 mod file_checks;
+pub(crate) mod former_places;
+pub(crate) mod origin;
 mod sight;
+mod tested_path;
+mod ways;
 
+use std::borrow::Cow;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
@@ -25,8 +30,8 @@ pub(crate) use checks::{
 pub(crate) use file_checks::check_arrival;
 pub(crate) use sight::{Sight, Trail};
 
-use crate::state::path;
 use crate::state::rights::bits;
+use crate::state::{lineage, path};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{Layer, Reach};
 
@@ -54,12 +59,21 @@ pub(crate) fn judge(layer: &Layer, chain: &[EntryId]) -> (u32, Option<EntryId>) 
         if layer.within == entry.0.as_slice() {
             (inside, here) = (true, (layer.rights, None));
         }
-        let found = layer.at.binary_search_by(|row| row.entry.as_ref().cmp(entry.0.as_slice()));
-        match found.ok().and_then(|place| layer.at.get(place)) {
-            Some(row) if row.rights == 0 => return (0, Some(*entry)),
-            Some(row) if inside => here = (row.rights, Some(*entry)),
-            Some(_) | None => {}
+        let lineage = lineage::of(&entry.0);
+        let first = layer.at.partition_point(|row| row.entry.as_ref() < lineage);
+        let mut own = None;
+        for row in layer.at.iter().skip(first).take_while(|row| row.entry.starts_with(lineage)) {
+            let named = EntryId::try_from(row.entry.as_ref()).ok();
+            if row.rights == 0 {
+                return (0, named);
+            } else if named == Some(*entry) {
+                own = Some((row.rights, named));
+            } else if here.0 & !row.rights != 0 {
+                // A relative may hold other files by now, so its row never adds a right.
+                here = (here.0 & row.rights, named);
+            }
         }
+        here = own.filter(|_| inside).unwrap_or(here);
     }
     here
 }
@@ -70,14 +84,20 @@ pub(crate) fn in_force<'a>(
     state: &dyn ReadState,
     reach: Option<&'a Reach>,
     stamp: u64,
-) -> Result<Option<&'a Reach>, StateError> {
+) -> Result<Option<Cow<'a, Reach>>, StateError> {
     let Some(reach) = reach.filter(|reach| **reach != Reach::default()) else { return Ok(None) };
     // The search for a row could miss a denial among rows that are out of order.
     let is_sorted = |layer: &Layer| layer.at.is_sorted_by(|one, next| one.entry < next.entry);
     let is_open = reach.layers.iter().all(is_sorted)
         && (reach.ends_at == 0 || stamp < reach.ends_at)
         && (reach.share_root.is_empty() || is_in_use(state, &reach.share_root)?);
-    Ok(Some(if is_open { reach } else { &CLOSED }))
+    if !is_open {
+        return Ok(Some(Cow::Borrowed(&CLOSED)));
+    }
+    Ok(Some(match former_places::returned_at(state, reach)? {
+        Some(since) => Cow::Owned(Reach { since, ..reach.clone() }),
+        None => Cow::Borrowed(reach),
+    }))
 }
 
 /// Returns true if an entry is in the tree, outside of all recycle bins.
@@ -102,9 +122,9 @@ impl Reaches {
         (target, source): (&Option<Reach>, &Option<Reach>),
         stamp: u64,
     ) -> Result<Self, StateError> {
-        let target = in_force(state, target.as_ref(), stamp)?.cloned().map(Rc::new);
+        let target = in_force(state, target.as_ref(), stamp)?.map(Cow::into_owned).map(Rc::new);
         let source = match source {
-            Some(source) => in_force(state, Some(source), stamp)?.cloned().map(Rc::new),
+            Some(source) => in_force(state, Some(source), stamp)?.map(Cow::into_owned).map(Rc::new),
             None => target.clone(),
         };
         Ok(Self { target, source })

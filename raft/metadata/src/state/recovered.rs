@@ -89,6 +89,8 @@ pub fn changes(
             .next_raft_id
             .saturating_add(LOST_PLACEMENTS_MAX)
             .max(recovery.to.0.saturating_add(1));
+        // Datasources may have placed their chunks for a lost topology, so they scan again.
+        cluster.topology = recovery.index;
         put(&mut changes, &ClusterKey {}, &cluster);
         let key = GroupKey { group: GroupId::SYSTEM };
         let member = GroupMember {
@@ -107,7 +109,7 @@ pub fn changes(
     Ok(changes)
 }
 
-fn put<K: StateKey>(changes: &mut Changes, key: &K, record: &K::Record) {
+pub(super) fn put<K: StateKey>(changes: &mut Changes, key: &K, record: &K::Record) {
     changes.put(K::FAMILY, key.to_bytes(), Bytes::from(record.encode_to_vec()));
 }
 
@@ -221,6 +223,7 @@ mod tests {
             "nodes that joined by a lost entry keep their ids"
         );
         assert!(cluster.next_raft_id > RECOVERY.to.0.max(LOST_PLACEMENTS_MAX), "Raft ids too");
+        assert_eq!(cluster.topology, RECOVERY.index, "no lost topology is taken for current");
         let record = read::expect(state.as_ref(), &key).expect("the record exists");
         assert_eq!(
             (record.generation, record.bootstrap, record.members.len()),

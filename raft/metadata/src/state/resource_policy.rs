@@ -13,6 +13,8 @@ use super::people::{
     ROOT_GROUP, RoleHolder, optional_id, parse_role, profile_named, profile_of, role_text,
 };
 use super::rejection::{Stop, invalid, text};
+use super::rights::Facts;
+use super::rights::gate::JsonConditions;
 use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
@@ -57,6 +59,8 @@ pub struct Subjects {
     pub profile: UserProfile,
     /// The user's roles and teams.
     pub roles: Vec<RecordId>,
+    /// The user's request. Without one, a row with conditions applies only if it denies.
+    pub facts: Option<Facts>,
 }
 
 impl Subjects {
@@ -68,13 +72,21 @@ impl Subjects {
         let id = super::read::stored_id(&user.id, "a user id")?;
         let mut roles = view.roles_of(user)?;
         roles.extend(view.teams_of(id)?);
-        Ok(Self { user: id, profile: profile_of(user), roles })
+        Ok(Self { user: id, profile: profile_of(user), roles, facts: None })
     }
 
     /// Returns true for an administrator.
     #[must_use]
     pub fn is_admin(&self) -> bool {
         self.profile == UserProfile::Admin
+    }
+
+    fn meet_conditions_of(&self, row: &ResourcePolicy) -> bool {
+        if row.conditions_json.is_empty() {
+            return true;
+        }
+        let known = JsonConditions::parse(&row.conditions_json).ok().zip(self.facts.as_ref());
+        known.map_or(!row.allow, |(conditions, facts)| conditions.hold(facts))
     }
 
     fn are_named_in(&self, row: &ResourcePolicy) -> bool {
@@ -99,8 +111,11 @@ pub fn may<'a>(
     subjects: &Subjects,
     action: ObjectAction,
 ) -> bool {
-    let mut meant =
-        rows.into_iter().filter(|row| action.is_in(row) && subjects.are_named_in(row)).peekable();
+    let mut meant = rows
+        .into_iter()
+        .filter(|row| action.is_in(row) && subjects.are_named_in(row))
+        .filter(|row| subjects.meet_conditions_of(row))
+        .peekable();
     meant.peek().is_some() && meant.all(|row| row.allow)
 }
 
@@ -245,10 +260,16 @@ pub(crate) fn check(rows: &[ResourcePolicy]) -> Result<(), Stop> {
     }
     rows.iter().try_for_each(|row| {
         text(&row.subject, "subject of a policy", limits::NAME_BYTES_MAX)?;
+        text(&row.conditions_json, "conditions of a policy", limits::PATTERN_BYTES_MAX)?;
         text(&row.action, "action of a policy", limits::NAME_BYTES_MAX)
     })
 }
 
 fn allow(subject: &str, action: &str) -> ResourcePolicy {
-    ResourcePolicy { subject: subject.to_owned(), action: action.to_owned(), allow: true }
+    ResourcePolicy {
+        subject: subject.to_owned(),
+        action: action.to_owned(),
+        allow: true,
+        conditions_json: String::new(),
+    }
 }

@@ -26,7 +26,9 @@ use std::sync::Arc;
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 pub use explain::{Cause, Explanation, Finding, LayerKind, Question, explain};
-pub use files::{Target, is_denied, member_rights, rights_in, rights_on, workspaces_of};
+pub use files::{
+    Target, is_denied, member_rights, restricts_any, rights_in, rights_on, workspaces_of,
+};
 pub use who_may::{Holder, HolderLine, Holders, who_may};
 
 pub use crate::state::people::ROOT_GROUP;
@@ -232,7 +234,7 @@ pub fn decide(
         Principal::User(_) if !scopes::cover_object(view, identity, action, resource)? => {
             Err(Denial::Scope)
         }
-        Principal::User(user) => of_object(view, user, action, resource)?,
+        Principal::User(user) => of_object(view, user, facts, action, resource)?,
     };
     Ok(match verdict {
         Ok(()) => Decision::Allowed { reach: None },
@@ -246,6 +248,7 @@ type Verdict = Result<(), Denial>;
 fn of_object(
     view: &SystemView,
     user: &UserRecord,
+    facts: &Facts,
     action: Action,
     resource: &Resource,
 ) -> Result<Verdict, StateError> {
@@ -257,7 +260,7 @@ fn of_object(
             Some(job) => objects::of_job(user, &job, action),
             None => Err(Denial::NoResource),
         },
-        Resource::Namespace(name) => objects::of_namespace(view, user, name, action)?,
+        Resource::Namespace(name) => objects::of_namespace(view, user, facts, name, action)?,
     })
 }
 

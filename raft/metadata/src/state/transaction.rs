@@ -170,7 +170,7 @@ impl<'a> Transaction<'a> {
         if inspected.replace(inspected.get() + 1) < limits::ENTRIES_INSPECTED_MAX {
             return Ok(());
         }
-        let detail = "this folder is too large to check against the security policies on files; \
+        let detail = "this folder is too large to check against the rules on its files; \
                       select its parts instead";
         Err(refuse(RejectionCode::LimitReached, detail))
     }
@@ -192,12 +192,12 @@ impl<'a> Transaction<'a> {
 
     /// Returns the state as the caller may see it.
     pub(crate) fn sight(&self) -> Sight<'_> {
-        Sight { state: &self.overlay, reach: self.context.reaches.target.as_deref() }
+        Sight::new(&self.overlay, self.context.reaches.target.as_deref())
     }
 
     /// Returns the state as the caller may see it at the source of a move or copy.
     pub(crate) fn source_sight(&self) -> Sight<'_> {
-        Sight { state: &self.overlay, reach: self.context.reaches.source.as_deref() }
+        Sight::new(&self.overlay, self.context.reaches.source.as_deref())
     }
 
     /// Runs `work` with the rights that the caller has at the source of a move or copy.

@@ -357,6 +357,13 @@ pub(crate) fn relink(
     let chain = folder.chain_with_self();
     add(transaction, &chain, weight)?;
     let (key, mut record) = by_id(transaction, located.entry)?;
+    if located.chain != chain && located.is_within(EntryId::ROOT) {
+        record.former_places =
+            reach::former_places::after_move(transaction.state(), located, transaction.stamp())?;
+    }
+    if located.is_folder() && reach::origin::may_be_below(transaction, located.entry)? {
+        reach::origin::mark(transaction, &chain)?;
+    }
     record.parent = bytes_of(folder.entry);
     name.clone_into(&mut record.name);
     record.recycled_from.clear();
@@ -419,6 +426,10 @@ pub(crate) fn create_folder(
     add(transaction, &chain, Weight::FOLDER)?;
     let made = Located::linked(parent.entry, name, current, chain)?;
     feed::record_change(transaction, TreeChange::in_place(ChangeKind::Created, &made, false));
+    reach::origin::inherit(transaction, parent, &made)?;
+    if name != reach::BIN {
+        reach::check_arrival(transaction, &made, None)?;
+    }
     Ok(made)
 }
 

@@ -250,7 +250,11 @@ fn excess_lines_are_pruned_oldest_first() {
     }
     let mut prune = |limit, audit_lines_max| {
         let count = group
-            .run(command::What::PruneMeta(PruneMeta { limit, audit_lines_max, audit_days: 0 }))
+            .run(command::What::PruneMeta(PruneMeta {
+                limit,
+                audit_lines_max,
+                ..PruneMeta::default()
+            }))
             .unwrap()
             .count;
         (count, lines(&group).iter().map(|line| line.subject.clone()).collect::<Vec<_>>())

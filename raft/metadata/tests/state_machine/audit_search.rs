@@ -72,6 +72,8 @@ fn lines_are_kept_for_the_chosen_number_of_days() {
     let mut group = Group::system();
     write(&mut group, 1, 2);
     group.clock += 100 * 24 * 3_600 * 1_000_000;
+    let unarchived = PruneMeta { limit: 10, audit_kept_from: Some(0), ..PruneMeta::default() };
+    assert_eq!(group.run(command::What::PruneMeta(unarchived)).unwrap().count, 0);
     for (audit_days, dropped) in [(u32::MAX, 0), (101, 0), (99, 2)] {
         let prune = PruneMeta { limit: 10, audit_days, ..PruneMeta::default() };
         assert_eq!(group.run(command::What::PruneMeta(prune)).unwrap().count, dropped);

@@ -6,11 +6,11 @@ use super::pair::ask;
 use prost::Message;
 use skep_metadata::invariants;
 use skep_metadata::keys::{
-    AuditKey, ByIdKey, ChangeKey, ChunkKey, CondemnedKey, ContentKey, CurrentKey, DeleteKey,
-    EntryMetaKey, FeedBeginKey, GoneKey, HistoryHorizonKey, HistoryKey, IdempotentExpiryKey,
-    IdempotentKey, LockBelowKey, LockExpiryKey, LockKey, ManifestKey, MetaValueKey, NoteUserKey,
-    PinKey, PruneDueKey, ReapKey, RecycledKey, RepairKey, StateKey, SumsKey, TotalsKey,
-    UploadExpiryKey, UserNoteKey, VersionByIdKey, VersionKey,
+    AuditKey, ByIdKey, ChangeKey, ChunkKey, CondemnedKey, ContentKey, CurrentKey, DamagedKey,
+    DeleteKey, EntryMetaKey, FeedBeginKey, GoneKey, HistoryHorizonKey, HistoryKey,
+    IdempotentExpiryKey, IdempotentKey, LockBelowKey, LockExpiryKey, LockKey, ManifestKey,
+    MetaValueKey, NoteUserKey, PinKey, PruneDueKey, ReapKey, RecycledKey, RepairKey, StateKey,
+    SumsKey, TotalsKey, UploadExpiryKey, UserNoteKey, VersionByIdKey, VersionKey,
 };
 use skep_metadata::store::Changes;
 use skep_metadata::wire::meta::v1::{
@@ -34,7 +34,8 @@ fn full() -> Group {
     group.put("/a/f", b"one").unwrap();
     group.put("/a/f", b"three").unwrap();
     let code = Some(skep_metadata::wire::meta::v1::Code { data: 2, parity: 2 });
-    let lacking = StoredChunk { missing: 1, code, ..stored(1, 5_000, 1, 900) };
+    let lacking =
+        StoredChunk { missing: 1, code, devices: vec![1, 2, 3, 4], ..stored(1, 5_000, 1, 900) };
     group.put_chunks("/a/big", &[lacking]).unwrap();
     group.put_chunks("/a/brief", &[stored(2, 5_000, 2, 900)]).unwrap();
     group.put("/a/gone", b"gone").unwrap();
@@ -67,6 +68,7 @@ fn full() -> Group {
     )
     .unwrap();
     let open = OpenUpload {
+        claim: None,
         begun: 1,
         lease_seconds: 60,
         job: bytes::Bytes::new(),
@@ -123,6 +125,7 @@ fn delete(group: &mut Group, at: &str, permanently: bool) {
 /// Puts an instance on the delete list by aborting an upload, and condemns a content.
 fn condemn(group: &mut Group) {
     let open = content_command::What::OpenUpload(OpenUpload {
+        claim: None,
         begun: 1,
         lease_seconds: 60,
         job: bytes::Bytes::new(),
@@ -364,6 +367,7 @@ fn wrong_reference_counts_are_detected() {
         with(&PinKey { content: ContentId(99) }, &PinRecord { expires_at: u64::MAX })
     });
     assert_detected("wants repair: true, is queued: false", without::<RepairKey>);
+    assert_detected("is not listed as damaged", without::<DamagedKey>);
     assert_detected("never expires", without::<UploadExpiryKey>);
     assert_detected("is queued for pruning at", without::<PruneDueKey>);
     assert_detected("unknown file is queued for pruning", |_| {

@@ -4,9 +4,9 @@ use super::group::{Group, code, drawn, path, put_of, stored};
 use skep_metadata::wire::meta::v1::content_command::What;
 use skep_metadata::wire::meta::v1::{
     AbortUpload, AdvanceHorizon, AppendUpload, ChunkQuery, ChunkRecord, Code, CondemnedQuery, Done,
-    ExpireUploads, GroupTotals, InstanceId, OpenUpload, QueueRepairs, Reencoded, Rejection,
-    RejectionCode, RenewUpload, RepairQuery, ReportDamage, ShardRepaired, StoredChunk,
-    TakeContentsApart, answer, new_content, query, tree_command,
+    ExpireUploads, GroupTotals, InstanceId, OpenUpload, Reencoded, Rejection, RejectionCode,
+    RenewUpload, RepairQuery, ReportDamage, ShardRepaired, StoredChunk, TakeContentsApart, answer,
+    new_content, query, tree_command,
 };
 
 const LEASE: u64 = 60;
@@ -28,6 +28,7 @@ pub(crate) fn totals(group: &Group) -> GroupTotals {
 
 pub(crate) fn open(group: &mut Group) -> u64 {
     let open = OpenUpload {
+        claim: None,
         begun: group.clock,
         lease_seconds: LEASE,
         job: bytes::Bytes::new(),
@@ -59,7 +60,7 @@ fn counter(id: Option<InstanceId>) -> u64 {
     id.map_or(0, |id| id.counter)
 }
 
-fn repairs(group: &Group) -> Vec<u64> {
+pub(crate) fn repairs(group: &Group) -> Vec<u64> {
     match group.query(query::What::Repair(RepairQuery { limit: 1_000, ..RepairQuery::default() })) {
         answer::What::Repair(page) => {
             page.chunks.iter().map(|placed| counter(placed.chunk)).collect()
@@ -116,6 +117,7 @@ fn committed_chunks_are_validated() {
         StoredChunk { code: Some(Code { data: 300, parity: 1 }), ..good.clone() },
         StoredChunk { missing: 0b100, ..good.clone() },
         StoredChunk { missing: 0b01, ..good.clone() },
+        StoredChunk { devices: Vec::new(), ..good.clone() },
         StoredChunk { devices: vec![1], ..good.clone() },
         StoredChunk { devices: vec![1, 1], ..good.clone() },
     ];
@@ -131,7 +133,8 @@ fn committed_chunks_are_validated() {
         RejectionCode::Invalid,
         "the chunk list must not be empty"
     );
-    let wide = StoredChunk { code: Some(Code { data: 4, parity: 2 }), ..good };
+    let wide =
+        StoredChunk { code: Some(Code { data: 4, parity: 2 }), devices: (1..=6).collect(), ..good };
     assert_eq!(
         code(group.put_chunks("/a", &[StoredChunk { missing: 0b11, ..wide.clone() }])),
         RejectionCode::Invalid
@@ -279,6 +282,7 @@ fn a_user_cannot_commit_another_users_upload() {
         }
     };
     let open = OpenUpload {
+        claim: None,
         begun: 1,
         lease_seconds: LEASE,
         job: bytes::Bytes::new(),
@@ -302,6 +306,7 @@ fn damage_that_is_reported_during_a_repair_is_not_forgotten() {
     let mut group = Group::datasource();
     let lacking = StoredChunk {
         code: Some(Code { data: 4, parity: 2 }),
+        devices: (1..=6).collect(),
         missing: 0b10,
         ..stored(1, 900_000, 1, 900)
     };
@@ -314,9 +319,10 @@ fn damage_that_is_reported_during_a_repair_is_not_forgotten() {
             instance,
             missing_was,
             missing,
-            devices: Vec::new(),
-            epoch: 1,
+            devices: (1..=6).collect(),
+            topology: 1,
             damage_reports_was,
+            ..ShardRepaired::default()
         })
     };
     // Report damage to the shard under repair, which leaves the mask unchanged.
@@ -325,6 +331,7 @@ fn damage_that_is_reported_during_a_repair_is_not_forgotten() {
             chunk: drawn(1),
             instance: drawn(1),
             missing: 0b10,
+            revision: None,
         }))
         .unwrap();
     assert_eq!(code(group.content(repaired(0))), RejectionCode::Stale);
@@ -339,6 +346,7 @@ fn the_repair_queue_follows_what_is_missing() {
     let mut group = Group::datasource();
     let wide = |chunk, counter| StoredChunk {
         code: Some(Code { data: 4, parity: 2 }),
+        devices: (1..=6).collect(),
         ..stored(chunk, 900_000, counter, 900)
     };
     group.put_chunks("/a", &[wide(1, 1), StoredChunk { missing: 0b10, ..wide(2, 2) }]).unwrap();
@@ -351,9 +359,10 @@ fn the_repair_queue_follows_what_is_missing() {
             instance,
             missing_was,
             missing,
-            devices: Vec::new(),
-            epoch: 2,
+            devices: (1..=6).collect(),
+            topology: 2,
             damage_reports_was,
+            ..ShardRepaired::default()
         })
     };
     assert_eq!(
@@ -367,8 +376,9 @@ fn the_repair_queue_follows_what_is_missing() {
         "the repair is based on a stale mask of missing shards"
     );
     group.content(repaired(2, 0b10, 0)).unwrap();
-    assert_eq!((repairs(&group), record(&group, 2).unwrap().epoch), (vec![], 2));
-    let damage = ReportDamage { chunk: drawn(2), instance: drawn(2), missing: 0b111 };
+    assert_eq!((repairs(&group), record(&group, 2).unwrap().topology), (vec![], 2));
+    let damage =
+        ReportDamage { chunk: drawn(2), instance: drawn(2), missing: 0b111, revision: None };
     group.content(What::ReportDamage(damage)).unwrap();
     assert_eq!((repairs(&group), record(&group, 2).unwrap().missing), (vec![2], 0b111));
     group.content(repaired(2, 0b111, 0b100)).unwrap();
@@ -379,33 +389,12 @@ fn the_repair_queue_follows_what_is_missing() {
 #[test]
 fn misplaced_and_under_protected_chunks_are_queued() {
     let mut group = Group::datasource();
-    group
-        .put_chunks("/a", &[StoredChunk { devices: vec![7, 8], ..stored(1, 900, 1, 900) }])
-        .unwrap();
+    group.put_chunks("/a", &[StoredChunk { away: 0b10, ..stored(1, 900, 1, 900) }]).unwrap();
     group
         .put_chunks("/b", &[StoredChunk { below_profile: true, ..stored(2, 900_000, 2, 900) }])
         .unwrap();
     group.put_chunks("/c", &[stored(3, 900_000, 3, 900)]).unwrap();
     assert_eq!(repairs(&group), [1, 2]);
-    let walk = |group: &mut Group, after: &[u8], profile| {
-        let after = skep_placement::ids::InstanceId::try_from(after).ok().map(InstanceId::from);
-        group
-            .content(What::QueueRepairs(QueueRepairs {
-                after,
-                limit: 2,
-                profile: Some(profile),
-                epoch_floor: 0,
-            }))
-            .unwrap()
-    };
-    let first = walk(&mut group, &[], Code { data: 2, parity: 1 });
-    assert_eq!(first.cursor.len(), 24, "the id of the last chunk");
-    let second = walk(&mut group, &first.cursor, Code { data: 2, parity: 1 });
-    assert!(second.cursor.is_empty());
-    assert_eq!((repairs(&group), second.count), (vec![1, 2, 3], 1));
-    let cursor = walk(&mut group, &[], Code { data: 1, parity: 1 }).cursor;
-    walk(&mut group, &cursor, Code { data: 1, parity: 1 });
-    assert_eq!(repairs(&group), [1], "the profile is met again");
     group.check();
 }
 
@@ -416,11 +405,18 @@ fn totals_tell_inline_copies_and_coded_chunks_apart() {
     let code = |data, parity| Some(Code { data, parity });
     group.put("/inline", b"12345").unwrap();
     group
-        .put_chunks("/copies", &[StoredChunk { code: code(1, 2), ..stored(1, 1_000, 1, 900) }])
+        .put_chunks(
+            "/copies",
+            &[StoredChunk {
+                code: code(1, 2),
+                devices: (1..=3).collect(),
+                ..stored(1, 1_000, 1, 900)
+            }],
+        )
         .unwrap();
     let large = [
-        StoredChunk { code: code(4, 2), ..stored(2, 900_000, 2, 900) },
-        StoredChunk { code: code(1, 2), ..stored(3, 10, 3, 900) },
+        StoredChunk { code: code(4, 2), devices: (1..=6).collect(), ..stored(2, 900_000, 2, 900) },
+        StoredChunk { code: code(1, 2), devices: (1..=3).collect(), ..stored(3, 10, 3, 900) },
     ];
     group.put_chunks("/large", &large).unwrap();
     let seen = totals(&group);
@@ -454,8 +450,11 @@ fn a_reencoding_swaps_instances_and_the_old_one_is_to_be_deleted() {
     group
         .put_chunks("/a", &[StoredChunk { below_profile: true, ..stored(1, 900_000, 1, 900) }])
         .unwrap();
-    let wide =
-        StoredChunk { code: Some(Code { data: 2, parity: 1 }), ..stored(1, 900_000, 5, 900) };
+    let wide = StoredChunk {
+        code: Some(Code { data: 2, parity: 1 }),
+        devices: (1..=3).collect(),
+        ..stored(1, 900_000, 5, 900)
+    };
     let swap = |replaces, instance: &StoredChunk| {
         What::Reencoded(Reencoded {
             chunk: drawn(1),
@@ -464,8 +463,12 @@ fn a_reencoding_swaps_instances_and_the_old_one_is_to_be_deleted() {
         })
     };
     assert_eq!(code(group.content(swap(2, &wide))), RejectionCode::InstanceGone);
-    let partial =
-        StoredChunk { code: Some(Code { data: 4, parity: 2 }), missing: 1, ..wide.clone() };
+    let partial = StoredChunk {
+        code: Some(Code { data: 4, parity: 2 }),
+        devices: (1..=6).collect(),
+        missing: 1,
+        ..wide.clone()
+    };
     assert_eq!(
         code(group.content(swap(1, &partial))),
         RejectionCode::Invalid,

@@ -12,9 +12,9 @@ use skep_metadata::state::policy::current_only;
 use skep_metadata::state::{ApplyPosition, GroupKind};
 use skep_metadata::store::{Changes, MemoryStore, StateStore};
 use skep_metadata::wire::meta::v1::{
-    AbortUpload, AdvanceHorizon, AppendUpload, Batch, ChunkList, ClusterCommand, Code, Command,
-    ContentCommand, DeletesDone, ExpireUploads, OpenUpload, PinContent, Proposal, PruneVersions,
-    PutFile, QueueRepairs, Reencoded, ReportDamage, SetMeta, ShardRepaired, StoredChunk,
+    AbortUpload, AdvanceHorizon, AppendUpload, Batch, BeginScan, ChunkList, ClusterCommand, Code,
+    Command, ContentCommand, DeletesDone, ExpireUploads, OpenUpload, PinContent, Proposal,
+    PruneVersions, PutFile, Reencoded, ReportDamage, SetMeta, ShardRepaired, StoredChunk,
     TakeContentsApart, TreeCommand, VersioningPolicyRecord, cluster_command, command,
     content_command, new_content, tree_command,
 };
@@ -26,7 +26,8 @@ fn instance() -> impl Strategy<Value = StoredChunk> {
         |(chunk, begun, missing, below_profile)| StoredChunk {
             code: Some(Code { data: 2, parity: 2 }),
             missing: if missing == 0 { 1 << (chunk % 4) } else { 0 },
-            devices: if missing == 1 { vec![1, 2, 3, 4] } else { Vec::new() },
+            devices: vec![1, 2, 3, 4],
+            away: u32::from(missing == 1),
             below_profile,
             ..stored(chunk, u32::try_from(chunk).unwrap() * 10_000, chunk, begun)
         },
@@ -71,6 +72,7 @@ fn step() -> impl Strategy<Value = command::What> {
             new_content::From::Chunks(ChunkList { chunks })
         )),
         2 => (1..40_u64).prop_map(|lease_seconds| content(What::OpenUpload(OpenUpload {
+            claim: None,
             begun: 1,
             lease_seconds,
             job: Bytes::new(), progress: Bytes::new()
@@ -122,15 +124,7 @@ fn step() -> impl Strategy<Value = command::What> {
                 }))
             }
         ),
-        1 => (1..3_u32).prop_map(|data| {
-            let profile = Some(Code { data: 2 * data, parity: 2 });
-            content(What::QueueRepairs(QueueRepairs {
-                after: None,
-                limit: 3,
-                profile,
-                epoch_floor: 0,
-            }))
-        }),
+        1 => (0..3_u64).prop_map(|topology| content(What::BeginScan(BeginScan { topology }))),
     ]
 }
 
@@ -146,9 +140,8 @@ fn repair_step() -> impl Strategy<Value = command::What> {
                 instance,
                 missing_was,
                 missing,
-                devices: Vec::new(),
-                epoch: 1,
-                damage_reports_was: 0,
+                devices: vec![1, 2, 3, 4 + u64::from(missing % 3)],
+                ..ShardRepaired::default()
             }))
         }),
         1 => chunk().prop_map(|(chunk, missing, _)| {
@@ -156,6 +149,7 @@ fn repair_step() -> impl Strategy<Value = command::What> {
                 chunk: drawn(chunk),
                 instance: drawn(chunk),
                 missing,
+                revision: None,
             }))
         }),
         2 => instance().prop_map(|instance| {

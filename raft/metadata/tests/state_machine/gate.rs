@@ -21,6 +21,7 @@ fn facts(address: &str, time: &str, path: &str) -> Facts {
         user_agent: "curl/8.5".to_owned(),
         host: "files.example:8443".to_owned(),
         protocol: "HTTP/2.0".to_owned(),
+        ..RequestFacts::default()
     };
     let seconds = time.parse::<jiff::Timestamp>().unwrap().as_second();
     Facts { request: Arc::new(request), now_micros: u64::try_from(seconds).unwrap() * 1_000_000 }

@@ -162,8 +162,7 @@ pub(crate) fn stored(chunk: u64, length: u32, instance: u64, begun: u64) -> Stor
         blake3: vec![6; 32].into(),
         begun,
         code: Some(Code { data: 1, parity: 1 }),
-        pool: 1,
-        epoch: 1,
+        devices: vec![1, 2],
         ..StoredChunk::default()
     }
 }

@@ -71,6 +71,7 @@ fn orphans(group: &Group, found: &[(u64, u64, u64)]) -> Vec<u32> {
         chunk: drawn(*chunk),
         instance: drawn(*instance),
         begun: *begun,
+        ..FoundInstance::default()
     };
     let instances = found.iter().map(instance).collect();
     match group.query(query::What::Orphans(OrphansQuery { instances })) {

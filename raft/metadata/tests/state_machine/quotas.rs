@@ -305,6 +305,7 @@ fn a_full_datasource_still_repairs_what_it_has() {
     let mut group = Group::datasource();
     let first = skep_metadata::wire::meta::v1::StoredChunk {
         code: Some(Code { data: 1, parity: 0 }),
+        devices: vec![1],
         below_profile: true,
         ..stored(1, 5_000, 1, 900)
     };

@@ -262,6 +262,7 @@ fn a_walk_resumes_from_its_cursor() {
 fn a_range_gets_the_chunks_that_cover_it() {
     let mut group = Group::datasource();
     let open = skep_metadata::wire::meta::v1::OpenUpload {
+        claim: None,
         begun: 1,
         lease_seconds: 60,
         job: bytes::Bytes::new(),

@@ -130,7 +130,7 @@ fn an_owner_can_be_deleted_only_after_the_last_step_of_a_hand_over() {
             put(&mut group, share).unwrap();
         }
         let delete = || identity_command::What::DeleteUser(DeleteUser { user: id(ANA) });
-        let step = HandOver { user: id(ANA), heir: heir.into(), homes: Vec::new(), limit: 2 };
+        let step = HandOver { user: id(ANA), heir: heir.into(), limit: 2, ..HandOver::default() };
         for count in [2, 1] {
             assert_eq!(code(identity(&mut group, delete())), RejectionCode::Forbidden);
             assert_eq!(run(&mut group, What::HandOver(step.clone())).unwrap().count, count);

@@ -61,13 +61,13 @@ fn join(group: &mut Group, token: u8) -> Result<u64, Rejection> {
     .map(|done| done.number)
 }
 
-fn add_node(group: &mut Group, token: u8) -> u64 {
+pub(crate) fn add_node(group: &mut Group, token: u8) -> u64 {
     let put = PutJoinToken { hash: vec![token; 32].into(), lifetime_seconds: 60 };
     cluster(group, What::PutJoinToken(put)).unwrap();
     join(group, token).unwrap()
 }
 
-fn add_device(group: &mut Group, node: u64, nonce: u8) -> Result<u64, Rejection> {
+pub(crate) fn add_device(group: &mut Group, node: u64, nonce: u8) -> Result<u64, Rejection> {
     let device = DeviceRecord { node, weight: 10, ..DeviceRecord::default() };
     cluster(
         group,
@@ -106,12 +106,7 @@ fn the_first_command_makes_the_cluster_once() {
     assert_eq!(view.datasource_by_name("pydiods1").unwrap().unwrap().id, 1);
     assert_eq!(view.datasource_by_name("personal").unwrap().unwrap().id, 2);
     assert_eq!(view.pgs(PoolId(1)).unwrap().len(), 1_024);
-    assert!(
-        view.pgs(PoolId(1))
-            .unwrap()
-            .iter()
-            .all(|pg| pg.epoch == 1 && pg.acting.len() == 1 && pg.past.is_empty())
-    );
+    assert!(view.pgs(PoolId(1)).unwrap().iter().all(|pg| pg.epoch == 1 && pg.acting.len() == 1));
     let profile = view.pool(PoolId(1)).unwrap().unwrap().profile.unwrap();
     assert_eq!((profile.code.unwrap().data, profile.domain), (1, i32::from(DomainKind::Device)));
     let common = view.workspace_by_slug("common-files").unwrap().unwrap();
@@ -275,11 +270,11 @@ fn raft_ids_are_never_used_again() {
 }
 
 #[test]
-fn placement_compares_epochs_and_remembers_old_sets() {
+fn placement_compares_epochs() {
     let mut group = made();
     let set = |epoch_was, acting: &[u64]| {
         let changes = vec![PgChange { index: 7, epoch_was, acting: acting.to_vec() }];
-        What::SetPlacement(SetPlacement { pool: 1, profile: None, changes })
+        What::SetPlacement(SetPlacement { pool: 1, profile: None, changes, topology: 0 })
     };
     let pg = PgId { pool: PoolId(1), index: 7 };
     let old = group.view().pg(pg).unwrap().unwrap().acting[0];
@@ -291,10 +286,7 @@ fn placement_compares_epochs_and_remembers_old_sets() {
     assert_eq!(cluster(&mut group, set(1, &[new])).unwrap().count, 1);
     assert_eq!(code(cluster(&mut group, set(1, &[old]))), RejectionCode::Stale);
     let record = group.view().pg(pg).unwrap().unwrap();
-    assert_eq!(
-        (record.epoch, record.acting, record.past[0].epoch, record.past[0].devices.clone()),
-        (2, vec![new], 1, vec![old])
-    );
+    assert_eq!((record.epoch, record.acting), (2, vec![new]));
     let resize = |count| What::ResizePool(ResizePool { pool: 1, placement_groups: count });
     assert_eq!(code(cluster(&mut group, resize(4_096))), RejectionCode::Stale);
     cluster(&mut group, resize(2_048)).unwrap();

@@ -153,7 +153,7 @@ fn placement(verb: &str, words: &Words<'_>) -> Option<cluster_command::What> {
             let acting = acting.map(|device| device.parse().unwrap()).collect();
             let index = u32::try_from(number(0)).unwrap();
             let changes = vec![PgChange { index, epoch_was: number(1), acting }];
-            What::SetPlacement(SetPlacement { pool: 1, profile: None, changes })
+            What::SetPlacement(SetPlacement { pool: 1, profile: None, changes, topology: 0 })
         }
         _ => return None,
     })
@@ -408,9 +408,7 @@ fn show_cluster(view: &SystemView, verb: &str, words: &Words<'_>) -> Option<Vec<
         "pg" => {
             let pg = PgId { pool: PoolId(1), index: u32::try_from(words.number(0)).unwrap() };
             let record = view.pg(pg).unwrap().unwrap();
-            let past: Vec<_> =
-                record.past.iter().map(|set| (set.epoch, set.devices.clone())).collect();
-            vec![format!("epoch {} acting {:?} past {past:?}", record.epoch, record.acting)]
+            vec![format!("epoch {} acting {:?}", record.epoch, record.acting)]
         }
         _ => return None,
     })

@@ -2,30 +2,54 @@
 
 use std::sync::Arc;
 
-use skep_metadata::wire::meta::v1::{Command, Done, Outcome, command, outcome};
-use tokio::time::Instant;
+use skep_metadata::wire::meta::v1::{
+    Command, Done, Outcome, TreeCommand, command, outcome, tree_command,
+};
+use tokio::time::{Instant, timeout};
 
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
+use crate::workers::WorkerName;
 
-/// Proposes one step of a sweep. Returns `None` if it was rejected or has no outcome.
+/// Proposes one step of a sweep. Returns `None` if it was held back, rejected or has no outcome.
 pub(super) async fn propose(
     context: &Arc<Context>,
     replica: &Replica,
     what: command::What,
 ) -> Option<Done> {
+    let worker = context.workers.get(WorkerName::Pruning);
+    if !applies_settings(&what) {
+        // The wait is short, because the same task takes the replica's snapshots.
+        if worker.is_paused() {
+            return None;
+        }
+        timeout(limits::DEFAULT_DEADLINE, worker.admit(1)).await.ok()?;
+    }
     let command = Command { what: Some(what), ..Command::default() };
     let deadline = Instant::now() + limits::DEFAULT_DEADLINE;
     match context.propose_without_session(replica.group, command, deadline).await {
-        Ok(Outcome { what: Some(outcome::What::Done(done)), .. }) => Some(done),
+        Ok(Outcome { what: Some(outcome::What::Done(done)), .. }) => {
+            worker.done(1);
+            Some(done)
+        }
         Ok(Outcome { what, .. }) => {
             tracing::warn!(group = %replica.group, ?what, "a sweep was refused");
+            worker.failed(format_args!("group {} refused a step: {what:?}", replica.group));
             None
         }
         Err(error) => {
             tracing::debug!(group = %replica.group, %error, "a sweep failed");
+            worker.failed(error);
             None
         }
     }
+}
+
+/// Returns true for the steps that put an administrator's settings into effect. They delete no
+/// data, so a pause does not hold them back.
+fn applies_settings(what: &command::What) -> bool {
+    use tree_command::What::{IndexNotes, SetDatasourceQuota};
+    let command::What::Tree(TreeCommand { what }) = what else { return false };
+    matches!(what, Some(SetDatasourceQuota(_) | IndexNotes(_)))
 }

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::sweep_step::propose;
 use super::{collecting, pruning};
 use crate::consensus::context::Context;
+use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 use crate::log::GroupKey;
@@ -32,13 +33,18 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         let key = GroupKey { group: replica.group, raft: replica.id };
         let pinned = pressure.borrow_and_update().pinning.contains(&key);
         if let Some(failure) = replica.state.store().background_failure() {
-            (context.options.on_fatal)(&format!(
-                "the state of group {} failed in the background: {failure}",
-                replica.group
-            ));
-            return;
+            let cause =
+                format!("the state of group {} failed in the background: {failure}", replica.group);
+            // A single node has no peer to rebuild from.
+            if context.directory().nodes.len() == 1 {
+                return (context.options.on_fatal)(&cause);
+            }
+            return replica.alarm.raise(Severity::Halted, cause);
         }
-        compact(&context, &replica, pinned, &mut asked_at).await;
+        // The log must still continue the copy that is being fetched for a damaged state.
+        if pinned || replica.alarm.damage().is_none() {
+            compact(&context, &replica, pinned, &mut asked_at).await;
+        }
         let (state, latest) = (Arc::clone(&replica.state), Arc::clone(&replica.latest));
         let removed = tokio::task::spawn_blocking(move || {
             latest.expire();
@@ -85,10 +91,14 @@ async fn prune_meta(context: &Arc<Context>, replica: &Replica) {
     // A stale view could name a shorter retention than the one in force. Without a fresh one, no
     // line is dropped for its age.
     let view = context.system(Instant::now() + limits::DEFAULT_DEADLINE).await;
-    let settings = view.ok().and_then(|view| view.audit_settings().ok());
+    let (settings, archive) = view
+        .ok()
+        .and_then(|view| view.audit_settings().ok().zip(view.audit_archive().ok()))
+        .unzip();
     let prune = PruneMeta {
         limit: limits::PRUNED_ROWS_MAX,
         audit_days: settings.map_or(u32::MAX, |settings| settings.days),
+        audit_kept_from: archive.flatten().map(|archive| archive.until),
         ..PruneMeta::default()
     };
     for _step in 0..limits::META_PRUNE_STEPS_MAX {

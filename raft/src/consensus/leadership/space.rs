@@ -76,7 +76,10 @@ fn is_allowed_when_full(command: &Command) -> bool {
                     | content_command::What::ShardRepaired(_)
                     | content_command::What::Reencoded(_)
                     | content_command::What::ReportDamage(_)
-                    | content_command::What::QueueRepairs(_)
+                    | content_command::What::BeginScan(_)
+                    | content_command::What::ContinueScan(_)
+                    | content_command::What::ReleaseCopy(_)
+                    | content_command::What::SurplusDeleted(_)
                     | content_command::What::TakeContentsApart(_)
                     | content_command::What::DeletesDone(_)
                     | content_command::What::CountSilent(_)
@@ -103,7 +106,7 @@ fn is_allowed_when_full(command: &Command) -> bool {
             Some(_) => true,
             None => false,
         },
-        Some(command::What::People(_)) | None => false,
+        Some(command::What::People(_) | command::What::Scrub(_)) | None => false,
     }
 }
 
@@ -151,8 +154,8 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
 mod tests {
     use super::*;
     use skep_metadata::wire::meta::v1::{
-        BatchStep, DeleteEntry, DeleteNamespace, DeletesDone, HoldsStill, JobRecord, PutFile,
-        PutGrant, PutToken, PutUser, QueueRepairs, ReportDamage, ReportJob, TakeContentsApart,
+        BatchStep, ContinueScan, DeleteEntry, DeleteNamespace, DeletesDone, HoldsStill, JobRecord,
+        PutFile, PutGrant, PutToken, PutUser, ReportDamage, ReportJob, TakeContentsApart,
         TreeBatch,
     };
 
@@ -242,7 +245,7 @@ mod tests {
             ),
             (
                 "queueing repairs",
-                content(content_command::What::QueueRepairs(QueueRepairs::default())),
+                content(content_command::What::ContinueScan(ContinueScan::default())),
             ),
             (
                 "deleting a namespace",

@@ -18,12 +18,13 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use skep_placement::ids::{GroupId, RaftId};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use super::directory::{Directory, GroupEntry};
 use super::system_placement;
 use crate::consensus::context::{Context, Leadership};
+use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
 use crate::consensus::recovery::seed::{self, RecoverySeed};
 use crate::consensus::replica::Replica;
@@ -80,15 +81,24 @@ pub(crate) async fn start_known(context: &Arc<Context>) -> Result<(), StartError
         let unsettled =
             directory.recovery(GroupId::SYSTEM).is_some() && directory.recovery(group).is_none();
         if unsettled || here.contains(&(group, id)) {
-            start(context, group, id).await?;
+            try_start(context, group, id).await;
         }
     }
     Ok(())
 }
 
-async fn start(context: &Arc<Context>, group: GroupId, id: RaftId) -> Result<(), StartError> {
-    let replica = start_replica(context, group, id).await?;
-    bootstrap(context, &replica).await;
+/// Starts a replica, or records it as damaged.
+pub(crate) async fn start(
+    context: &Arc<Context>,
+    group: GroupId,
+    id: RaftId,
+) -> Result<(), StartError> {
+    let replica = start_replica(context, group, id)
+        .await
+        .inspect_err(|error| context.alarm(group, id).raise(Severity::Halted, error))?;
+    if group != GroupId::SYSTEM {
+        bootstrap(context, &replica).await;
+    }
     context.add_replica(replica);
     Ok(())
 }
@@ -109,12 +119,10 @@ pub(crate) async fn run(context: Arc<Context>) {
     let Some(mut orders) = context.take_orders() else { return };
     let mut stop = context.stop.subscribe();
     loop {
-        // Do not hold on to the system replica: a recovery may replace it.
-        let Some(mut applied) =
-            context.replica(GroupId::SYSTEM).map(|system| system.state.applied())
-        else {
-            return;
-        };
+        let alone = context.lifecycle.lock().await;
+        // Do not hold on to the system replica: a recovery or a rebuild may replace it.
+        let system = context.replica(GroupId::SYSTEM).map(|system| system.state.applied());
+        let mut applied = system.unwrap_or_else(|| watch::channel(0).1);
         let index = *applied.borrow_and_update();
         if index > 0 {
             context.keep_system_view(None);
@@ -122,6 +130,7 @@ pub(crate) async fn run(context: Arc<Context>) {
             context.system_applied.send_replace(index);
         }
         let unfinished = sync_replicas(&context).await;
+        drop(alone);
         let rest = Instant::now()
             + if unfinished { limits::UPKEEP_INTERVAL } else { limits::DIRECTORY_INTERVAL };
         if !context.sleep_until(rest).await {
@@ -131,12 +140,12 @@ pub(crate) async fn run(context: Arc<Context>) {
             biased;
             _ = stop.wait_for(|stop| *stop) => return,
             order = orders.recv() => order,
-            changed = applied.changed(), if !unfinished => {
-                if changed.is_ok() { None } else { return }
-            }
+            Ok(()) = applied.changed(), if !unfinished => None,
+            () = context.replicas_changed.notified() => None,
             () = std::future::ready(()), if unfinished => None,
         };
         if let Some(order) = order {
+            let _alone = context.lifecycle.lock().await;
             system_placement::execute(&context, order).await;
         }
     }
@@ -172,7 +181,9 @@ async fn sync_replicas(context: &Arc<Context>) -> bool {
         let ended = |key: &Placement| is_obsolete(context, directory, here, key.0, key.1);
         existing.union(&running).copied().filter(ended).collect::<Vec<Placement>>()
     };
-    let to_create: Vec<_> = here.difference(&existing).copied().collect();
+    // A placement below the floor may have voted in a log that this node has abandoned.
+    let is_unused = |key: &Placement| Some(key.1) >= context.raft_id_floor;
+    let to_create: Vec<_> = here.difference(&existing).copied().filter(is_unused).collect();
     if to_create.is_empty() && obsolete(&directory, &here).is_empty() {
         return failed;
     }
@@ -232,17 +243,10 @@ fn local_placements(context: &Context, directory: &Directory) -> BTreeSet<(Group
 }
 
 async fn try_start(context: &Arc<Context>, group: GroupId, id: RaftId) -> bool {
-    // The previous placement must have stopped first.
-    if context.replica(group).is_some() {
-        return false;
-    }
-    match start(context, group, id).await {
-        Ok(()) => true,
-        Err(error) => {
-            tracing::error!(%group, %id, %error, "a replica cannot be started");
-            false
-        }
-    }
+    // The previous placement must have stopped first, and a damaged one waits for its rebuild.
+    context.replica(group).is_none()
+        && !context.alarm(group, id).is_halted()
+        && start(context, group, id).await.is_ok()
 }
 
 /// Creates and starts a new placement: empty, or seeded from a local replica during a recovery.
@@ -271,7 +275,7 @@ async fn try_create(
 }
 
 /// Stops a replica if it is running, and keeps its data.
-async fn stop(context: &Context, group: GroupId, id: RaftId) {
+pub(crate) async fn stop(context: &Context, group: GroupId, id: RaftId) {
     if context.replica(group).is_some_and(|replica| replica.id == id)
         && let Some(replica) = context.take_replica(group)
     {

@@ -20,6 +20,7 @@ use super::directory::{Directory, GroupEntry};
 use super::membership;
 use super::plan::{ObservedGroup, ObservedNode, ReconcileAction, plan};
 use crate::consensus::context::Context;
+use crate::consensus::leadership::spread::LeaderSpread;
 use crate::consensus::limits;
 use crate::consensus::recovery::adoption::AdoptedPlacement;
 use crate::consensus::replica::status;
@@ -29,6 +30,7 @@ use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{
     AdoptSystemRequest, ChangeMemberRequest, GroupStatusRequest, MemberNode, ReplicaStatus, Status,
 };
+use crate::workers::WorkerName;
 
 /// The time at which each member last answered its leader, tracked since this node became the
 /// system group's leader.
@@ -37,6 +39,8 @@ struct LastContact {
     at: BTreeMap<(GroupId, RaftId), Instant>,
     /// The last known leader of each group.
     leaders: BTreeMap<GroupId, NodeId>,
+    /// The time of the last step that changed something.
+    stepped_at: Option<Instant>,
 }
 
 /// Runs until the node shuts down.
@@ -50,12 +54,18 @@ pub(crate) async fn run(context: Arc<Context>) {
         }
         let term = leadership.borrow_and_update().term;
         let mut contacts = LastContact::default();
+        let mut spread = LeaderSpread::default();
         loop {
-            let wake = Instant::now() + context.options.reconcile_interval;
-            if let Err(why) = round(&context, &mut contacts).await {
+            if let Err(why) = round(&context, &mut contacts, &mut spread).await {
                 tracing::debug!(%why, "the reconciler round failed; will retry");
+                context.workers.get(WorkerName::Membership).failed(why);
             }
-            if !context.sleep_until(wake).await {
+            // One step usually makes the next possible a moment later.
+            let mut pause = context.options.reconcile_interval;
+            if contacts.stepped_at.is_some_and(|at| at.elapsed() < pause) {
+                pause = pause.min(limits::RECONCILER_STEP_PAUSE);
+            }
+            if !context.sleep_until(Instant::now() + pause).await {
                 return;
             }
             let now = *leadership.borrow_and_update();
@@ -67,7 +77,11 @@ pub(crate) async fn run(context: Arc<Context>) {
 }
 
 /// Inspects all groups once and takes at most one step.
-async fn round(context: &Arc<Context>, contacts: &mut LastContact) -> Result<(), String> {
+async fn round(
+    context: &Arc<Context>,
+    contacts: &mut LastContact,
+    spread: &mut LeaderSpread,
+) -> Result<(), String> {
     let view = context
         .system(Instant::now() + limits::DEFAULT_DEADLINE)
         .await
@@ -82,7 +96,7 @@ async fn round(context: &Arc<Context>, contacts: &mut LastContact) -> Result<(),
         None => return Ok(()),
     };
     drop(view);
-    let (mut nodes, mut system_recovered) = (None, None);
+    let (mut nodes, mut system_recovered, mut leaders) = (None, None, Vec::new());
     // The system group comes first, because node liveness is derived from it.
     for (group, entry) in &directory.groups {
         let Some(found) = leader_status(context, contacts, *group, entry).await else { continue };
@@ -113,10 +127,20 @@ async fn round(context: &Arc<Context>, contacts: &mut LastContact) -> Result<(),
             leader: NodeId(found.node),
             waiting: &seen.waiting,
         };
-        if act(context, &target, action).await? {
+        let worker = context.workers.get(WorkerName::Membership);
+        if action != ReconcileAction::Nothing && !worker.try_admit(0) {
             return Ok(());
         }
+        if act(context, &target, action).await? {
+            // Only a step that changed something counts, so a stuck group cannot starve the others.
+            let _counted = worker.try_admit(1);
+            worker.done(1);
+            contacts.stepped_at = Some(Instant::now());
+            return Ok(());
+        }
+        leaders.push(found);
     }
+    spread.step(context, &leaders).await;
     if let (Some(action), Some(entry)) = (system_recovered, directory.groups.get(&GroupId::SYSTEM))
     {
         let target = ActionTarget {

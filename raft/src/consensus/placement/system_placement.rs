@@ -16,6 +16,7 @@ use skep_placement::ids::{Generation, GroupId, RaftId};
 use tokio::time::Instant;
 
 use crate::consensus::context::{Context, Leadership};
+use crate::consensus::integrity::rebuild;
 use crate::consensus::limits;
 use crate::consensus::recovery::adoption::{self, AdoptedPlacement};
 use crate::consensus::recovery::order::RecoveryOrder;
@@ -57,8 +58,7 @@ pub(crate) async fn start(context: &Arc<Context>) -> Result<(), StartError> {
         (None, None, None) => return Err(StartError::NoSystemReplica),
     };
     context.raise_system_generation(adopted.map(|adopted| adopted.generation).unwrap_or_default());
-    let replica = start_replica(context, GroupId::SYSTEM, id).await?;
-    context.add_replica(replica);
+    rebuild::start_system(context, id).await?;
     context.reload_directory();
     Ok(())
 }
@@ -150,7 +150,9 @@ async fn adopt(context: &Arc<Context>, adopted: AdoptedPlacement) -> io::Result<
 /// generation.
 pub(crate) fn is_newer(context: &Context, adopted: AdoptedPlacement) -> bool {
     let generation = context.generation(GroupId::SYSTEM).unwrap_or_default();
-    let raft = context.replica(GroupId::SYSTEM).map(|replica| replica.id).unwrap_or_default();
+    // The log also knows a replica that is stopped for its rebuild.
+    let newest = context.log.groups().into_iter().rfind(|key| key.group == GroupId::SYSTEM);
+    let raft = newest.map(|key| key.raft).unwrap_or_default();
     adopted > AdoptedPlacement { generation, raft } && adopted.raft > raft
 }
 

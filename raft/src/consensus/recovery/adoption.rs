@@ -9,12 +9,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use skep_placement::ids::{Generation, RaftId};
 
+use crate::consensus::replica::snapshot::sync_parent;
+
 const FILE: &str = "system-placement";
-const UNFINISHED: &str = "system-placement.new";
 const TITLE: &str = "skep-system-placement-1";
 
 /// A placement of the system group. Later placements compare greater.
@@ -26,8 +27,12 @@ pub(crate) struct AdoptedPlacement {
 
 /// Reads the file, or returns `None` if this node has never adopted a placement. Blocks.
 pub(crate) fn read(folder: &Path) -> io::Result<Option<AdoptedPlacement>> {
-    let path = folder.join(FILE);
-    let text = match fs::read_to_string(&path) {
+    read_file(&folder.join(FILE))
+}
+
+/// Reads a placement from any file in this format. Blocks.
+pub(crate) fn read_file(path: &Path) -> io::Result<Option<AdoptedPlacement>> {
+    let text = match fs::read_to_string(path) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
@@ -39,12 +44,17 @@ pub(crate) fn read(folder: &Path) -> io::Result<Option<AdoptedPlacement>> {
 
 /// Writes the file durably. Blocks.
 pub(crate) fn write(folder: &Path, adopted: AdoptedPlacement) -> io::Result<()> {
-    let unfinished: PathBuf = folder.join(UNFINISHED);
+    write_file(&folder.join(FILE), adopted)
+}
+
+/// Writes a placement durably to any file. Blocks.
+pub(crate) fn write_file(path: &Path, adopted: AdoptedPlacement) -> io::Result<()> {
+    let unfinished = path.with_extension("new");
     let mut file = File::create(&unfinished)?;
     file.write_all(text(adopted).as_bytes())?;
     file.sync_all()?;
-    fs::rename(&unfinished, folder.join(FILE))?;
-    File::open(folder)?.sync_all()
+    fs::rename(&unfinished, path)?;
+    sync_parent(path)
 }
 
 fn text(adopted: AdoptedPlacement) -> String {

@@ -122,7 +122,7 @@ impl SeedTask {
         )));
         let last = self.apply_tail(log, &new)?;
         let term = log.vote()?.map_or(0, |vote| vote.term).max(last.leader_id.term) + 1;
-        self.make_sole_member(&new, last, term)?;
+        make_sole_member(self.seed, self.member, self.clock, &new, last, term)?;
         // Building a snapshot makes the state durable. Its files are not needed.
         let durable = new.build_snapshot()?.meta;
         assert!(
@@ -174,29 +174,28 @@ impl SeedTask {
             }
         }
     }
+}
 
-    /// Rewrites the state so that the new placement is the group's only member.
-    fn make_sole_member(&self, new: &ReplicaState, last: LogId, term: u64) -> io::Result<()> {
-        let RecoverySeed { group, from, to, generation } = self.seed;
-        let index = last.index + LOST_ENTRIES_MAX;
-        let going = RecoveryPoint {
-            from,
-            to,
-            node: self.member.node(),
-            index,
-            generation,
-            clock: self.clock,
-        };
-        let changes = recovered::changes(new.snapshot().as_ref(), GroupKind::from(group), going)
-            .map_err(io::Error::other)?;
-        let log_id = LogId { leader_id: LeaderId { term, node_id: to.0 }, index };
-        let nodes = BTreeMap::from([(to.0, self.member)]);
-        let members =
-            Membership::new(vec![BTreeSet::from([to.0])], nodes).map_err(io::Error::other)?;
-        let position = SnapshotMeta {
-            last_log_id: Some(log_id),
-            last_membership: StoredMembership::new(Some(log_id), members),
-        };
-        new.commit(changes, position)
-    }
+/// Rewrites the state so that the new placement is the group's only member.
+pub(super) fn make_sole_member(
+    seed: RecoverySeed,
+    member: MemberNode,
+    clock: u64,
+    new: &ReplicaState,
+    last: LogId,
+    term: u64,
+) -> io::Result<()> {
+    let RecoverySeed { group, from, to, generation } = seed;
+    let index = last.index + LOST_ENTRIES_MAX;
+    let going = RecoveryPoint { from, to, node: member.node(), index, generation, clock };
+    let changes = recovered::changes(new.snapshot().as_ref(), GroupKind::from(group), going)
+        .map_err(io::Error::other)?;
+    let log_id = LogId { leader_id: LeaderId { term, node_id: to.0 }, index };
+    let nodes = BTreeMap::from([(to.0, member)]);
+    let members = Membership::new(vec![BTreeSet::from([to.0])], nodes).map_err(io::Error::other)?;
+    let position = SnapshotMeta {
+        last_log_id: Some(log_id),
+        last_membership: StoredMembership::new(Some(log_id), members),
+    };
+    new.commit(changes, position)
 }

@@ -35,6 +35,8 @@ pub(crate) async fn survey(
             Some((Arc::clone(&replica.state), replica.state.applied_position())),
         );
     }
+    // A halted replica neither counts towards a quorum nor can seed a recovery.
+    found.retain(|raft, _| !context.alarm(group, *raft).is_halted());
     let mut replicas = Vec::new();
     for (raft, running) in found {
         let is_running = running.is_some();

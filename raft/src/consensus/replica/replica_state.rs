@@ -19,6 +19,7 @@ use skep_metadata::store::{Changes, Family, ReadState};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::checkpoint_slot::CheckpointSlot;
 use super::snapshot::{BuiltSnapshot, SnapshotFolder, build, read_applied, sync_parent};
 use super::state_checksum::StateChecksum;
 use crate::format::raft_types::encode_snapshot_meta;
@@ -29,6 +30,11 @@ use crate::wire::raft::v1::StateMark;
 const POINTER: &str = "CURRENT";
 const POINTER_UNFINISHED: &str = "CURRENT.new";
 const STATE_PREFIX: &str = "state-";
+/// The file that marks a state as different from the majority's. Such a state is never opened.
+const DIVERGED: &str = "DIVERGED";
+
+/// A counter that makes temporary folder names unique within this process.
+static NAMES: AtomicU64 = AtomicU64::new(0);
 
 /// The state of one replica.
 pub(crate) struct ReplicaState {
@@ -45,8 +51,8 @@ pub(crate) struct ReplicaState {
     /// The latest known stamp, and when it was applied or loaded.
     last_stamp: Mutex<(u64, Instant)>,
     checksum: Mutex<StateChecksum>,
-    /// A counter that makes temporary folder names unique within this process.
-    names: AtomicU64,
+    /// The checkpoint that waits to be hashed and compared.
+    pub(crate) unchecked: CheckpointSlot,
     /// The folders of replaced states, each with a handle that shows whether it is still in use.
     replaced: Mutex<Vec<(PathBuf, Weak<dyn ReplicaStore>)>>,
     /// The number of commands applied since the last snapshot. `bytes` is their total size.
@@ -70,7 +76,16 @@ impl ReplicaState {
     pub(crate) fn open(folder: PathBuf, stores: Arc<dyn StoreFactory>) -> io::Result<Self> {
         fs::create_dir_all(&folder)?;
         sync_parent(&folder)?;
+        if is_diverged(&folder)? {
+            return Err(io::Error::other("its rows differ from those of the majority"));
+        }
         let number = match read_pointer(&folder)? {
+            // Opening a state removes the others, so a damaged pointer must not be followed.
+            Some(number)
+                if !fs::exists(folder.join(state_name(number)))? && has_state(&folder)? =>
+            {
+                return Err(io::Error::other(format!("{POINTER} names a state that is missing")));
+            }
             Some(number) => number,
             None if has_state(&folder)? => {
                 return Err(io::Error::new(
@@ -99,7 +114,7 @@ impl ReplicaState {
             shared: Mutex::new(None),
             last_stamp: Mutex::new((stamp, Instant::now())),
             checksum: Mutex::new(checksum),
-            names: AtomicU64::new(0),
+            unchecked: CheckpointSlot::default(),
             replaced: Mutex::new(Vec::new()),
             commands: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
@@ -191,13 +206,33 @@ impl ReplicaState {
         build(self.store().as_ref(), self.stores.as_ref(), self.new_folder("snapshot"))
     }
 
+    /// Takes a checkpoint, to be hashed and compared in the background. Blocks.
+    pub(crate) fn begin_check(&self) -> io::Result<()> {
+        self.build_snapshot().map(|checkpoint| self.unchecked.put(checkpoint))
+    }
+
+    /// Durably marks this state as wrong. Blocks.
+    pub(crate) fn mark_diverged(&self) -> io::Result<()> {
+        File::create(self.folder.join(DIVERGED))?;
+        File::open(&self.folder)?.sync_all()
+    }
+
     /// Copies this state into the folder of a new replica and opens the copy. The folder must not
     /// exist yet. Blocks.
     pub(crate) fn copy_to(&self, folder: PathBuf) -> io::Result<Self> {
+        Self::copy_of(self.store().as_ref(), folder, Arc::clone(&self.stores))
+    }
+
+    /// Does the same with the state in any store.
+    pub(crate) fn copy_of(
+        store: &dyn ReplicaStore,
+        folder: PathBuf,
+        stores: Arc<dyn StoreFactory>,
+    ) -> io::Result<Self> {
         fs::create_dir_all(&folder)?;
-        self.store().checkpoint(&folder.join(state_name(1))).map_err(io::Error::other)?;
+        store.checkpoint(&folder.join(state_name(1))).map_err(io::Error::other)?;
         write_pointer(&folder, 1)?;
-        Self::open(folder, Arc::clone(&self.stores))
+        Self::open(folder, stores)
     }
 
     /// Reads the applied position in a folder without opening the state for writing. The position
@@ -214,7 +249,7 @@ impl ReplicaState {
     }
 
     fn new_folder(&self, kind: &str) -> PathBuf {
-        self.folder.join(format!("{kind}-{}", self.names.fetch_add(1, Ordering::Relaxed)))
+        self.folder.join(format!("{kind}-{}", NAMES.fetch_add(1, Ordering::Relaxed)))
     }
 
     /// Replaces the state with a received snapshot, whose files must be durable and verified.
@@ -287,6 +322,19 @@ impl ReplicaState {
         let past = self.shared.lock().unwrap_or_else(PoisonError::into_inner).take();
         drop(past);
     }
+}
+
+/// Returns true if the state in a folder was marked as wrong. Blocks.
+pub(crate) fn is_diverged(folder: &Path) -> io::Result<bool> {
+    fs::exists(folder.join(DIVERGED))
+}
+
+/// Atomically makes a durable copy the state of a stopped replica, under an unused number. Blocks.
+pub(crate) fn replace(folder: &Path, number: u64, copy: &SnapshotFolder) -> io::Result<()> {
+    fs::create_dir_all(folder)?;
+    sync_parent(folder)?;
+    copy.move_to(&folder.join(state_name(number)))?;
+    write_pointer(folder, number)
 }
 
 fn read_stamp(state: &dyn ReadState) -> io::Result<u64> {

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
-use super::replica_state::ReplicaState;
 use super::snapshot::{SnapshotFolder, read_applied, sync_parent};
 use crate::consensus::limits;
 use crate::store::StoreFactory;
@@ -19,7 +18,7 @@ use crate::wire::raft::v1::{SnapshotFile, SnapshotPart};
 
 /// Receives the announced files and verifies that their applied position matches `meta`.
 pub(crate) async fn receive(
-    state: &ReplicaState,
+    folder: SnapshotFolder,
     stores: Arc<dyn StoreFactory>,
     announced: Vec<SnapshotFile>,
     meta: SnapshotMeta,
@@ -27,7 +26,7 @@ pub(crate) async fn receive(
 ) -> Result<Arc<SnapshotFolder>, Status> {
     check_names(&announced)?;
     let mut parts = std::pin::pin!(parts);
-    let folder = Arc::new(state.new_incoming());
+    let folder = Arc::new(folder);
     let mut writing = blocking({
         let folder = Arc::clone(&folder);
         move || IncomingFile::begin(&folder)

@@ -65,7 +65,8 @@ fn read_answer(
     Ok(SnapshotResponse::new(decode_vote(&reply?.into_inner().vote)?))
 }
 
-async fn send_parts(
+/// Sends `header` with the list of files, and then their contents.
+pub(crate) async fn send_parts(
     parts: mpsc::Sender<SnapshotPart>,
     mut header: SnapshotPart,
     folder: Arc<SnapshotFolder>,

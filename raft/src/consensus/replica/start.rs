@@ -18,6 +18,8 @@ use super::replica_state::ReplicaState;
 use super::state_machine::{LatestSnapshot, StateMachine};
 use crate::consensus::context::{Context, Leadership};
 use crate::consensus::housekeeping::upkeep;
+use crate::consensus::integrity::damage::Severity;
+use crate::consensus::integrity::{comparison, log_alignment};
 use crate::consensus::limits;
 use crate::consensus::requests::read::wait_until_fresh;
 use crate::consensus::requests::read_id_fetcher::read_ids;
@@ -48,12 +50,15 @@ pub(crate) async fn start_replica(
     );
     let latest = Arc::new(LatestSnapshot::default());
     let log = context.log.group(group, id)?;
+    let applied = state.applied_position().last_log_id.map(Into::into);
+    log_alignment::align(&log, applied).map_err(|error| wrong(error.to_string()))?;
     let machine = StateMachine {
         state: Arc::clone(&state),
         kind: GroupKind::from(group),
         log: log.clone(),
         label: Arc::clone(&label),
         on_fatal: Arc::clone(&context.options.on_fatal),
+        alarm: context.alarm(group, id),
         latest: Arc::clone(&latest),
     };
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
@@ -75,6 +80,8 @@ pub(crate) async fn start_replica(
         latest,
         batcher,
         read_ids,
+        alarm: context.alarm(group, id),
+        hash: Mutex::new(None),
         receiving: AtomicBool::new(false),
         changing: AtomicBool::new(false),
         ready: AtomicBool::new(false),
@@ -87,6 +94,7 @@ pub(crate) async fn start_replica(
         tasks.spawn(fetcher.run());
         tasks.spawn(follow_leadership(Arc::clone(context), Arc::clone(&replica)));
         tasks.spawn(mark_ready_when_caught_up(Arc::clone(&replica)));
+        tasks.spawn(comparison::run(Arc::clone(context), Arc::clone(&replica)));
         tasks.spawn(upkeep::run(Arc::clone(context), Arc::clone(&replica)));
     }
     replica.latest.run();
@@ -96,7 +104,7 @@ pub(crate) async fn start_replica(
     Ok(replica)
 }
 
-/// Publishes changes of leadership, and stops the process if Raft fails fatally.
+/// Publishes changes of leadership, and reports failures of Raft. A panic stops the process.
 async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
     let published = context.leadership(replica.group);
     let mut metrics = replica.raft.metrics();
@@ -105,6 +113,10 @@ async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
             let metrics = metrics.borrow_and_update();
             let failure = match &metrics.running_state {
                 Ok(()) | Err(Fatal::Stopped) => None,
+                Err(Fatal::StorageError(error)) => {
+                    replica.alarm.raise(Severity::Halted, error);
+                    None
+                }
                 Err(fatal) => Some(fatal.to_string()),
             };
             (

@@ -3,7 +3,7 @@
 //!
 //! Store operations run on blocking threads, with several entries per task and one commit per
 //! entry. openraft uses one worker per group, so changes to a state never overlap. Any failure
-//! stops the process, because the state on disk is then unknown.
+//! halts the replica, because the state on disk is then unknown.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -18,11 +18,12 @@ use skep_metadata::apply::apply_batch;
 use skep_metadata::state::{ApplyPosition, GroupKind};
 use skep_metadata::store::Changes;
 use skep_metadata::store::cached::CachedState;
-use skep_metadata::wire::meta::v1::Batch;
+use skep_metadata::wire::meta::v1::{Batch, command, scrub_command};
 use tokio::time::Instant;
 
 use super::replica_state::ReplicaState;
 use super::snapshot::{BuiltSnapshot, SnapshotFolder};
+use crate::consensus::integrity::damage::{DamageAlarm, Severity};
 use crate::consensus::limits;
 use crate::log::GroupLog;
 use crate::metrics as names;
@@ -41,6 +42,7 @@ pub(crate) struct StateMachine {
     pub(crate) log: GroupLog,
     pub(crate) label: Arc<str>,
     pub(crate) on_fatal: OnFatal,
+    pub(crate) alarm: DamageAlarm,
     pub(crate) latest: Arc<LatestSnapshot>,
 }
 
@@ -98,11 +100,11 @@ impl StateMachine {
         work: impl FnOnce(&ReplicaState) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let state = Arc::clone(&self.state);
-        let done = tokio::task::spawn_blocking(move || work(&state))
-            .await
-            .map_err(io::Error::other)
-            .flatten();
-        done.map_err(|error| self.fatal(action, error))
+        let done = tokio::task::spawn_blocking(move || work(&state)).await;
+        let done = done.map_err(|panicked| self.fatal(action, io::Error::other(panicked)))?;
+        done.inspect_err(|error| {
+            self.alarm.raise(Severity::Halted, format!("cannot {action}: {error}"));
+        })
     }
 
     async fn build(&self) -> io::Result<BuiltSnapshot> {
@@ -173,7 +175,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     ) -> Result<(), io::Error> {
         let meta = meta.clone();
         self.blocking("install a snapshot as the state", move |state| {
-            state.install(&meta, &snapshot)
+            state.install(&meta, &snapshot)?;
+            // The files were checked only against the sender's, which may be damaged.
+            state.begin_check()
         })
         .await?;
         self.state.commands.store(0, Ordering::Relaxed);
@@ -233,6 +237,7 @@ pub(crate) fn apply_entry(
         )));
     }
     position.last_log_id = Some(entry.log_id);
+    let mut is_compared = false;
     let (changes, answer) = match entry.payload {
         EntryPayload::Blank => (Changes::default(), Bytes::new()),
         EntryPayload::Membership(membership) => {
@@ -243,6 +248,7 @@ pub(crate) fn apply_entry(
             let bytes = u64::try_from(proposal.payload.len()).expect("a length fits");
             let batch = Batch::decode(proposal.payload)
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            is_compared = compares_replicas(&batch);
             state.commands.fetch_add(
                 u64::try_from(batch.proposals.len()).expect("a count fits"),
                 Ordering::Relaxed,
@@ -274,5 +280,16 @@ pub(crate) fn apply_entry(
     if let Some(responder) = responder {
         responder.send(Applied { payload: answer });
     }
-    Ok(())
+    if is_compared { state.begin_check() } else { Ok(()) }
+}
+
+fn compares_replicas(batch: &Batch) -> bool {
+    batch.proposals.iter().any(|proposal| {
+        match proposal.command.as_ref().and_then(|command| command.what.as_ref()) {
+            Some(command::What::Scrub(scrub)) => {
+                matches!(scrub.what, Some(scrub_command::What::CompareReplicas(_)))
+            }
+            _ => false,
+        }
+    })
 }

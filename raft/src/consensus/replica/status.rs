@@ -1,5 +1,7 @@
 //! The status report of a replica.
 
+use std::sync::PoisonError;
+
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{Instant, ServerState};
 use skep_placement::ids::NodeId;
@@ -8,6 +10,25 @@ use super::Replica;
 use crate::consensus::context::Context;
 use crate::types::LogId;
 use crate::wire::raft::v1::{MemberLag, MemberNode, ReplicaStatus};
+
+/// Returns the status of all local replicas, including those that are too damaged to start.
+pub(crate) fn of_all(context: &Context) -> Vec<ReplicaStatus> {
+    let mut stopped = context.damaged.borrow().clone();
+    let mut all = Vec::new();
+    for replica in context.replicas() {
+        stopped.remove(&replica.alarm.key);
+        all.push(ReplicaStatus { scrub: replica.scrub_record(), ..of(context, &replica) });
+    }
+    all.extend(stopped.into_iter().map(|(key, damage)| ReplicaStatus {
+        group: key.group.0,
+        raft_id: key.raft.0,
+        node: context.options.node.0,
+        state: state_name(ServerState::Shutdown).to_owned(),
+        damage: damage.cause,
+        ..ReplicaStatus::default()
+    }));
+    all
+}
 
 /// Returns the status of a local replica.
 pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
@@ -61,6 +82,10 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
             .map_or(0, |off| off.unsigned_abs() / 1_000),
         lags: lags.collect(),
         marks: replica.state.marks(),
+        hashing: replica.state.unchecked.is_pending(),
+        state_hash: replica.hash.lock().unwrap_or_else(PoisonError::into_inner).clone(),
+        damage: replica.alarm.damage().map(|damage| damage.cause).unwrap_or_default(),
+        scrub: None,
         unsettled: metrics.membership_config != metrics.committed_membership_config,
     }
 }

@@ -14,6 +14,9 @@ use tokio::time::Instant;
 use tonic::{Request, Response};
 
 use crate::consensus::context::Context;
+use crate::consensus::integrity::rejoin;
+use crate::consensus::integrity::state_copy::{self, StateParts};
+use crate::consensus::leadership::spread;
 use crate::consensus::limits;
 use crate::consensus::placement::membership;
 use crate::consensus::placement::reconciler::made_progress;
@@ -31,9 +34,10 @@ use crate::recovery::SurveyPosition;
 use crate::wire::raft::v1::metadata_server::Metadata as MetadataCalls;
 use crate::wire::raft::v1::{
     AdoptSystemReply, AdoptSystemRequest, ChangeMemberReply, ChangeMemberRequest, ClockReply,
-    ClockRequest, Envelope, GroupStatusReply, GroupStatusRequest, ProposalReply, ProposeReply,
-    ProposeRequest, QueryReply, QueryRequest, ReadIdReply, ReadIdRequest, RecoverSystemReply,
-    RecoverSystemRequest, Status, SurveyReply, SurveyRequest,
+    ClockRequest, CopyStateRequest, Envelope, GroupStatusReply, GroupStatusRequest, HandOverReply,
+    HandOverRequest, ProposalReply, ProposeReply, ProposeRequest, QueryReply, QueryRequest,
+    ReadIdReply, ReadIdRequest, RecoverSystemReply, RecoverSystemRequest, RejoinReply,
+    RejoinRequest, Status, SurveyReply, SurveyRequest,
 };
 
 /// The gRPC service that gateways on other nodes call.
@@ -149,6 +153,8 @@ pub(crate) async fn read_id(
 
 #[tonic::async_trait]
 impl MetadataCalls for MetadataService {
+    type CopyStateStream = StateParts;
+
     async fn propose(
         &self,
         request: Request<ProposeRequest>,
@@ -180,12 +186,15 @@ impl MetadataCalls for MetadataService {
         let query = request
             .query
             .ok_or_else(|| tonic::Status::invalid_argument("the request has no query"))?;
-        let reply =
-            match self.context.query_local(replica, query, deadline(request.timeout_ms)).await {
-                Ok(answer) => QueryReply { answer: Some(answer), ..reply(Status::Ok) },
-                Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
-                Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),
-            };
+        let reply = match self
+            .context
+            .query_local(&replica, Arc::new(query), deadline(request.timeout_ms))
+            .await
+        {
+            Ok(answer) => QueryReply { answer: Some(answer), ..reply(Status::Ok) },
+            Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
+            Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),
+        };
         Ok(Response::new(reply))
     }
 
@@ -233,15 +242,13 @@ impl MetadataCalls for MetadataService {
         request: Request<GroupStatusRequest>,
     ) -> Result<Response<GroupStatusReply>, tonic::Status> {
         let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
-        let all = request.get_ref().all;
-        let replicas = self
-            .context
-            .replicas()
-            .into_iter()
-            .filter(|replica| all || replica.group == caller.group);
-        Ok(Response::new(GroupStatusReply {
-            replicas: replicas.map(|replica| status::of(&self.context, &replica)).collect(),
-        }))
+        let replicas = if request.get_ref().all {
+            status::of_all(&self.context)
+        } else {
+            let replica = self.context.replica(caller.group);
+            replica.iter().map(|replica| status::of(&self.context, replica)).collect()
+        };
+        Ok(Response::new(GroupStatusReply { replicas }))
     }
 
     async fn clock(
@@ -287,6 +294,33 @@ impl MetadataCalls for MetadataService {
             Err(detail) => RecoverSystemReply { raft_id: 0, detail },
         };
         Ok(Response::new(reply))
+    }
+
+    async fn copy_state(
+        &self,
+        request: Request<CopyStateRequest>,
+    ) -> Result<Response<StateParts>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let next_index_min = request.get_ref().next_index_min;
+        state_copy::serve(&self.context, caller, next_index_min).await.map(Response::new)
+    }
+
+    async fn rejoin(
+        &self,
+        request: Request<RejoinRequest>,
+    ) -> Result<Response<RejoinReply>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let raft_id_min = request.get_ref().raft_id_min;
+        rejoin::serve(&self.context, caller.node, raft_id_min).await.map(Response::new)
+    }
+
+    async fn hand_over(
+        &self,
+        request: Request<HandOverRequest>,
+    ) -> Result<Response<HandOverReply>, tonic::Status> {
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let done = spread::serve(&self.context, caller.group, NodeId(request.get_ref().node)).await;
+        Ok(Response::new(HandOverReply { done }))
     }
 
     async fn adopt_system(

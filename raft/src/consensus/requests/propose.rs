@@ -250,7 +250,8 @@ impl Context {
         group: GroupId,
         proposal: Proposal,
     ) -> Result<Outcome, NoOutcome> {
-        let replica = self.replica(group).ok_or(NoOutcome::NoReplica)?;
+        let replica = self.replica(group).filter(|replica| !replica.alarm.is_halted());
+        let replica = replica.ok_or(NoOutcome::NoReplica)?;
         match leader_of(&replica.raft) {
             Some((leader, _)) if leader == replica.id => {}
             other => return Err(NoOutcome::NotLeader(other.map(|(_, node)| node))),

@@ -17,6 +17,7 @@ use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::Instant;
 
 use crate::consensus::context::Context;
+use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
@@ -27,11 +28,27 @@ use crate::wire::raft::v1::{QueryRequest, Status};
 impl Context {
     /// Returns a linearizable view of the system group.
     pub(crate) async fn system(&self, deadline: Instant) -> Result<SystemView, QueryError> {
-        let replica = self.replica(GroupId::SYSTEM).ok_or_else(|| {
-            QueryError::unavailable("this node has no replica of the system group")
-        })?;
-        wait_until_fresh(&replica, deadline).await?;
-        Ok(self.system_now(&replica))
+        loop {
+            if let Some(replica) = self.replica(GroupId::SYSTEM) {
+                match wait_until_fresh(&replica, deadline).await {
+                    Ok(()) => return Ok(self.system_now(&replica)),
+                    Err(error) if self.is_in_service(&replica) => return Err(error),
+                    Err(_being_rebuilt) => {}
+                }
+            }
+            let next = Instant::now() + limits::RETRY_PAUSE;
+            if next >= deadline || !self.sleep_until(next).await {
+                return Err(QueryError::unavailable(
+                    "this node has no usable replica of the system group",
+                ));
+            }
+        }
+    }
+
+    /// Returns false if a replica is damaged or stopped, so that a failed read is worth a retry.
+    fn is_in_service(&self, replica: &Arc<Replica>) -> bool {
+        replica.alarm.damage().is_none()
+            && self.replica(replica.group).is_some_and(|running| Arc::ptr_eq(&running, replica))
     }
 
     /// Returns a view of the system replica's current state. Requests share one view and its row
@@ -44,7 +61,7 @@ impl Context {
         match &*shared {
             Some((of, view)) if *of == key => view.clone(),
             earlier => {
-                let state = CachedState::over(replica.state.snapshot());
+                let state = CachedState::over(replica.watched_state());
                 let mut view = SystemView::new(Box::new(state));
                 if let Some((_, earlier)) = earlier.as_ref().filter(|(of, _)| of.0 == replica.id) {
                     view = view.succeeding(earlier);
@@ -89,7 +106,7 @@ impl Context {
     ) -> Result<Answer, QueryError> {
         self.ensure_group(group, deadline).await?;
         let mut why = "no node has a replica of the group".to_owned();
-        let mut turn = 0;
+        let (mut turn, query) = (0, Arc::new(query));
         while Instant::now() < deadline {
             let mut holders = self.directory().holders(group, self.options.node);
             holders.retain(|node| *node != self.options.node);
@@ -97,10 +114,17 @@ impl Context {
             if let Some(replica) =
                 self.replica(group).filter(|replica| replica.is_ready() || holders.is_empty())
             {
-                return self.query_local(replica, query, deadline).await;
+                match self.query_local(&replica, Arc::clone(&query), deadline).await {
+                    Err(QueryError::Unavailable { why: failed, .. })
+                        if !holders.is_empty() && !self.is_in_service(&replica) =>
+                    {
+                        why = failed;
+                    }
+                    answered => return answered,
+                }
             }
             if let Some(node) = turn_of(&holders, turn) {
-                match self.query_remote(node, group, query.clone(), deadline).await {
+                match self.query_remote(node, group, Query::clone(&query), deadline).await {
                     Ok(answer) => return Ok(answer),
                     Err(failed) => why = failed,
                 }
@@ -114,12 +138,12 @@ impl Context {
     /// Runs a query on the local replica.
     pub(crate) async fn query_local(
         &self,
-        replica: Arc<Replica>,
-        query: Query,
+        replica: &Replica,
+        query: Arc<Query>,
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         let generation = self.generation(replica.group);
-        wait_until_fresh(&replica, deadline).await?;
+        wait_until_fresh(replica, deadline).await?;
         let little = is_cheap_query(&query);
         let state: Arc<dyn ReadState> =
             if little { replica.state.shared() } else { Arc::from(replica.state.snapshot()) };
@@ -140,10 +164,7 @@ impl Context {
             answered => answered,
         };
         let mut found = answered.map_err(|error| {
-            (self.options.on_fatal)(&format!(
-                "cannot read the state of group {}: {error}",
-                replica.group
-            ));
+            replica.alarm.raise(Severity::Unreadable, &error);
             QueryError::unavailable(error.to_string())
         })?;
         if let Some(answer::What::Changes(page)) = &mut found.what {
@@ -216,6 +237,17 @@ pub(crate) async fn wait_until_fresh(
     replica: &Replica,
     deadline: Instant,
 ) -> Result<(), QueryError> {
+    let halted = || Err(QueryError::unavailable("the local replica is damaged"));
+    tokio::select! {
+        biased;
+        fresh = catch_up(replica, deadline) => {
+            if replica.alarm.is_halted() { halted() } else { fresh }
+        }
+        () = replica.alarm.halted() => halted(),
+    }
+}
+
+async fn catch_up(replica: &Replica, deadline: Instant) -> Result<(), QueryError> {
     let index = replica.read_ids.get(deadline).await.map_err(QueryError::unavailable)?;
     let mut applied = replica.state.applied();
     match tokio::time::timeout_at(deadline, applied.wait_for(|applied| *applied >= index)).await {

@@ -164,9 +164,14 @@ impl RaftCalls for RaftService {
             return Err(Status::resource_exhausted("a snapshot is being received already"));
         };
         let stores = Arc::clone(&self.context.options.stores);
-        let snapshot =
-            snapshot_receiver::receive(&replica.state, stores, first.files, meta.clone(), parts)
-                .await?;
+        let snapshot = snapshot_receiver::receive(
+            replica.state.new_incoming(),
+            stores,
+            first.files,
+            meta.clone(),
+            parts,
+        )
+        .await?;
         let installed = replica.raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
         let response = installed.map_err(|fatal: Fatal<TypeConfig>| stopped(fatal))?;
         Ok(Response::new(SnapshotReply { vote: encode_vote(&response.vote) }))

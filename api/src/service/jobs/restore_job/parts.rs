@@ -7,10 +7,9 @@
 //! folder has not changed. If it has, planning starts over and reuses the staged parts, since the
 //! past is immutable.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     BatchStep, CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, EntryPath, HoldsStill,
@@ -21,11 +20,10 @@ use skep_placement::ids::EntryId;
 use super::super::claimed_job::ClaimedJob;
 use super::super::endpoints::TransferEndpoints;
 use super::super::staged_copy::StagedCopy;
-use super::super::transfer_job::step_as;
+use super::super::steps::step_as;
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::access::carried_denials::Successors;
 use crate::service::id_bytes;
 use crate::service::place::Place;
 use crate::service::restore::{Restored, is_bin, is_folder};
@@ -53,8 +51,6 @@ struct RestorePlan {
     steps: Vec<batch_step::What>,
     /// The relative paths of the folders to rebuild.
     parts: Vec<Vec<String>>,
-    /// The ids of the entries that `steps` put in the place of earlier ones.
-    successors: BTreeMap<Bytes, Bytes>,
     restored: Restored,
     /// The number of differences that the plan covers.
     differences: u64,
@@ -178,11 +174,11 @@ impl<'a> MultipartRestore<'a> {
     ) -> Result<bool, Failure> {
         self.check_kept(names, &difference)?;
         let (was, is) = (difference.was.as_ref(), difference.is.as_ref());
-        if !was.is_some_and(is_folder) {
+        let Some(was) = was.filter(|was| is_folder(was)) else {
             let beside = names.get(..names.len().saturating_sub(1)).unwrap_or_default();
             self.undo(plan, beside, std::slice::from_ref(&difference))?;
             return Ok(false);
-        }
+        };
         // Try to restore the existing folder in place, even if it is not the original entry.
         if let Some(is) = is.filter(|is| is_folder(is)) {
             let below = self.diff(names, false).await?;
@@ -205,7 +201,7 @@ impl<'a> MultipartRestore<'a> {
             }));
         }
         // Address the part by id, which is short, so that a full batch fits into one command.
-        let part = id_bytes(StagedCopy::part_entry(self.running, names).0);
+        let part = id_bytes(StagedCopy::part_entry(self.running, names, &was.entry).0);
         let from = Some(EntryPath { base: part.clone(), names: Vec::new() });
         let to = Some(self.entry(names));
         plan.steps.push(batch_step::What::MoveEntry(MoveEntry {
@@ -237,7 +233,6 @@ impl<'a> MultipartRestore<'a> {
         let differences: Vec<&Difference> = differences.iter().collect();
         let undoing = service.undo(&self.below(folder)?, &differences, &mut plan.restored);
         plan.steps.extend(undoing.steps);
-        plan.successors.extend(undoing.successors);
         Ok(())
     }
 
@@ -336,8 +331,6 @@ impl<'a> MultipartRestore<'a> {
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(plan.steps);
         let batch = TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).collect() };
         let what = tree_command::What::Batch(batch);
-        let successors = Successors::within(self.place().datasource(), plan.successors);
-        self.running.service().carry_denials(&successors, &self.running.context()).await?;
         // Saving keeps a job that was stopped from changing the folder.
         self.running.save().await?;
         step_as(self.running, &self.proof, what, &self.running.commit_context())
@@ -365,8 +358,9 @@ impl<'a> MultipartRestore<'a> {
             .service()
             .stat_if_exists(&mut proof, StatRequest::default(), &self.running.context())
             .await?;
-        Ok(there
-            .is_some_and(|there| entry_id(&there) == StagedCopy::part_entry(self.running, &names)))
+        Ok(there.is_some_and(|there| {
+            entry_id(&there) == StagedCopy::part_entry(self.running, &names, &there.entry)
+        }))
     }
 
     async fn diff(&mut self, names: &[String], shallow: bool) -> Result<DiffPage, Failure> {

@@ -14,7 +14,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::remove_source::source_changed;
-use crate::service::jobs::transfer_job::step;
+use crate::service::jobs::steps::step;
 use crate::service::tree::{absent_or_fault, entry_id};
 
 /// The maximum number of catch-up rounds before the copy is linked.
@@ -86,6 +86,10 @@ impl StagedCopy<'_> {
             );
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
+        // The staged entry has the lineage of the former one, and would lose restrictions.
+        if !page.replaced.is_empty() {
+            return Err(source_changed());
+        }
         self.check_differences(question, page.total).await?;
         Ok(page)
     }
@@ -132,9 +136,7 @@ impl StagedCopy<'_> {
                 .await
                 .map(|_done| ());
         }
-        let wanted = is.as_ref().map(|is| {
-            if is.kind() == EntryKind::Folder { self.folder_id(names) } else { self.file_id(names) }
-        });
+        let wanted = is.as_ref().map(|is| self.id_for(names, is));
         match self.built_entry(names).await? {
             Some(there) if wanted == Some(there.0) => {}
             Some(_older) => {
@@ -150,7 +152,7 @@ impl StagedCopy<'_> {
         }
         match is {
             Some(is) if is.kind() == EntryKind::Folder => {
-                self.folder(names, is.mtime).await?;
+                self.folder(names, &is, is.mtime).await?;
                 self.notes([(names, &is)]).await?;
                 let mut after = Vec::new();
                 while self.members_after(names, &mut after).await?.1 {

@@ -42,7 +42,13 @@ impl StagedCopy<'_> {
         }
     }
 
-    async fn stat_unrestricted(
+    /// Returns the entry that the copy would replace.
+    pub(super) async fn stat_target(&self) -> Result<Option<Entry>, Failure> {
+        let place = self.endpoints.target.subject();
+        self.stat_unrestricted(place, place.entry()).await
+    }
+
+    pub(super) async fn stat_unrestricted(
         &self,
         place: &Place,
         path: EntryPath,

@@ -88,7 +88,7 @@ impl StagedCopy<'_> {
         let about = names.join("/");
         let put = PutFile {
             path: Some(self.built_path(names)),
-            entry: id_bytes(self.file_id(names)),
+            entry: id_bytes(self.id_for(names, entry)),
             version: id_bytes(self.derived("version", about.as_bytes())),
             size: written.size,
             blake3: Bytes::copy_from_slice(&written.blake3),

@@ -2,24 +2,47 @@
 //! it replaces.
 
 use skep_metadata::wire::meta::v1::{
-    BatchStep, DeleteEntry, EntryPath, HoldsStill, MoveEntry, Precondition, Query, StatQuery,
-    TreeBatch, answer, batch_step, query, tree_command,
+    BatchStep, DeleteEntry, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, Query,
+    StatQuery, TreeBatch, answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
-use super::StagedCopy;
+use super::{StagedCopy, staged_path};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::id_bytes;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::record::derived_id;
-use crate::service::jobs::transfer_job::{step, step_as};
+use crate::service::jobs::steps::{step, step_as};
 use crate::service::place::Place;
 use crate::service::tree::entry_id;
+use crate::service::{id_bytes, required};
 
 impl StagedCopy<'_> {
-    pub(super) async fn link(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
+    /// For a move that may overwrite, narrows the request's condition to the target's current
+    /// state. Returns `None` for any other transfer.
+    pub(super) async fn target_as_seen(&self) -> Result<Option<Precondition>, Failure> {
+        if self.endpoints.removal.is_none() || !self.endpoints.overwrite {
+            return Ok(None);
+        }
+        let mut seen = self.endpoints.target_condition.clone().unwrap_or_default();
+        match self.stat_target().await? {
+            None => seen.must_not_exist = true,
+            Some(there) if seen.etags_any.is_empty() || seen.etags_any.contains(&there.etag) => {
+                seen.etags_any = vec![there.etag];
+            }
+            // The request's own condition already refuses this target.
+            Some(_) => {}
+        }
+        Ok(Some(seen))
+    }
+
+    /// Links the copy. `seen` is an earlier result of [`Self::target_as_seen`].
+    pub(super) async fn link(
+        &mut self,
+        position: &mut JobPosition,
+        seen: Option<Precondition>,
+    ) -> Result<(), Failure> {
         let (root, etag) = self.built_root().await?;
         if self.endpoints.removal.is_some() {
             // Save the ETag first. The copy may be hidden again only if no one has changed it
@@ -29,7 +52,10 @@ impl StagedCopy<'_> {
         }
         // Saving also keeps a job that was stopped from changing its target.
         self.running.save().await?;
-        let moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
+        let mut moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
+        if seen.is_some() {
+            moved.target_condition.clone_from(&seen);
+        }
         let what = match &self.replacing {
             None => tree_command::What::MoveEntry(moved),
             Some(condition) => tree_command::What::Batch(self.replacement(condition, moved)),
@@ -37,7 +63,14 @@ impl StagedCopy<'_> {
         let linked =
             step_as(self.running, &self.endpoints.target, what, &self.running.commit_context())
                 .await;
-        if let Err(failure) = linked {
+        if let Err(mut failure) = linked {
+            if failure.code == ErrorCode::PreconditionFailed
+                && self.endpoints.target_condition.is_none()
+                && self.target_as_seen().await? != seen
+            {
+                let why = "the target was changed during the move and was kept; try again";
+                failure = Failure::new(ErrorCode::Conflict, why);
+            }
             let context = self.running.context();
             let there = self
                 .running
@@ -73,13 +106,34 @@ impl StagedCopy<'_> {
         Ok(entry.parent.as_ref() != hidden.as_slice())
     }
 
+    /// Keeps earlier owners of the job, which may only be paused, from hiding the linked copy.
+    /// Reopening the hidden folder changes the ETag that [`Self::unlink`] depends on.
+    pub(in crate::service::jobs) async fn fence_earlier_owners(
+        running: &ClaimedJob,
+        target: &Authorized<WriteTree, Place>,
+    ) -> Result<(), Failure> {
+        let hidden = OpenHidden { entry: staged_path(running.id(), running.position().item).base };
+        step(running, target, tree_command::What::OpenHidden(hidden)).await.map(|_done| ())
+    }
+
+    /// Confirms the lease, and returns a step that fails once a later owner has resumed the job.
+    async fn lease_guard(&self) -> Result<HoldsStill, Failure> {
+        let path = EntryPath { base: id_bytes(self.hidden()), names: Vec::new() };
+        let hidden = self.stat_unrestricted(self.endpoints.target.subject(), path.clone()).await?;
+        let etags_any = vec![required(hidden, "hidden folder")?.etag];
+        // If the lease is still held now, the ETag is from before any later owner's fence.
+        self.running.save().await?;
+        let condition = Some(Precondition { etags_any, ..Precondition::default() });
+        Ok(HoldsStill { path: Some(path), condition, ..HoldsStill::default() })
+    }
+
     /// Moves the linked copy back into the hidden folder, unless someone has changed it.
     pub(in crate::service::jobs) async fn unlink(
         &mut self,
         position: &mut JobPosition,
     ) -> Result<(), Failure> {
-        // Confirm the lease. If a later owner has finished the move, the copy is all that is left.
-        self.running.save().await?;
+        // If a later owner has finished the move, the copy is all that is left.
+        let guard = self.lease_guard().await?;
         let root = Self::root_entry(self.running, self.item);
         let condition = Precondition {
             etags_any: position.copy_etag.clone().into_iter().collect(),
@@ -91,8 +145,10 @@ impl StagedCopy<'_> {
             condition: Some(condition),
             ..MoveEntry::default()
         };
+        let steps = [batch_step::What::HoldsStill(guard), batch_step::What::MoveEntry(back)];
+        let batch = TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).to_vec() };
         if let Err(failure) =
-            step(self.running, &self.endpoints.target, tree_command::What::MoveEntry(back)).await
+            step(self.running, &self.endpoints.target, tree_command::What::Batch(batch)).await
             && Self::is_linked(self.running, &self.endpoints.target).await?
         {
             let why = format!(

@@ -3,6 +3,7 @@
 //! A part's ids are derived from its path below the restored folder. A retry therefore produces the
 //! same entries, even after a new comparison.
 
+use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
     CreateFolder, EntryPath, OpenHidden, Precondition, tree_command,
 };
@@ -16,7 +17,7 @@ use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::leftovers;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::record::derived_id;
-use crate::service::jobs::transfer_job::step;
+use crate::service::jobs::steps::step;
 use crate::service::place::Place;
 
 impl StagedCopy<'_> {
@@ -26,9 +27,14 @@ impl StagedCopy<'_> {
         Self { item: 0, part: Some(names), replacing: Some(Precondition::default()), ..self }
     }
 
-    /// Returns the id of a part's root folder.
-    pub(in crate::service::jobs) fn part_entry(running: &ClaimedJob, names: &[String]) -> EntryId {
-        EntryId(derived_id(running.id(), 0, "part", names.join("/").as_bytes()))
+    /// Returns the id of a part's root folder, which succeeds the folder `was`.
+    pub(in crate::service::jobs) fn part_entry(
+        running: &ClaimedJob,
+        names: &[String],
+        was: &[u8],
+    ) -> EntryId {
+        let derived = derived_id(running.id(), 0, "part", names.join("/").as_bytes());
+        EntryId(lineage::successor(was, derived))
     }
 
     /// Stages a part's missing entries without linking it.

@@ -3,6 +3,7 @@
   import { liveResource } from '../../core/changes.svelte';
   import { openDialog } from '../../core/overlays.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import SubjectName from '../../people/SubjectName.svelte';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
@@ -11,6 +12,7 @@
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import ItemPath from '../ItemPath.svelte';
+  import { listGrantPolicies } from '../policies/rules';
   import GrantDialog from './GrantDialog.svelte';
   import { ACCESS, settingsOf, type Workspace } from './workspaces';
 
@@ -36,13 +38,15 @@
     ];
   });
 
+  const policies = liveResource(listGrantPolicies);
+
   function accessOf(rows: Row[]) {
     const { read, write, deny, policy } = Object.fromEntries(
       rows.map(({ Action }) => [Action.Name, Action.Value]),
     );
-    if (deny) return 'Blocked in every workspace';
-    if (policy) return `Limited by the policy ${policy}`;
-    return ACCESS[(read === '1' ? 'r' : '') + (write === '1' ? 'w' : '')] ?? 'Can only upload';
+    if (deny) return t`Blocked in every workspace`;
+    if (policy) return t`Limited by the policy “${policies.value?.[policy] ?? policy}”`;
+    return ACCESS[(read === '1' ? 'r' : '') + (write === '1' ? 'w' : '')] ?? t`Can only upload`;
   }
 
   function remove({ RoleID, WorkspaceID, NodeID }: Row) {
@@ -52,22 +56,22 @@
       { RoleID, WorkspaceID, NodeID, Action: WorkspaceID ? undefined : { Name: 'deny' } },
     ];
     openDialog(ChangeDialog, {
-      title: 'Remove this entry?',
-      text: 'The access of their other groups and roles applies again.',
-      action: 'Remove entry',
+      title: t`Remove this entry?`,
+      text: t`The access of their other groups and roles applies again.`,
+      action: t`Remove entry`,
       calls: [call],
     });
   }
 </script>
 
 <SidePanel
-  title="Access to {workspace.Label}"
-  subtitle="All colleagues: {ACCESS[settingsOf(workspace).DEFAULT_RIGHTS].toLowerCase()}"
+  title={t`Access to ${workspace.Label}`}
+  subtitle={t`All colleagues: ${ACCESS[settingsOf(workspace).DEFAULT_RIGHTS]}`}
   {onclose}
 >
   <div>
     <button class="btn" onclick={() => openDialog(GrantDialog, { workspace })}>
-      <Icon name="person-add" />Set access
+      <Icon name="person-add" />{t`Set access`}
     </button>
   </div>
   <Loaded resource={grants}>
@@ -81,14 +85,18 @@
                 {accessOf(rows)}{#if isInner(row)}: <ItemPath id={row.NodeID} />{/if}
               </span>
             </span>
-            <IconButton icon="close" small label="Remove this entry" onclick={() => remove(row)} />
+            <IconButton
+              icon="close"
+              small
+              label={t`Remove this entry`}
+              onclick={() => remove(row)}
+            />
           </li>
         {/each}
       </ul>
     {/snippet}
   </Loaded>
   <p class="small faint">
-    A person’s own entry overrides their roles, and roles override groups. A block overrides
-    everything.
+    {t`A person’s own entry overrides their roles, and roles override groups. A block overrides everything.`}
   </p>
 </SidePanel>

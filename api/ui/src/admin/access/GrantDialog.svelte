@@ -2,61 +2,82 @@
   import { messageOf } from '../../core/api';
   import { idAt } from '../../core/item-id';
   import { resource } from '../../core/resource.svelte';
+  import { t } from '../../language/language';
   import { listRoles, type Party } from '../../people/contacts';
   import PartyName from '../../people/PartyName.svelte';
   import PartyPicker from '../../people/PartyPicker.svelte';
   import PathField from '../../ui/PathField.svelte';
+  import Problem from '../../ui/Problem.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
+  import { listGrantPolicies } from '../policies/rules';
   import { ACCESS, type Workspace } from './workspaces';
 
   let { workspace, onclose }: { workspace: Workspace; onclose: () => void } = $props();
 
   let party = $state.raw<Party>();
   let access = $state('r');
+  let policy = $state('');
   let path = $state('');
 
   const roles = resource(listRoles);
   const folder = resource(async () => path && idAt(path));
-  const actions = $derived(
-    access === 'deny' ? { deny: true } : { write: access === 'rw', read: access !== '' },
-  );
+  const policies = resource(listGrantPolicies);
+  const canLimit = $derived(access === 'r' || access === 'rw');
+
+  const actions = $derived.by(() => {
+    if (access === 'deny') return [['deny', '1']];
+    const rights = [
+      ['write', access === 'rw' ? '1' : '0'],
+      ['read', access ? '1' : '0'],
+    ];
+    // A policy alone would give every right, and rights alone would be unlimited. In this order,
+    // an interrupted change never gives more than was asked for.
+    return policy && canLimit ? [['write', '0'], ['policy', policy], ...rights] : rights;
+  });
   const calls = $derived(
-    Object.entries(actions).map(([Name, isOn]): Call => [
+    actions.map(([Name, Value]): Call => [
       'PUT',
       '/a/acl',
       {
         RoleID: party?.Uuid,
         WorkspaceID: workspace.UUID,
         NodeID: folder.value,
-        Action: { Name, Value: isOn ? '1' : '0' },
+        Action: { Name, Value },
       },
     ]),
   );
 </script>
 
 <ChangeDialog
-  title="Access to {workspace.Label}"
-  action="Save access"
+  title={t`Access to ${workspace.Label}`}
+  action={t`Save access`}
   disabled={!party || folder.loading || !!folder.error}
   {calls}
   {onclose}
 >
   <PartyPicker
-    label="Choose a person, group or role"
+    label={t`Choose a person, group or role`}
     extra={roles.value?.map((role) => ({ ...role, Kind: 'role' }))}
     onpick={(picked) => (party = picked)}
   />
   {#if party}<div class="line"><PartyName {party} /></div>{/if}
   <SelectField
-    label="Access"
-    options={{ ...ACCESS, deny: 'Blocked, also in cells and other workspaces' }}
+    label={t`Access`}
+    options={{ ...ACCESS, deny: t`Blocked, also in cells and other workspaces` }}
     bind:value={access}
   />
   <PathField
-    label="Only in this folder"
-    hint={folder.error ? messageOf(folder.error) : 'Leave it empty for the whole workspace.'}
+    label={t`Only in this folder`}
+    hint={folder.error ? messageOf(folder.error) : t`Leave it empty for the whole workspace.`}
     bind:value={path}
   />
+  {#if canLimit}<SelectField
+      label={t`Limit by a policy`}
+      hint={t`It applies to their access in this whole workspace, until you remove the entry.`}
+      options={{ '': t`Don’t set one`, ...policies.value }}
+      bind:value={policy}
+    />{/if}
+  <Problem error={policies.error} />
 </ChangeDialog>

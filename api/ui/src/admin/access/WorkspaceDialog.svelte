@@ -1,8 +1,11 @@
 <script lang="ts">
   import { query } from '../../core/api';
+  import { toggled } from '../../core/forms';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import AmountField from '../../ui/AmountField.svelte';
   import Checkbox from '../../ui/Checkbox.svelte';
+  import Chip from '../../ui/Chip.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
@@ -22,7 +25,11 @@
     Description: workspace?.Description ?? '',
   });
   const settings = $state(settingsOf(workspace));
-  const roots = $state([{ datasource: datasources[0], folder: '' }]);
+  const roots = $state(workspace ? [] : [{ datasource: datasources[0], folder: '' }]);
+  const stored = workspace?.RootUUIDs ?? [];
+  let kept = $state.raw(stored);
+  const count = $derived(kept.length + roots.length);
+  const hasOtherRoots = $derived(roots.length > 0 || kept !== stored);
   let mayOverlap = $state(false);
   let slug = $derived(
     workspace?.Slug ?? (texts.Label.toLowerCase().match(/[a-z0-9]+/g) ?? []).join('-'),
@@ -30,6 +37,8 @@
 
   const place = $derived({
     AllowOverlap: mayOverlap,
+    ReplaceRoots: true,
+    RootUUIDs: kept,
     RootNodes: Object.fromEntries(
       roots.map((root, index) => [index, { Path: `${root.datasource}/${root.folder || slug}` }]),
     ),
@@ -38,7 +47,7 @@
     [
       'PUT',
       workspacePath(slug),
-      { ...texts, Attributes: JSON.stringify(settings), ...(!workspace && place) },
+      { ...texts, Attributes: JSON.stringify(settings), ...(hasOtherRoots && place) },
     ],
   ]);
 
@@ -46,65 +55,88 @@
     // The call that creates a workspace would also overwrite one.
     const { Workspaces } = await query<Schema<'restWorkspaceCollection'>>('/a/workspace', {});
     if (!workspace && Workspaces.some(({ Slug }) => Slug === slug))
-      throw new Error(`There is already a workspace at ${slug}`);
+      throw new Error(t`There is already a workspace at ${slug}`);
     await send(calls);
   }
 </script>
 
 <ChangeDialog
-  title={workspace?.Label ?? 'New workspace'}
-  action={workspace ? 'Save workspace' : 'Create workspace'}
+  title={workspace?.Label ?? t`New workspace`}
+  action={workspace ? t`Save workspace` : t`Create workspace`}
+  disabled={!count}
   {calls}
   {onsubmit}
   {onclose}
 >
   <div class="two">
-    <TextField label="Name" required bind:value={texts.Label} /><TextField
-      label="Address"
+    <TextField label={t`Name`} required bind:value={texts.Label} /><TextField
+      label={t`Address`}
       required
       readonly={!!workspace}
       bind:value={slug}
     />
   </div>
-  <TextField label="Description" bind:value={texts.Description} />
-  {#if !workspace}
-    {#each roots as root}
-      <div class="two">
-        <SelectField
-          label="Datasource"
-          options={Object.fromEntries(datasources.map((name) => [name, name]))}
-          bind:value={root.datasource}
-        /><TextField label="Folder" placeholder={slug} bind:value={root.folder} />
+  <TextField label={t`Description`} bind:value={texts.Description} />
+  {#if workspace && kept.length}<div class="field">
+      <span class="label">{t`Folders`}</span>
+      <div class="line wrap">
+        {#each kept as id (id)}<Chip
+            icon="folder"
+            label={workspace.RootNames[stored.indexOf(id)] || workspace.Slug}
+            onremove={count > 1 ? () => (kept = toggled(kept, id)) : undefined}
+          />{/each}
       </div>
-    {/each}
-    <div class="line">
-      <button
+    </div>{/if}
+  {#each roots as root}
+    <div class="two">
+      <SelectField
+        label={t`Datasource`}
+        options={Object.fromEntries(datasources.map((name) => [name, name]))}
+        bind:value={root.datasource}
+      /><TextField label={t`Folder`} placeholder={slug} bind:value={root.folder} />
+    </div>
+  {/each}
+  <div class="line">
+    <button
+      class="btn btn-s"
+      type="button"
+      onclick={() => roots.push({ datasource: datasources[0], folder: '' })}
+    >
+      {t`Add a folder`}
+    </button>
+    {#if roots.length && count > 1}<button
         class="btn btn-s"
         type="button"
-        onclick={() => roots.push({ datasource: datasources[0], folder: '' })}
+        onclick={() => roots.pop()}
       >
-        Add a folder
-      </button>
-      {#if roots.length > 1}<button class="btn btn-s" type="button" onclick={() => roots.pop()}>
-          Remove the last
-        </button>{/if}
-    </div>
-    <Checkbox label="May contain files of another workspace" bind:checked={mayOverlap} />
+        {t`Remove the last`}
+      </button>{/if}
+  </div>
+  {#if hasOtherRoots}<Checkbox
+      label={t`May contain files of another workspace`}
+      bind:checked={mayOverlap}
+    />
   {/if}
   <div class="two">
     <SelectField
-      label="All colleagues"
+      label={t`All colleagues`}
       options={ACCESS}
       bind:value={settings.DEFAULT_RIGHTS}
-    /><AmountField label="Quota" unit="GB" bind:value={settings.QUOTA} />
+    /><AmountField label={t`Quota`} unit="GB" bind:value={settings.QUOTA} />
   </div>
   <Checkbox
-    label="Delete permanently, without a recycle bin"
+    label={t`Delete permanently, without a recycle bin`}
     bind:checked={settings.SKIP_RECYCLE}
   />
   <Outcome icon="eye">
-    {settings.DEFAULT_RIGHTS
-      ? `All colleagues ${ACCESS[settings.DEFAULT_RIGHTS].toLowerCase()} its files.`
-      : 'Only people who are given access can open it.'}
+    {settings.DEFAULT_RIGHTS === 'rw'
+      ? t`All colleagues can edit its files.`
+      : settings.DEFAULT_RIGHTS
+        ? t`All colleagues can view its files.`
+        : t`Only people who are given access can open it.`}
+    {#if kept !== stored}{t`The files of a removed folder stay in the datasource.`}{/if}
+    {#if workspace && stored.length > 1 !== count > 1}<b class="strong">
+        {t`All paths in this workspace will change.`}
+      </b>{/if}
   </Outcome>
 </ChangeDialog>

@@ -4,6 +4,7 @@
   import { formatBytes } from '../../core/format';
   import { openDialog } from '../../core/overlays.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
@@ -32,12 +33,12 @@
     name: workspace.Label,
     entries: [
       editing(() => edit(workspace)),
-      { label: 'Access', icon: 'key', run: () => (chosenId = workspace.UUID) },
+      { label: t`Access`, icon: 'key', run: () => (chosenId = workspace.UUID) },
       asking({
-        label: 'Delete workspace',
+        label: t`Delete workspace`,
         name: workspace.Label,
         confirmation: workspace.Slug,
-        text: 'Everyone loses the access that it gives, also through cells and public links made from it. Its files stay in the datasource.',
+        text: t`Everyone loses the access that it gives, also through cells and public links made from it. Its files stay in the datasource.`,
         call: ['DELETE', workspacePath(workspace.Slug)],
         command: skep('workspace', 'delete', workspace.Slug),
       }),
@@ -45,15 +46,15 @@
   });
 </script>
 
-<Screen title="Workspaces">
+<Screen title={t`Workspaces`}>
   {#snippet actions()}<button class="btn btn-main" disabled={!cluster.value} onclick={() => edit()}>
-      <Icon name="plus" />New workspace
+      <Icon name="plus" />{t`New workspace`}
     </button>{/snippet}
   <Loaded resource={workspaces}>
     {#snippet children({ Workspaces })}
       <Table
-        label="Workspaces"
-        columns={['Workspace', 'All colleagues', 'Quota', 'Recycle bin']}
+        label={t`Workspaces`}
+        columns={[t`Workspace`, t`All colleagues`, t`Quota`, t`Recycle bin`]}
         rows={Workspaces.filter(({ Scope }) => Scope === 'ADMIN')}
         {menu}
       >
@@ -65,8 +66,8 @@
             </button>
           </td>
           <td>{ACCESS[settings.DEFAULT_RIGHTS]}</td><td>
-            {settings.QUOTA ? formatBytes(settings.QUOTA) : 'No limit'}
-          </td><td>{settings.SKIP_RECYCLE ? 'Off' : 'On'}</td>
+            {settings.QUOTA ? formatBytes(settings.QUOTA) : t`No limit`}
+          </td><td>{settings.SKIP_RECYCLE ? t`Off` : t`On`}</td>
         {/snippet}
       </Table>
     {/snippet}

@@ -1,8 +1,9 @@
 import type { Schema } from '../../core/schema';
+import { t } from '../../language/language';
 
 export type Workspace = Schema<'idmWorkspace'>;
 
-export const ACCESS: Record<string, string> = { '': 'No access', r: 'Can view', rw: 'Can edit' };
+export const ACCESS: Record<string, string> = { '': t`No access`, r: t`Can view`, rw: t`Can edit` };
 
 export const workspacePath = (slug: string) => `/a/workspace/${encodeURIComponent(slug)}`;
 

@@ -3,6 +3,7 @@
   import { dayOf, endOfDay, nowSeconds, startOfDay } from '../../core/forms';
   import { openDialog } from '../../core/overlays.svelte';
   import { route } from '../../core/router.svelte';
+  import { t } from '../../language/language';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Chip from '../../ui/Chip.svelte';
   import Empty from '../../ui/Empty.svelte';
@@ -48,46 +49,46 @@
 
 <main class="main">
   <header class="place">
-    <h1 class="grow">Audit log</h1>
-    {#if !period.until}<span class={['live', { 'live-lost': search.error }]}>Live</span>{/if}
+    <h1 class="grow">{t`Audit log`}</h1>
+    {#if !period.until}<span class={['live', { 'live-lost': search.error }]}>{t`Live`}</span>{/if}
     <button class="btn" onclick={() => openDialog(ExportDialog, { text })}>
-      <Icon name="download" />Export
+      <Icon name="download" />{t`Export`}
     </button>
   </header>
   <form class="filters" onsubmit={addFilter}>
-    <select class="input" aria-label="Filter by" bind:value={field}>
+    <select class="input" aria-label={t`Filter by`} bind:value={field}>
       {#each Object.entries(FIELDS) as [value, label]}<option {value}>{label}</option>{/each}
     </select>
     <input
       class="input grow"
       required
-      aria-label="Filter"
-      placeholder="Filter events"
+      aria-label={t`Filter`}
+      placeholder={t`Filter events`}
       bind:value={typed}
     />
-    <button class="btn">Add filter</button>
+    <button class="btn">{t`Add filter`}</button>
   </form>
   <div class="filters small">
     <input
       class="input"
       type="date"
-      aria-label="From"
+      aria-label={t`From`}
       value={dayOf(period.since)}
       onchange={({ currentTarget }) =>
         (period.since = Math.max(0, startOfDay(currentTarget.value)))}
     />
-    to
+    {t`to`}
     <input
       class="input"
       type="date"
-      aria-label="Until"
+      aria-label={t`Until`}
       value={dayOf(period.until && period.until - 1)}
       onchange={({ currentTarget: { value } }) =>
         (period.until = value ? Math.max(0, endOfDay(value) + 1) : 0)}
     />
-    <Checkbox label="Only refused" bind:checked={onlyRefused} />
+    <Checkbox label={t`Only refused`} bind:checked={onlyRefused} />
     {#if period.until}<Chip
-        label="{formatMoment(period.since)} to {formatMoment(period.until)}"
+        label={t`${formatMoment(period.since)} to ${formatMoment(period.until)}`}
         onremove={() => (period = { since: nowSeconds() - DAY_SECONDS, until: 0 })}
       />{/if}
     {#each Object.keys(filters) as (keyof Filters)[] as key (key)}<Chip
@@ -104,12 +105,14 @@
   <Problem error={search.error} />
   <div class="scroll">
     {#if search.events?.length}
-      <table class="log" aria-label="Events">
+      <table class="log" aria-label={t`Events`}>
         <thead>
           <tr>
-            <th class="log-time">Time</th><th class="log-person">Person</th><th class="log-action">
-              Action
-            </th><th>Item</th><th class="log-address">From</th>
+            <th class="log-time">{t`Time`}</th><th class="log-person">{t`Person`}</th><th
+              class="log-action"
+            >
+              {t`Action`}
+            </th><th>{t`Item`}</th><th class="log-address">{t`From`}</th>
           </tr>
         </thead>
         <tbody>
@@ -124,7 +127,7 @@
               <td>{event.UserName || '–'}</td>
               <td>
                 {#if event.Outcome === 'done'}{actionOf(event)}{:else}<b class="is-bad strong">
-                    {event.Rule ? 'Blocked' : 'Refused'}:
+                    {event.Rule ? t`Blocked` : t`Refused`}:
                   </b>
                   {actionOf(event)}{/if}
               </td>
@@ -137,15 +140,15 @@
       </table>
     {:else if search.events}<Empty
         icon="audit"
-        title={search.older ? 'No match so far' : 'No event matches'}
-        text="Remove a filter or choose an earlier date."
+        title={search.older ? t`No match so far` : t`No event matches`}
+        text={t`Remove a filter or choose an earlier date.`}
       />
     {:else if !search.error}<Skeleton />{/if}
     {#if search.isFull}<p class="note">
-        Only the newest events are shown. Add a filter, or export all of them.
+        {t`Only the newest events are shown. Add a filter, or export all of them.`}
       </p>
     {:else if search.older}<div class="page">
-        <button class="btn" onclick={() => search.loadOlder()}>Search older events</button>
+        <button class="btn" onclick={() => search.loadOlder()}>{t`Search older events`}</button>
       </div>{/if}
   </div>
 </main>

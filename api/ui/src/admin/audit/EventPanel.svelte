@@ -4,13 +4,14 @@
   import { report } from '../../core/overlays.svelte';
   import { navigate } from '../../core/router.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import SidePanel from '../../ui/SidePanel.svelte';
   import { actionOf, type AuditEvent, type Filters } from './search.svelte';
 
   const RELATED = [
-    ['SpanUuid', 'request'],
-    ['UserName', 'person'],
-    ['RemoteAddress', 'IP address'],
+    ['SpanUuid', t`Same request`],
+    ['UserName', t`Same person`],
+    ['RemoteAddress', t`Same IP address`],
   ] as const;
   interface Props {
     event: AuditEvent;
@@ -21,18 +22,18 @@
 
   const facts = $derived(
     Object.entries({
-      Person: event.UserName,
-      Profile: event.Profile,
-      Item: event.NodePath,
-      Result: event.Outcome,
-      Rule: event.Rule,
-      Times: event.Count > 1 && event.Count,
-      Size: Number(event.TransferSize) && formatBytes(Number(event.TransferSize)),
-      'IP address': event.RemoteAddress,
-      Request: `${event.RequestMethod} ${event.RequestURI}`.trim(),
-      App: event.UserAgent,
-      Node: event.Node,
-      'Request ID': event.SpanUuid,
+      [t`Person`]: event.UserName,
+      [t`Profile`]: event.Profile,
+      [t`Item`]: event.NodePath,
+      [t`Result`]: event.Outcome,
+      [t`Rule`]: event.Rule,
+      [t`Times`]: event.Count > 1 && event.Count,
+      [t`Size`]: Number(event.TransferSize) && formatBytes(Number(event.TransferSize)),
+      [t`IP address`]: event.RemoteAddress,
+      [t`Request`]: `${event.RequestMethod} ${event.RequestURI}`.trim(),
+      [t`App`]: event.UserAgent,
+      [t`Node`]: event.Node,
+      [t`Request ID`]: event.SpanUuid,
     }).filter(([, value]) => value),
   );
 
@@ -59,13 +60,13 @@
           class="btn btn-s"
           onclick={() => onfilter({ [field]: event[field] })}
         >
-          Same {label}
+          {label}
         </button>{/if}{/each}
     {#if event.NodeUuid && event.UserName}<button
         class="btn btn-s"
-        onclick={() => report('You can’t open this item', explain)}
+        onclick={() => report(t`You can’t open this item`, explain)}
       >
-        Why?
+        {t`Why?`}
       </button>{/if}
   </div>
 </SidePanel>

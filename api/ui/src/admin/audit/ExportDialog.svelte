@@ -4,6 +4,7 @@
   import { dayOf, nowSeconds } from '../../core/forms';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import SelectField from '../../ui/SelectField.svelte';
@@ -24,23 +25,26 @@
 </script>
 
 <ChangeDialog
-  title="Export the audit log"
-  action="Export events"
+  title={t`Export the audit log`}
+  action={t`Export events`}
   calls={[['POST', PATH, body]]}
   {onsubmit}
   {onclose}
 >
   <SelectField
-    label="Format"
-    options={{ CSV: 'CSV', XLSX: 'Excel (XLSX)' }}
+    label={t`Format`}
+    options={{ CSV: 'CSV', XLSX: t`Excel (XLSX)` }}
     bind:value={body.Format}
   />
   <Loaded resource={count}>
     {#snippet children({ Count, Complete })}
       <Outcome icon="audit">
         <b class="strong">
-          {Complete ? '' : 'At least '}{plural(Count, 'event matches', 'events match')} your filters.
-        </b> The export itself is recorded in the audit log.
+          {const matches = $derived(
+            plural(Count, 'event matches', 'events match'),
+          )}{#if Complete}{t`${matches} your filters.`}{:else}{t`At least ${matches} your filters.`}{/if}
+        </b>
+        {t`The export itself is recorded in the audit log.`}
       </Outcome>
     {/snippet}
   </Loaded>

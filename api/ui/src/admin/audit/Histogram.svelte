@@ -4,6 +4,7 @@
   import { formatDay, formatMoment, formatTime, plural } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
 
   const HEIGHT = 50;
   interface Props {
@@ -43,7 +44,7 @@
 
 <svelte:window onpointerup={finish} onpointercancel={() => (drag = undefined)} />
 
-<svg class="brush" role="img" aria-label="The number of events over time">
+<svg class="brush" role="img" aria-label={t`The number of events over time`}>
   {#each bins as { Start, End, Count }, index (Start)}
     {const height = $derived(2 + ((HEIGHT - 2) * Count) / most)}
     <rect

@@ -2,6 +2,7 @@
 
 import { pause, query } from '../../core/api';
 import type { Schema } from '../../core/schema';
+import { t } from '../../language/language';
 
 export type AuditEvent = Schema<'logLogMessage'>;
 
@@ -10,12 +11,12 @@ const EVENTS_MAX = 2000;
 const POLL_MS = 2000;
 
 export const FIELDS = {
-  Msg: 'Text',
-  UserName: 'Person',
-  Action: 'Action',
-  NodePath: 'Item',
-  RemoteAddress: 'IP address',
-  SpanUuid: 'Request ID',
+  Msg: t`Text`,
+  UserName: t`Person`,
+  Action: t`Action`,
+  NodePath: t`Item`,
+  RemoteAddress: t`IP address`,
+  SpanUuid: t`Request ID`,
 };
 export type Filters = Partial<Record<keyof typeof FIELDS, string>>;
 

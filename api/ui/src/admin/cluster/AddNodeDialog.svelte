@@ -1,5 +1,7 @@
 <script lang="ts">
+  import { formatDuration } from '../../core/format';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import CopyBox from '../../ui/CopyBox.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import SelectField from '../../ui/SelectField.svelte';
@@ -24,8 +26,8 @@
 </script>
 
 <ChangeDialog
-  title="Add a node"
-  action={token ? 'Done' : 'Create join token'}
+  title={t`Add a node`}
+  action={token ? t`Done` : t`Create join token`}
   {calls}
   command={skep('join-token', '--minutes', minutes)}
   finished={!!token}
@@ -33,24 +35,25 @@
   {onclose}
 >
   {#if token}
-    <p>Run this on the new machine. It appears here as soon as it has joined.</p>
+    <p>{t`Run this on the new machine. It appears here as soon as it has joined.`}</p>
     <CopyBox
-      label="Join command"
+      label={t`Join command`}
       text={`${skep('join', ...CONFIG, '--token', token)}\n${skep('node', ...CONFIG)}`}
     />
   {:else}
     <p>
-      Install Skep on the new machine and write its configuration. <code class="mono">
-        skep config example
-      </code> prints a template.
+      {t`Install Skep on the new machine and write its configuration.`}
+      <code class="mono"> skep config example </code>
+      {t`prints a template.`}
     </p>
     <SelectField
-      label="The token expires after"
-      options={{ 10: '10 minutes', 60: '1 hour', 1440: '1 day' }}
+      label={t`The token expires after`}
+      options={{ 10: formatDuration(600), 60: formatDuration(3600), 1440: formatDuration(86_400) }}
       bind:value={minutes}
     />
   {/if}
   <Outcome icon="key">
-    <b class="strong">Keep the token secret.</b> A machine that joins can read everything in the cluster.
+    <b class="strong">{t`Keep the token secret.`}</b>
+    {t`A machine that joins can read everything in the cluster.`}
   </Outcome>
 </ChangeDialog>

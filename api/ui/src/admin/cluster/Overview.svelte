@@ -1,7 +1,8 @@
 <script lang="ts">
   import { messageOf } from '../../core/api';
   import { formatTime, plural } from '../../core/format';
-  import { openDialog } from '../../core/overlays.svelte';
+  import { isTyping, openDialog } from '../../core/overlays.svelte';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';
@@ -28,31 +29,39 @@
   });
 </script>
 
+<svelte:window
+  onkeydown={(event) => {
+    if (event.key === 'v' && !event.ctrlKey && !event.metaKey && !isTyping(event))
+      asTable = !asTable;
+  }}
+/>
+
 <main class="scroll page">
   <Loaded resource={cluster}>
     {#snippet children(overview)}
       {const { status } = $derived(overview)}
       {const { tone, title } = $derived(
-        isStale ? { tone: 'bad', title: 'The cluster doesn’t respond.' } : headlineOf(overview),
+        isStale ? { tone: 'bad', title: t`The cluster doesn’t respond.` } : headlineOf(overview),
       )}
       <header class="headline">
         <Icon name={tone} class="is-{tone}" />
         <div class="grow">
           <h1 aria-live="polite">{title}</h1>
           <p>
-            {#if isStale}This was its state at {formatTime(overview.time)}.
-              <code class="mono">skep status</code> on a node works even without a quorum.
+            {#if isStale}{t`This was its state at ${formatTime(overview.time)}.`}
+              <code class="mono">skep status</code>
+              {t`on a node works even without a quorum.`}
             {:else}<b>{consequenceOf(overview)}</b>
-              {status.nodes.filter((node) => node.alive).length} of {plural(
+              {t`${status.nodes.filter((node) => node.alive).length} of ${plural(
                 status.nodes.length,
                 'node is',
                 'nodes are',
-              )} online.{/if}
+              )} online.`}{/if}
           </p>
         </div>
-        {#if tone === 'bad'}<a class="btn" href="/admin/nodes">Open nodes</a>
+        {#if tone === 'bad'}<a class="btn" href="/admin/nodes">{t`Open nodes`}</a>
         {:else}<button class="btn" onclick={() => openDialog(AddNodeDialog, {})}>
-            <Icon name="plus" />Add a node
+            <Icon name="plus" />{t`Add a node`}
           </button>{/if}
       </header>
       {#if asTable}<DeviceTable {status} />{:else}<ClusterPicture {overview} />{/if}
@@ -65,19 +74,19 @@
               width="100%"
               height="1.5"
             />
-          </svg>used disk space
+          </svg>{t`used disk space`}
         </span>
-        <span class="line grow"><Icon name="crown" small />leads a Raft group</span>
+        <span class="line grow"><Icon name="crown" small />{t`leads a Raft group`}</span>
         <span class="pair">
           <IconButton
             icon="cluster"
-            label="As a picture"
+            label={t`As a picture`}
             aria-pressed={!asTable}
             onclick={() => (asTable = false)}
           />
           <IconButton
             icon="list"
-            label="As a table"
+            label={t`As a table`}
             aria-pressed={asTable}
             onclick={() => (asTable = true)}
           />
@@ -85,10 +94,10 @@
       </div>
       <Figures {overview} />
       {#if status.warnings.length}
-        <ul class="plain" aria-label="Warnings">
+        <ul class="plain" aria-label={t`Warnings`}>
           {#each status.warnings as warning}
             <li class="line small">
-              <Icon name="warn" small class="is-warn" /><span>
+              <Icon name="warn" small class="is-warn" /><span lang="en" dir="ltr">
                 {#each messageOf(warning).split('`') as part, index}<span
                     class={{ mono: index % 2 }}
                   >
@@ -100,7 +109,7 @@
         </ul>
       {/if}
       <section class="section">
-        <h2>Datasources</h2>
+        <h2>{t`Datasources`}</h2>
         <DatasourceTable {status} />
       </section>
     {/snippet}

@@ -2,17 +2,19 @@
 
 import { createContext } from 'svelte';
 import { get } from '../../core/api';
-import { formatBytes, formatMoment, formatTime } from '../../core/format';
-import type { Resource } from '../../core/resource.svelte';
-import { resource } from '../../core/resource.svelte';
+import { formatBytes, formatMoment, formatTime, plural } from '../../core/format';
+import { resource, type Resource } from '../../core/resource.svelte';
 import type { Schema } from '../../core/schema';
+import { t } from '../../language/language';
 import type { Call } from '../calls';
 
 export type Overview = Schema<'ClusterOverview'>;
 export type Status = Overview['status'];
 export type Node = Status['nodes'][number];
 export type Device = Status['devices'][number];
+export type Worker = Status['workers'][number];
 
+export const ACTIONS_PATH = '/a/skep/cluster/actions';
 const REFRESH_MS = 1000;
 const [useCluster, shareCluster] = createContext<Resource<Overview>>();
 export { useCluster };
@@ -22,17 +24,35 @@ export const followCluster = () =>
     resource((signal) => get<Overview>('/a/skep/cluster', { signal }), { everyMs: REFRESH_MS }),
   );
 
-export const callOf = (action: Schema<'ClusterAction'>): Call => [
-  'POST',
-  '/a/skep/cluster/actions',
-  action,
-];
+export const callOf = (action: Schema<'ClusterAction'>): Call => ['POST', ACTIONS_PATH, action];
 
-export const isUnreachable = ({ state }: Device) => state === 'silent' || state === 'failed';
-export const stateOf = ({ state }: Device) =>
-  ({ silent: 'offline', active: 'online' })[state] ?? state;
-export const devicesOf = (status: Status, node: Node) =>
-  status.devices.filter((device) => device.node === node.id);
+export const isUnreachable = ({ state }: { state: string }) =>
+  state === 'silent' || state === 'failed';
+export const isLeaving = ({ state }: Device | Node) => state === 'draining' || state === 'leaving';
+
+const STATES: Record<string, string> = {
+  silent: t`offline`,
+  active: t`online`,
+  failed: t`failed`,
+  full: t`full`,
+  draining: t`draining`,
+  leaving: t`leaving`,
+  joining: t`joining`,
+  idle: t`idle`,
+  running: t`running`,
+  paused: t`paused`,
+};
+
+export const stateOf = ({ state }: { state: string }) => STATES[state] ?? state;
+
+/** Counts failure domains, as in "2 zones". */
+export const countOf = (count: number, domain: string) =>
+  ({ device: plural(count, 'device'), zone: plural(count, 'zone') })[domain] ??
+  plural(count, 'node');
+
+export const profileOf = ({ code, domain }: Status['pools'][number]) =>
+  ({ device: t`${code} by device`, zone: t`${code} by zone` })[domain] ?? t`${code} by node`;
+
 export const nameOf = (status: Status, id: number) =>
   status.nodes.find((node) => node.id === id)?.name ?? `#${id}`;
 export const sum = <T>(rows: T[], value: (row: T) => number) =>
@@ -47,7 +67,7 @@ export function spaceOf(devices: Device[]) {
     total,
     free,
     share: total && used / total,
-    text: total ? `${formatBytes(used)} of ${formatBytes(total)}` : 'size unknown',
+    text: total ? t`${formatBytes(used)} of ${formatBytes(total)}` : t`size unknown`,
   };
 }
 
@@ -55,9 +75,12 @@ export function spaceOf(devices: Device[]) {
 const silentSince = new Map<number, number>();
 const JITTER_SECONDS = 15;
 
-export function offlineText({ id, silent_seconds: silence }: Node, now: number) {
-  if (silence == null) return 'offline';
+export const offlineText = (node: Node, now: number) =>
+  node.silent_seconds == null ? t`offline` : t`offline since ${offlineSince(node, now)}`;
+
+export function offlineSince({ id, silent_seconds }: Node, now: number) {
+  const silence = silent_seconds ?? 0;
   const since = now - silence;
   if (Math.abs(since - (silentSince.get(id) ?? 0)) > JITTER_SECONDS) silentSince.set(id, since);
-  return `offline since ${(silence < 12 * 3600 ? formatTime : formatMoment)(silentSince.get(id)!)}`;
+  return (silence < 12 * 3600 ? formatTime : formatMoment)(silentSince.get(id)!);
 }

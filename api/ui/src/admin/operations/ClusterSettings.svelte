@@ -2,44 +2,47 @@
   import { post } from '../../core/api';
   import { report, toast } from '../../core/overlays.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import { PROFILES } from '../../people/contacts';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Checkboxes from '../../ui/Checkboxes.svelte';
+  import Field from '../../ui/Field.svelte';
   import Fold from '../../ui/Fold.svelte';
+  import PathField from '../../ui/PathField.svelte';
   import Screen from '../../ui/Screen.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
   import SettingsForm from './SettingsForm.svelte';
 
   const SHARING_LIMITS = [
-    ['ExternalsPerUser', 'External contacts per person', '20'],
-    ['LinkDaysDefault', 'Usual days of a link', 'No limit'],
-    ['LinkDaysMax', 'Most days of a link', 'No limit'],
+    ['ExternalsPerUser', t`External contacts per person`, '20'],
+    ['LinkDaysDefault', t`Usual days of a link`, t`No limit`],
+    ['LinkDaysMax', t`Most days of a link`, t`No limit`],
   ] as const;
   let recipient = $state('');
 
   const sendTest = () =>
-    report('The test email wasn’t sent', async () => {
+    report(t`The test email wasn’t sent`, async () => {
       await post('/a/skep/mail/test', { To: recipient });
-      toast(`The mail server accepted a message for ${recipient}`);
+      toast(t`The mail server accepted a message for ${recipient}`);
     });
 </script>
 
 <Screen
-  title="Settings"
-  subtitle="These apply to the whole cluster. Addresses and certificates are in each node’s configuration file."
+  title={t`Settings`}
+  subtitle={t`These apply to the whole cluster. Addresses and certificates are in each node’s configuration file.`}
 >
-  <SettingsForm title="Sharing" path="/a/skep/share/rules">
+  <SettingsForm title={t`Sharing`} action={t`Save sharing settings`} path="/a/skep/share/rules">
     {#snippet fields(rules: Schema<'skepSharingRules'>)}
       <Checkbox
-        label="People can create cells"
+        label={t`People can create cells`}
         bind:checked={() => !rules.NoCells, (can) => (rules.NoCells = !can)}
       />
       <Checkbox
-        label="People can create public links"
+        label={t`People can create public links`}
         bind:checked={() => !rules.NoLinks, (can) => (rules.NoLinks = !can)}
       />
-      <Checkbox label="Public links need a password" bind:checked={rules.ForcePassword} />
+      <Checkbox label={t`Public links need a password`} bind:checked={rules.ForcePassword} />
       <div class="three">
         {#each SHARING_LIMITS as [field, label, placeholder] (field)}<TextField
             {label}
@@ -51,18 +54,18 @@
       </div>
     {/snippet}
   </SettingsForm>
-  <SettingsForm title="Sign-in" path="/a/skep/sign-in/rules">
+  <SettingsForm title={t`Sign-in`} action={t`Save sign-in settings`} path="/a/skep/sign-in/rules">
     {#snippet fields(rules: Schema<'SignInRulesMessage'>)}<Checkboxes
-        label="Require two-step sign-in for these profiles"
+        label={t`Require two-step sign-in for these profiles`}
         options={PROFILES}
         bind:value={rules.SecondFactorProfiles}
       />{/snippet}
   </SettingsForm>
-  <SettingsForm title="Audit" path="/a/skep/audit/settings">
+  <SettingsForm title={t`Audit`} action={t`Save audit settings`} path="/a/skep/audit/settings">
     {#snippet fields(audit: Schema<'AuditSettingsMessage'>)}
       <div class="two">
         <TextField
-          label="Keep events for (days)"
+          label={t`Keep events for (days)`}
           type="number"
           min="30"
           max="3650"
@@ -70,50 +73,72 @@
           bind:value={audit.Days}
         />
         <SelectField
-          label="Record"
+          label={t`Record`}
           options={{
-            none: 'Changes',
-            downloads: 'Changes and downloads',
-            all: 'Changes and all reads',
+            none: t`Changes`,
+            downloads: t`Changes and downloads`,
+            all: t`Changes and all reads`,
           }}
           bind:value={audit.Reads}
         />
       </div>
     {/snippet}
   </SettingsForm>
-  <SettingsForm title="Email" path="/a/skep/mail">
+  <SettingsForm
+    title={t`Audit archive`}
+    action={t`Save archive settings`}
+    path="/a/skep/audit/archive"
+  >
+    {#snippet fields(archive: Schema<'AuditArchiveMessage'>)}<PathField
+        label={t`Folder`}
+        hint={t`It gets one file per day. Choose a folder that only auditors can open.`}
+        bind:value={archive.Path}
+      />{/snippet}
+  </SettingsForm>
+
+  <SettingsForm title={t`Email`} action={t`Save email settings`} path="/a/skep/mail">
     {#snippet fields(mail: Schema<'MailSettingsMessage'>)}
       <div class="three">
-        <TextField label="SMTP server" placeholder="Email is off" bind:value={mail.Host} />
-        <TextField label="Port" type="number" min="0" max="65535" required bind:value={mail.Port} />
+        <TextField label={t`SMTP server`} placeholder={t`Email is off`} bind:value={mail.Host} />
+        <TextField
+          label={t`Port`}
+          type="number"
+          min="0"
+          max="65535"
+          required
+          bind:value={mail.Port}
+        />
         <SelectField
-          label="Encryption"
-          options={{ starttls: 'STARTTLS', tls: 'TLS', none: 'None' }}
+          label={t`Encryption`}
+          options={{ starttls: 'STARTTLS', tls: 'TLS', none: t`None` }}
           bind:value={mail.Security}
         />
       </div>
       <div class="two">
-        <TextField label="SMTP username" bind:value={mail.User} />
+        <TextField label={t`SMTP username`} bind:value={mail.User} />
         <TextField
-          label="SMTP password"
+          label={t`SMTP password`}
           type="password"
           autocomplete="new-password"
-          placeholder="Unchanged"
+          placeholder={t`Unchanged`}
           bind:value={() => mail.Password ?? '', (typed) => (mail.Password = typed || null)}
         />
-        <TextField label="Sender" bind:value={mail.From} />
+        <TextField label={t`Sender`} bind:value={mail.From} />
         <TextField
-          label="Address of this page"
+          label={t`Address of this page`}
           type="url"
           placeholder={location.origin}
           bind:value={mail.SiteUrl}
         />
       </div>
-      <Fold label="Test the saved settings">
-        <TextField label="Recipient" bind:value={recipient} />
+      <Field label={t`Certificate of a private authority (PEM)`}>
+        <textarea class="input mono" rows="2" bind:value={mail.Authority}></textarea>
+      </Field>
+      <Fold label={t`Test the saved settings`}>
+        <TextField label={t`Recipient`} bind:value={recipient} />
         <div>
           <button class="btn btn-s" type="button" disabled={!recipient} onclick={sendTest}>
-            Send a test email
+            {t`Send a test email`}
           </button>
         </div>
       </Fold>

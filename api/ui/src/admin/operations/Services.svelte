@@ -1,56 +1,105 @@
 <script lang="ts">
-  import { messageOf } from '../../core/api';
+  import { get } from '../../core/api';
+  import { formatBytes, formatNumber, formatWhen } from '../../core/format';
+  import { nowSeconds } from '../../core/forms';
+  import { resource } from '../../core/resource.svelte';
+  import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
   import Table from '../../ui/Table.svelte';
-  import { nameOf, useCluster } from '../cluster/cluster';
+  import { workerMenu } from '../cluster/actions';
+  import { nameOf, stateOf, sum, type Status, type Worker } from '../cluster/cluster';
   import State from '../State.svelte';
 
   const PURPOSES: Record<string, string> = {
-    addresses: 'Follows the addresses of the other nodes',
-    'boot registration': 'Registers this process with the cluster',
-    freshness: 'Checks that the metadata can be read',
-    'certificate renewal': 'Renews the node’s certificate',
-    'metrics upkeep': 'Updates the metrics',
-    'cluster map': 'Follows nodes, devices and pools',
-    'device health': 'Asks every node about its devices',
-    damage: 'Queues damaged shards for repair',
-    'device events': 'Handles reports from the local devices',
-    repair: 'Rebuilds missing shards',
-    collection: 'Frees the space of deleted files',
-    sweep: 'Deletes shards of failed uploads',
-    'silent shards': 'Finds chunks on offline and lost devices',
-    placement: 'Chooses the devices for new data',
-    'replica comparison': 'Checks that all replicas agree',
-    jobs: 'Runs copies, moves and restores',
+    placement: t`Chooses the devices for new data`,
+    move: t`Moves data after the cluster has changed`,
+    repair: t`Rebuilds missing shards`,
+    scrub: t`Verifies all stored shards`,
+    'replica-check': t`Checks that all replicas agree`,
+    leaders: t`Spreads the Raft leaders over the nodes`,
+    membership: t`Adds and removes replicas`,
+    removal: t`Retires hardware once it is empty`,
+    replacement: t`Recognises replaced disks`,
+    damage: t`Queues damaged shards for repair`,
+    pruning: t`Removes expired versions and history`,
+    collection: t`Frees the space of deleted files`,
+    sweep: t`Deletes shards of failed uploads`,
+    compaction: t`Returns free space to the disks`,
+    jobs: t`Runs copies, moves and restores`,
+    'audit-archive': t`Archives the audit log`,
+    mail: t`Sends email`,
+    search: t`Keeps the search index up to date`,
+    activity: t`Turns changes into notifications`,
+    shares: t`Finds shares that have stopped working`,
   };
-  const cluster = useCluster();
+  const STATES_BY_URGENCY = ['paused', 'running', 'idle', 'silent'];
+
+  // The overview leaves out the idle workers of other nodes.
+  const cluster = resource((signal) => get<Status>('/a/skep/status', { signal }), {
+    everyMs: 2000,
+  });
+  let chosen = $state(0);
+
+  const speedOf = (amount: number, { unit }: Worker) =>
+    `${unit === 'bytes' ? formatBytes(amount) : formatNumber(amount)}/s`;
 </script>
 
 <Screen
-  title="Services"
-  subtitle="Every node runs all services. If one of them crashes, its node stops and the others take over."
+  title={t`Services`}
+  subtitle={t`Every node runs all of them. Pauses and limits apply to the whole cluster.`}
 >
+  {#snippet actions()}<div>
+      <select class="select" aria-label={t`Node`} bind:value={chosen}>
+        <option value={0}>
+          {t`All nodes`}
+        </option>{#each cluster.value?.nodes ?? [] as { id, name } (id)}<option value={id}>
+            {name}
+          </option>{/each}
+      </select>
+    </div>{/snippet}
   <Loaded resource={cluster}>
-    {#snippet children({ status, readiness, tasks })}
-      <h2>
-        Node {nameOf(status, status.answered_by)}
-        {readiness.ready ? 'is' : 'isn’t'} ready for requests
-      </h2>
-      {#each readiness.reasons as reason}<p class="note is-warn">{messageOf(reason)}</p>{/each}
-      <Table label="Services" columns={['Service', 'Purpose', 'State']} rows={tasks.toSorted()}>
-        {#snippet cells(task)}<td class="strong">{task}</td><td class="soft">
-            {PURPOSES[task]}
-          </td><td><State tone="good" text="running" /></td>{/snippet}
+    {#snippet children(status)}
+      {const shown = $derived(status.workers.filter(({ node }) => !chosen || node === chosen))}
+
+      <Table
+        label={t`Services`}
+        columns={[t`Service`, t`State`, t`Queue`, t`Speed`]}
+        rows={[...Map.groupBy(shown, ({ name }) => name).values()]}
+        menu={workerMenu}
+      >
+        {#snippet cells(reports)}
+          {const [first] = $derived(
+            reports.toSorted(
+              (a, b) => STATES_BY_URGENCY.indexOf(a.state) - STATES_BY_URGENCY.indexOf(b.state),
+            ),
+          )}
+          {const [failed] = $derived(
+            reports
+              .filter(({ last_error }) => last_error)
+              .sort((a, b) => a.last_error_seconds_ago! - b.last_error_seconds_ago!),
+          )}
+          {const rate = $derived(sum(reports, (report) => report.rate_per_second))}
+          <td class="strong">
+            {first.name}<span class="detail">{PURPOSES[first.name]}</span>
+            {#if failed}<span class="detail">
+                {t`Last error on ${nameOf(status, failed.node)}, ${formatWhen(nowSeconds() - failed.last_error_seconds_ago!)}: ${failed.last_error}`}
+              </span>{/if}
+          </td>
+          <td class="nobreak">
+            <State
+              tone={first.state === 'paused' ? 'warn' : first.state === 'silent' ? 'bad' : 'good'}
+              text={stateOf(first)}
+            />
+          </td>
+          <td>{formatNumber(sum(reports, (report) => report.queue))}</td>
+          <td>
+            {rate ? speedOf(rate, first) : '–'}{#if first.limit_per_second}<span class="detail">
+                {t`at most ${speedOf(first.limit_per_second, first)} per node`}
+              </span>{/if}
+          </td>
+        {/snippet}
       </Table>
-      <p class="line wrap">
-        {#each status.nodes.filter(({ id, alive }) => alive && id !== status.answered_by) as node (node.id)}<a
-            class="btn btn-s"
-            href="{node.api}/admin/services"
-          >
-            Open node {node.name}
-          </a>{/each}
-      </p>
     {/snippet}
   </Loaded>
 </Screen>

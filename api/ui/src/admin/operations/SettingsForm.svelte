@@ -4,6 +4,7 @@
   import { get } from '../../core/api';
   import { toast } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
+  import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
   import Problem from '../../ui/Problem.svelte';
   import { send, type Call } from '../calls';
@@ -11,10 +12,11 @@
 
   interface Props {
     title: string;
+    action: string;
     path: string;
     fields: Snippet<[any]>;
   }
-  let { title, path, fields }: Props = $props();
+  let { title, action, path, fields }: Props = $props();
 
   let values = $state<object>();
   let error = $state.raw<unknown>();
@@ -28,7 +30,7 @@
     event.preventDefault();
     error = undefined;
     send(calls).then(
-      () => toast(`${title} settings saved`),
+      () => toast(t`Settings saved`),
       (failure) => (error = failure),
     );
   }
@@ -39,7 +41,7 @@
   <Loaded resource={stored}>
     {@render fields(values)}
     <Problem {error} />
-    <div><button class="btn">Save {title.toLowerCase()} settings</button></div>
+    <div><button class="btn">{action}</button></div>
     <Command {calls} />
   </Loaded>
 </form>

@@ -1,32 +1,40 @@
 <script lang="ts">
+  import { t } from '../../language/language';
   import { partyOf, userPath, type Party, type User } from '../../people/contacts';
   import PartyPicker from '../../people/PartyPicker.svelte';
+  import Checkbox from '../../ui/Checkbox.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import ChangeDialog from '../ChangeDialog.svelte';
 
   let { user, onclose }: { user: User; onclose: () => void } = $props();
 
   let heir = $state.raw<Party>();
-  const choice = $derived(heir ? `heir=${encodeURIComponent(heir.Login!)}` : 'shares=end');
+  let keepsLinks = $state(false);
+  const choice = $derived(
+    heir ? `heir=${encodeURIComponent(heir.Login!)}&keep_links=${keepsLinks}` : 'shares=end',
+  );
 </script>
 
 <ChangeDialog
-  title="Delete {partyOf(user).Label}?"
-  action="Delete account"
+  title={t`Delete ${partyOf(user).Label}?`}
+  action={t`Delete account`}
   danger
   confirmation={user.Login}
   calls={[['DELETE', `${userPath(user.Login)}?${choice}`]]}
   {onclose}
 >
   <PartyPicker
-    label="Hand everything over to…"
+    label={t`Hand everything over to…`}
     onlyPeople
     except={[user.Uuid]}
     onpick={(party) => (heir = party)}
   />
+  {#if heir}<Checkbox label={t`Keep their public links working`} bind:checked={keepsLinks} />{/if}
   <Outcome icon="warn">
-    {#if heir}<b class="strong">{heir.Label} takes over</b> their personal files, cells, public links,
-      teams and external contacts.
-    {:else}<b class="strong">Their cells and public links stop working.</b> Their files stay in the datasource.{/if}
+    {#if heir}<b class="strong">{t`${heir.Label} takes over`}</b>
+      {t`their personal files, cells, teams and external contacts.`}
+      {#if !keepsLinks}{t`Their public links stop working.`}{/if}
+    {:else}<b class="strong">{t`Their cells and public links stop working.`}</b>
+      {t`Their files stay in the datasource.`}{/if}
   </Outcome>
 </ChangeDialog>

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { t } from '../../language/language';
   import { userPath } from '../../people/contacts';
   import TextField from '../../ui/TextField.svelte';
   import { skep } from '../calls';
@@ -11,12 +12,12 @@
 </script>
 
 <ChangeDialog
-  title="New group"
-  subtitle={above && `Inside ${above.slice(1)}`}
-  action="Create group"
+  title={t`New group`}
+  subtitle={above && t`Inside ${above.slice(1)}`}
+  action={t`Create group`}
   calls={[['PUT', userPath(name), { IsGroup: true, GroupPath: parent, GroupLabel: name }]]}
   command={skep('group', 'create', `${above}/${name}`)}
   {onclose}
 >
-  <TextField label="Name" required bind:value={name} />
+  <TextField label={t`Name`} required bind:value={name} />
 </ChangeDialog>

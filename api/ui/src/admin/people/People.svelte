@@ -4,6 +4,7 @@
   import { openDialog } from '../../core/overlays.svelte';
   import { navigate } from '../../core/router.svelte';
   import { session } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import { partyOf, PROFILES, type User, type UserPage } from '../../people/contacts';
   import PartyName from '../../people/PartyName.svelte';
   import Icon from '../../ui/Icon.svelte';
@@ -16,6 +17,7 @@
   import State from '../State.svelte';
   import { DISABLED, locksOf } from './accounts';
   import DeletePersonDialog from './DeletePersonDialog.svelte';
+  import ImportDialog from './ImportDialog.svelte';
   import PersonDialog from './PersonDialog.svelte';
 
   const PAGE_SIZE = 50;
@@ -40,30 +42,30 @@
       entries: [
         editing(() => openDialog(PersonDialog, { user })),
         {
-          label: 'Show in the audit log',
+          label: t`Show in the audit log`,
           icon: 'audit',
           run: () => navigate(`/admin/audit?${of}`),
         },
         isOther &&
           asking({
-            label: 'Sign out everywhere',
+            label: t`Sign out everywhere`,
             icon: 'key',
             name,
-            text: 'They can sign in again, and their personal tokens keep working.',
+            text: t`They can sign in again, and their personal tokens keep working.`,
             call: ['DELETE', `/a/skep/sessions?${of}`],
             command: skep('user', 'sign-out', user.Login),
           }),
         isOther &&
           asking({
-            label: 'Reset two-step sign-in',
+            label: t`Reset two-step sign-in`,
             icon: 'shield',
             name,
-            text: 'Their authenticator apps and recovery codes stop working, and the password alone signs them in.',
+            text: t`Their authenticator apps and recovery codes stop working, and the password alone signs them in.`,
             call: ['POST', `/a/skep/factors/remove?${of}`, {}],
             command: skep('user', 'remove-factors', user.Login),
           }),
         isOther && {
-          label: 'Delete account',
+          label: t`Delete account`,
           icon: 'bin',
           danger: true,
           run: () => openDialog(DeletePersonDialog, { user }),
@@ -73,14 +75,16 @@
   }
 </script>
 
-<Screen title="People">
-  {#snippet actions()}<button class="btn btn-main" onclick={() => openDialog(PersonDialog, {})}>
-      <Icon name="person-add" />New person
+<Screen title={t`People`}>
+  {#snippet actions()}<button class="btn" onclick={() => openDialog(ImportDialog, {})}>
+      <Icon name="upload" />{t`Import`}
+    </button><button class="btn btn-main" onclick={() => openDialog(PersonDialog, {})}>
+      <Icon name="person-add" />{t`New person`}
     </button>{/snippet}
   <label class="search">
     <Icon name="filter" small /><input
-      aria-label="Filter people"
-      placeholder="Filter by name or username"
+      aria-label={t`Filter people`}
+      placeholder={t`Filter by name or username`}
       bind:value={search}
       oninput={() => (offset = 0)}
     />
@@ -88,10 +92,10 @@
   <Loaded resource={people}>
     {#snippet children({ Users, Total })}
       <Table
-        label="People"
-        columns={['Name', 'Username', 'Profile', 'Group', 'Roles and teams']}
+        label={t`People`}
+        columns={[t`Name`, t`Username`, t`Profile`, t`Group`, t`Roles and teams`]}
         rows={Users}
-        empty="Nobody matches “{search}”."
+        empty={t`Nobody matches “${search}”.`}
         {menu}
       >
         {#snippet cells(user)}
@@ -103,7 +107,7 @@
           <td>{user.Login}</td>
           <td>
             {PROFILES[user.Attributes.profile]}
-            {#if locksOf(user).includes(DISABLED)}<State tone="warn" text="disabled" />{/if}
+            {#if locksOf(user).includes(DISABLED)}<State tone="warn" text={t`disabled`} />{/if}
           </td>
           <td>{user.GroupPath.slice(1)}</td>
           <td class="soft">

@@ -2,6 +2,7 @@
   import { randomPassword } from '../../core/forms';
   import { resource } from '../../core/resource.svelte';
   import { session } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import { listRoles, partyOf, PROFILES, userPath, type User } from '../../people/contacts';
   import AmountField from '../../ui/AmountField.svelte';
   import Checkboxes from '../../ui/Checkboxes.svelte';
@@ -61,44 +62,44 @@
 </script>
 
 <ChangeDialog
-  title={user ? partyOf(user).Label : 'New person'}
-  action={user ? 'Save account' : 'Create account'}
+  title={user ? partyOf(user).Label : t`New person`}
+  action={user ? t`Save account` : t`Create account`}
   {calls}
   {onclose}
 >
   <div class="two">
-    <TextField label="Name" bind:value={attributes.displayName} />
-    <TextField label="Username" required readonly={!!user} bind:value={form.login} />
-    <TextField label="Email" type="email" bind:value={attributes.email} />
+    <TextField label={t`Name`} bind:value={attributes.displayName} />
+    <TextField label={t`Username`} required readonly={!!user} bind:value={form.login} />
+    <TextField label={t`Email`} type="email" bind:value={attributes.email} />
     {#if user?.Uuid !== session.user.id}<TextField
-        label="Password"
-        placeholder={user && 'Unchanged'}
+        label={t`Password`}
+        placeholder={user && t`Unchanged`}
         bind:value={form.password}
       />{/if}
   </div>
   <div class="three">
     <SelectField
-      label="Group"
+      label={t`Group`}
       options={groupOptions(groups.value ?? [form.group])}
       bind:value={form.group}
     />
-    <SelectField label="Profile" options={PROFILES} bind:value={attributes.profile} />
-    <AmountField label="Quota" unit="GB" bind:value={form.quota} />
+    <SelectField label={t`Profile`} options={PROFILES} bind:value={attributes.profile} />
+    <AmountField label={t`Quota`} unit="GB" bind:value={form.quota} />
   </div>
   <Problem error={groups.error ?? roles.error} />
   {#if roles.value?.length}<Checkboxes
-      label="Roles"
+      label={t`Roles`}
       options={roleNames}
       bind:value={roleIds}
     />{/if}
   {#if order.length > 1}<p class="small soft">
-      Later roles override earlier ones: {order.join(', then ')}.
+      {t`Later roles override earlier ones: ${order.join(' › ')}.`}
     </p>{/if}
   <Checkboxes
-    label="Sign-in"
+    label={t`Sign-in`}
     options={{
-      [DISABLED]: 'Disabled',
-      ...(!user && { pass_change: 'Must choose a new password' }),
+      [DISABLED]: t`Disabled`,
+      ...(!user && { pass_change: t`Must choose a new password` }),
     }}
     bind:value={form.locks}
   />

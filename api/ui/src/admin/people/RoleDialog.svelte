@@ -1,5 +1,6 @@
 <script lang="ts">
   import { randomUuid } from '../../core/forms';
+  import { t } from '../../language/language';
   import { PROFILES, type Role } from '../../people/contacts';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Checkboxes from '../../ui/Checkboxes.svelte';
@@ -17,19 +18,19 @@
 </script>
 
 <ChangeDialog
-  title={role?.Label ?? 'New role'}
-  action={role ? 'Save role' : 'Create role'}
+  title={role?.Label ?? t`New role`}
+  action={role ? t`Save role` : t`Create role`}
   calls={[['PUT', `/a/role/${id}`, form]]}
   {onclose}
 >
-  <TextField label="Name" required bind:value={form.Label} />
+  <TextField label={t`Name`} required bind:value={form.Label} />
   <Checkboxes
-    label="Everyone with these profiles has it"
+    label={t`Everyone with these profiles has it`}
     options={PROFILES}
     bind:value={form.AutoApplies}
   />
   <Checkbox
-    label="It overrides access that a person was given directly"
+    label={t`It overrides access that a person was given directly`}
     bind:checked={form.ForceOverride}
   />
 </ChangeDialog>

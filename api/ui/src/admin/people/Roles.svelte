@@ -3,6 +3,7 @@
   import { liveResource } from '../../core/changes.svelte';
   import { formatList } from '../../core/format';
   import { openDialog } from '../../core/overlays.svelte';
+  import { t } from '../../language/language';
   import { listRoles, PROFILES, type Role } from '../../people/contacts';
   import Icon from '../../ui/Icon.svelte';
   import Loaded from '../../ui/Loaded.svelte';
@@ -21,14 +22,14 @@
     name,
     entries: [
       {
-        label: 'New group inside',
+        label: t`New group inside`,
         icon: 'plus',
         run: () => openDialog(GroupDialog, { parent: name }),
       },
       asking({
-        label: 'Delete group',
+        label: t`Delete group`,
         name,
-        text: 'A group can be deleted once it is empty.',
+        text: t`A group can be deleted once it is empty.`,
         call: ['DELETE', `/a/user${encodePath(name)}/`],
         command: skep('group', 'delete', name),
       }),
@@ -40,9 +41,9 @@
     entries: [
       editing(() => openDialog(RoleDialog, { role })),
       asking({
-        label: 'Delete role',
+        label: t`Delete role`,
         name: role.Label,
-        text: 'People lose the access that this role gives them.',
+        text: t`People lose the access that this role gives them.`,
         call: ['DELETE', `/a/role/${role.Uuid}`],
         command: skep('role', 'delete', role.Label),
       }),
@@ -51,27 +52,27 @@
 </script>
 
 <Screen
-  title="Groups and roles"
-  subtitle="A person is in one group and can have many roles. Both can be given access to workspaces."
+  title={t`Groups and roles`}
+  subtitle={t`A person is in one group and can have many roles. Both can be given access to workspaces.`}
 >
   {#snippet actions()}
     <button class="btn" onclick={() => openDialog(GroupDialog, { parent: '/' })}>
-      <Icon name="people" />New group
+      <Icon name="people" />{t`New group`}
     </button>
     <button class="btn" onclick={() => openDialog(RoleDialog, {})}>
-      <Icon name="tag" />New role
+      <Icon name="tag" />{t`New role`}
     </button>
   {/snippet}
   <section class="section">
-    <h2>Groups</h2>
+    <h2>{t`Groups`}</h2>
     <Loaded resource={groups}>
       {#snippet children(rows)}
         <Table
-          label="Groups"
-          columns={['Group']}
+          label={t`Groups`}
+          columns={[t`Group`]}
           {rows}
           menu={groupMenu}
-          empty="There are no groups yet."
+          empty={t`There are no groups yet.`}
         >
           {#snippet cells(path)}{const start = $derived(path.lastIndexOf('/') + 1)}<td>
               <span class="soft">{path.slice(1, start)}</span><b class="strong">
@@ -83,20 +84,20 @@
     </Loaded>
   </section>
   <section class="section">
-    <h2>Roles</h2>
+    <h2>{t`Roles`}</h2>
     <Loaded resource={roles}>
       {#snippet children(rows)}
         <Table
-          label="Roles"
-          columns={['Role', 'Automatic for', 'Order']}
+          label={t`Roles`}
+          columns={[t`Role`, t`Automatic for`, t`Order`]}
           {rows}
           menu={roleMenu}
-          empty="There are no roles yet."
+          empty={t`There are no roles yet.`}
         >
           {#snippet cells(role)}<td class="strong">{role.Label}</td><td>
               {formatList(role.AutoApplies.map((profile) => PROFILES[profile] ?? profile)) || '–'}
             </td><td>
-              {role.ForceOverride ? 'Overrides personal access' : 'Overrides groups'}
+              {role.ForceOverride ? t`Overrides personal access` : t`Overrides groups`}
             </td>{/snippet}
         </Table>
       {/snippet}

@@ -1,5 +1,6 @@
 import { query } from '../../core/api';
 import type { Schema } from '../../core/schema';
+import { t } from '../../language/language';
 import type { User } from '../../people/contacts';
 
 /** The lock that keeps a person from signing in. */
@@ -18,4 +19,4 @@ export async function listGroups(signal: AbortSignal) {
 }
 
 export const groupOptions = (paths: string[]) =>
-  Object.fromEntries(['/', ...paths].map((path) => [path, path.slice(1) || 'None']));
+  Object.fromEntries(['/', ...paths].map((path) => [path, path.slice(1) || t`None`]));

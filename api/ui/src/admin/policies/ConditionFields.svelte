@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { EXAMPLES, factOf, TESTS, type Rule } from './rules';
@@ -19,7 +20,7 @@
 </script>
 
 <fieldset class="plain">
-  <legend class="label">Only when</legend>
+  <legend class="label">{t`Only when`}</legend>
   {#each Object.entries(conditions) as [key, { type, jsonOptions }] (key)}
     {const [option, is, isNot] = $derived(TESTS[type])}
     {const options = $derived(JSON.parse(jsonOptions))}
@@ -27,7 +28,7 @@
       {factOf(key)}
       <select
         class="select select-quiet"
-        aria-label="Test of {factOf(key)}"
+        aria-label={t`Test of ${factOf(key)}`}
         bind:value={() => Boolean(options.not), (not) => set(key, 'not', not)}
       >
         <option value={false}>{is}</option><option value={true}>{isNot}</option>
@@ -37,13 +38,13 @@
         required
         type={type === 'GreaterThanCondition' ? 'number' : 'text'}
         readonly={type === 'BooleanCondition'}
-        aria-label="Value for {factOf(key)}"
+        aria-label={t`Value for ${factOf(key)}`}
         bind:value={() => options[option], (value) => set(key, option, value)}
       />
       <IconButton
         icon="close"
         small
-        label="Remove the condition on {factOf(key)}"
+        label={t`Remove the condition on ${factOf(key)}`}
         onclick={() => delete conditions[key]}
       />
     </div>

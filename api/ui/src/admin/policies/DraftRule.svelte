@@ -5,6 +5,7 @@
   import { nowSeconds } from '../../core/forms';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
   import Problem from '../../ui/Problem.svelte';
@@ -33,33 +34,34 @@
 
 <section
   class="rule is-draft"
-  aria-label="Draft"
+  aria-label={t`Draft`}
   {@attach (box) => void box.scrollIntoView({ block: 'center' })}
 >
-  <h2>{draft.rule.description} <span class="chip chip-flat">draft</span></h2>
+  <h2>{draft.rule.description} <span class="chip chip-flat">{t`draft`}</span></h2>
   <RuleSentence rule={draft.rule} onclick={onedit} />
   <div class="tried">
     <Icon name="info" small />
     <span class="grow" role="status">
       {#if trial.value}
         {const { Refused, Allowed, Unchanged, Complete } = $derived(trial.value)}
-        Would have blocked <b class="strong">{formatNumber(Refused.Count)}</b>
-        {#if Allowed.Count}and allowed <b class="strong">{formatNumber(Allowed.Count)}</b>{/if}
-        of {plural(Refused.Count + Allowed.Count + Unchanged.Count, 'audited request')}
-        {Complete ? 'since yesterday' : 'from a part of the last day'}
-      {:else}{trial.error ? 'The rule couldn’t be tried.' : 'Trying the rule…'}{/if}
+        <b class="strong">
+          {t`Would have blocked ${formatNumber(Refused.Count)} of ${plural(Refused.Count + Allowed.Count + Unchanged.Count, 'audited request')} since yesterday.`}
+        </b>
+        {#if Allowed.Count}{t`It would have allowed ${formatNumber(Allowed.Count)} more.`}{/if}
+        {#if !Complete}{t`Only a part of the day was tried.`}{/if}
+      {:else}{trial.error ? t`The rule couldn’t be tried.` : t`Trying the rule…`}{/if}
     </span>
-    <button class="btn btn-s" onclick={onclose}>Discard</button>
+    <button class="btn btn-s" onclick={onclose}>{t`Discard`}</button>
     <button
       class="btn btn-s btn-main"
       onclick={() => send(calls).then(onclose, (failure) => (error = failure))}
     >
-      Save rule
+      {t`Save rule`}
     </button>
   </div>
   <div class="section">
     <Problem error={error ?? trial.error} />
-    {#if examples.length}<Fold label="Examples">
+    {#if examples.length}<Fold label={t`Examples`}>
         {#each examples as line}<p class="small anywhere">
             {formatWhen(line.Ts)} · {line.UserName} · {line.Msg}
           </p>{/each}

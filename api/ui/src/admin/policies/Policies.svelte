@@ -6,6 +6,7 @@
   import { openDialog, openMenu } from '../../core/overlays.svelte';
   import { route } from '../../core/router.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
@@ -44,18 +45,18 @@
     const whole: Call = ['DELETE', `/a/policy/${encodeURIComponent(group.Uuid)}`];
     if (group.IsDefault)
       return asking({
-        label: 'Reset',
+        label: t`Reset`,
         icon: 'undo',
         name: group.Name,
-        text: 'All rules of this built-in policy return to their original form.',
+        text: t`All rules of this built-in policy return to their original form.`,
         call: whole,
         command: skep('policy', 'reset', group.Uuid),
       });
     const Policies = toggled(group.Policies, rule);
     return asking({
-      label: 'Delete rule',
+      label: t`Delete rule`,
       name: rule.description || group.Name,
-      text: 'It stops applying at once, on all nodes.',
+      text: t`It stops applying at once, on all nodes.`,
       call: Policies.length ? ['PUT', '/a/policy', { ...group, Policies }] : whole,
     });
   }
@@ -70,7 +71,7 @@
         <IconButton
           icon="more"
           small
-          label="Actions for {name}"
+          label={t`Actions for ${name}`}
           aria-haspopup="menu"
           onclick={(event) =>
             openMenu(event, name, [[editing(() => edit(entry)), removalOf(entry)]])}
@@ -78,20 +79,20 @@
         <RuleSentence rule={entry.rule} onclick={() => edit(entry)} />
       </li>
     {:else}<li class="rule soft">
-        You have no rules here yet. A rule can block by person, IP address, time or app.
+        {t`You have no rules here yet. A rule can block by person, IP address, time or app.`}
       </li>{/each}
   </ol>
 {/snippet}
 
-<Screen title="Security policies">
+<Screen title={t`Security policies`}>
   {#snippet actions()}
-    {#if !isAsking}<button class="btn" onclick={() => (isAsking = true)}>Who can…</button>{/if}
+    {#if !isAsking}<button class="btn" onclick={() => (isAsking = true)}>{t`Who can…`}</button>{/if}
     <button class={['btn', { 'btn-main': !draft }]} onclick={() => edit(newDraft(kind))}>
-      <Icon name="plus" />New rule
+      <Icon name="plus" />{t`New rule`}
     </button>
   {/snippet}
   {#snippet tabs()}<Tabs
-      label="What the rules are about"
+      label={t`What the rules are about`}
       tabs={KINDS.map((tab) => ({ ...tab, count: rulesOf(tab.id, 'own').length }))}
       bind:value={kind}
     />{/snippet}
@@ -107,7 +108,7 @@
     </Fold>
   </Loaded>
   <p class="small faint">
-    “Block” always overrides “Allow”. You can’t save a rule that would lock you out.
+    {t`“Block” always overrides “Allow”. You can’t save a rule that would lock you out.`}
   </p>
 </Screen>
 {#if isAsking}<WhoCan draft={draft && groupWith(draft)} onclose={() => (isAsking = false)} />{/if}

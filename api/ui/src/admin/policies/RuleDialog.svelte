@@ -2,6 +2,7 @@
   import { toggled } from '../../core/forms';
   import { idAt } from '../../core/item-id';
   import { resource } from '../../core/resource.svelte';
+  import { t } from '../../language/language';
   import { listRoles, PROFILES, subjectOf } from '../../people/contacts';
   import PartyPicker from '../../people/PartyPicker.svelte';
   import SubjectName from '../../people/SubjectName.svelte';
@@ -13,12 +14,12 @@
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
   import ConditionFields from './ConditionFields.svelte';
-  import { FILE_ACTIONS, type Draft } from './rules';
+  import { FILE_ACTIONS, ON_GRANTS, type Draft } from './rules';
 
   const CROWDS = {
-    '*': 'Everyone',
+    '*': t`Everyone`,
     ...Object.fromEntries(Object.entries(PROFILES).map(([id, label]) => [`profile:${id}`, label])),
-    'link:<.+>': 'Link visitors',
+    'link:<.+>': t`Link visitors`,
   };
 
   interface Props {
@@ -29,6 +30,8 @@
   let { draft, ondraft, onclose }: Props = $props();
 
   const kind = draft.group.ResourceGroup;
+  const crowds =
+    kind === 'acl' ? { ...CROWDS, [ON_GRANTS]: t`Access that uses this policy` } : CROWDS;
   const rule = $state(structuredClone(draft.rule));
   const api = $state({ actions: rule.actions.join(' '), resources: rule.resources.join('\n') });
   const roles = resource(listRoles);
@@ -45,62 +48,62 @@
 </script>
 
 <Dialog
-  title={draft.group.Policies.length ? 'Edit rule' : 'New rule'}
-  subtitle="You see what it would have done before you save it."
-  action="Try rule"
+  title={draft.group.Policies.length ? t`Edit rule` : t`New rule`}
+  subtitle={t`You see what it would have done before you save it.`}
+  action={t`Try rule`}
   wide
   disabled={!rule.subjects.length || !rule.actions.length}
   {onsubmit}
   {onclose}
 >
   <TextField
-    label="Name"
+    label={t`Name`}
     required
-    placeholder="Evenings are read-only for contractors"
+    placeholder={t`Evenings are read-only for contractors`}
     bind:value={rule.description}
   />
   {#if kind === 'acl'}
     <Checkboxes
-      label={rule.effect === 'deny' ? 'Block' : 'Allow'}
+      label={rule.effect === 'deny' ? t`Block` : t`Allow`}
       options={FILE_ACTIONS}
       bind:value={rule.actions}
     />
     <PathField
-      label="In this folder"
+      label={t`In this folder`}
       hint={rule.resources.includes('acl')
-        ? 'Leave it empty for all files.'
-        : 'Leave it empty to keep the present folder.'}
+        ? t`Leave it empty for all files.`
+        : t`Leave it empty to keep the present folder.`}
       bind:value={path}
     />
   {:else}<SelectField
-      label="Effect"
-      options={{ deny: 'Block', allow: 'Allow' }}
+      label={t`Effect`}
+      options={{ deny: t`Block`, allow: t`Allow` }}
       bind:value={rule.effect}
     />{/if}
   {#if kind === 'rest'}
     <TextField
-      label="HTTP methods"
+      label={t`HTTP methods`}
       required
-      hint="Separate them with spaces. <.+> stands for all."
+      hint={t`Separate them with spaces. <.+> stands for all.`}
       bind:value={api.actions}
     />
-    <Field label="Addresses" hint="One per line, such as rest:/share<.*> or dav:<.*>">
+    <Field label={t`Addresses`} hint={t`One per line, such as rest:/share<.*> or dav:<.*>`}>
       <textarea class="input mono" rows="3" required bind:value={api.resources}></textarea>
     </Field>
   {/if}
-  <Checkboxes label="For" options={CROWDS} bind:value={rule.subjects} />
+  <Checkboxes label={t`For`} options={crowds} bind:value={rule.subjects} />
   <PartyPicker
-    label="Add a person, group or role"
+    label={t`Add a person, group or role`}
     except={rule.subjects.map((subject) => subject.split(':')[1])}
     extra={roles.value?.map((role) => ({ ...role, Kind: 'role' }))}
     onpick={(party) => rule.subjects.push(subjectOf(party))}
   />
-  {#each rule.subjects.filter((subject) => !(subject in CROWDS)) as subject}
+  {#each rule.subjects.filter((subject) => !(subject in crowds)) as subject}
     <div class="line">
       <span class="grow"><SubjectName {subject} /></span><IconButton
         icon="close"
         small
-        label="Remove from the rule"
+        label={t`Remove from the rule`}
         onclick={() => (rule.subjects = toggled(rule.subjects, subject))}
       />
     </div>

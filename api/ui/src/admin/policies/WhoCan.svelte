@@ -7,6 +7,7 @@
   import { route } from '../../core/router.svelte';
   import type { Schema } from '../../core/schema';
   import { session } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
@@ -17,11 +18,11 @@
   import type { PolicyGroup } from './rules';
 
   const VERBS: Record<string, string> = {
-    read: 'view',
-    download: 'download',
-    change: 'edit',
-    add: 'add to',
-    remove: 'delete',
+    read: t`view`,
+    download: t`download`,
+    change: t`edit`,
+    add: t`add to`,
+    remove: t`delete`,
   };
   let { draft, onclose }: { draft?: PolicyGroup; onclose: () => void } = $props();
 
@@ -59,27 +60,29 @@
   );
 </script>
 
-<SidePanel title="Who can do this, and why" {onclose}>
+<SidePanel title={t`Who can do this, and why`} {onclose}>
   <div class="section">
     <p class="ask">
-      Can <input class="word" aria-label="Username" placeholder="you" bind:value={form.login} />
-      <select class="word" aria-label="Action" bind:value={form.action}>
+      {t`Can`}
+      <input class="word" aria-label={t`Username`} placeholder={t`you`} bind:value={form.login} />
+      <select class="word" aria-label={t`Action`} bind:value={form.action}>
         {#each Object.entries(VERBS) as [value, verb]}<option {value}>{verb}</option>{/each}
-      </select> this item?
+      </select>
+      {t`this item?`}
     </p>
-    <PathField label="Item" bind:value={form.path} />
+    <PathField label={t`Item`} bind:value={form.path} />
     <Fold
-      label="From {form.address || 'here'}, {form.time
-        ? formatMoment(Date.parse(form.time) / 1000)
-        : 'now'}"
+      label={t`From ${form.address || t`here`}, ${
+        form.time ? formatMoment(Date.parse(form.time) / 1000) : t`now`
+      }`}
     >
-      <TextField label="IP address" bind:value={form.address} /><TextField
-        label="Time"
+      <TextField label={t`IP address`} bind:value={form.address} /><TextField
+        label={t`Time`}
         type="datetime-local"
         bind:value={form.time}
       />
     </Fold>
-    {#if draft}<Checkbox label="Include the draft rule" bind:checked={form.withDraft} />{/if}
+    {#if draft}<Checkbox label={t`Include the draft rule`} bind:checked={form.withDraft} />{/if}
   </div>
   {#if answer.error}<p class="note" role="status">{messageOf(answer.error)}</p>
   {:else if answer.value}
@@ -87,7 +90,7 @@
     {const tone = $derived(Allowed ? 'good' : 'bad')}
     <p class={['answer', { 'is-allowed': Allowed }]} role="status" aria-busy={answer.loading}>
       <Icon name={tone} class="is-{tone}" /><span>
-        <b>{Allowed ? 'Yes.' : 'No.'}</b><br /><span class="small">
+        <b>{Allowed ? t`Yes.` : t`No.`}</b><br /><span class="small">
           {Summary.split(/(?<=\.) /)[0]}
         </span>
       </span>
@@ -101,27 +104,28 @@
       <Loaded resource={holders}>
         {#snippet children(found)}
           {#if found}
-            <ul class="people" aria-label="Everyone who can">
+            <ul class="people" aria-label={t`Everyone who can`}>
               {#each [...found.Groups, ...found.People, ...found.Links] as holder}
                 <li>
                   <span>
-                    {found.Links.includes(holder) ? 'Anyone with the link ' : ''}{holder.Label ||
-                      holder.Login}<span class="detail">
-                      through {[formatList(holder.Through), ...holder.Conditions].join('; ')}
+                    {found.Links.includes(holder)
+                      ? t`Anyone with the link ${holder.Label}`
+                      : holder.Label || holder.Login}<span class="detail">
+                      {t`through ${[formatList(holder.Through), ...holder.Conditions].join('; ')}`}
                     </span>
                   </span>
                 </li>
-              {:else}<li>Nobody can.</li>{/each}
+              {:else}<li>{t`Nobody can.`}</li>{/each}
             </ul>
             {#if found.Truncated}<p class="note is-warn">
-                There are too many people to name, so only groups are listed.
+                {t`There are too many people to name, so only groups are listed.`}
               </p>{/if}
           {/if}
         {/snippet}
       </Loaded>
     {:else}<div>
         <button class="btn btn-s" onclick={() => (listsEveryone = true)}>
-          <Icon name="people" small />Who else can {VERBS[form.action]} this?
+          <Icon name="people" small />{t`Who else can ${VERBS[form.action]} this?`}
         </button>
       </div>{/if}
   {/if}

@@ -1,8 +1,10 @@
 // The words for security rules, and the conditions that the form offers.
 
+import { query } from '../../core/api';
 import { formatList } from '../../core/format';
 import { randomUuid } from '../../core/forms';
 import type { Schema } from '../../core/schema';
+import { t } from '../../language/language';
 
 export type PolicyGroup = Schema<'idmPolicyGroup'>;
 export type Rule = Schema<'idmPolicy'>;
@@ -15,22 +17,40 @@ export interface Draft {
 }
 
 export const KINDS = [
-  { id: 'acl', label: 'Files', actions: ['write'], resources: ['acl'] },
-  { id: 'oidc', label: 'Sign-in', actions: ['login'], resources: ['oidc'] },
+  { id: 'acl', label: t`Files`, actions: ['write'], resources: ['acl'] },
+  { id: 'oidc', label: t`Sign-in`, actions: ['login'], resources: ['oidc'] },
   { id: 'rest', label: 'API', actions: ['<.+>'], resources: ['dav:<.*>'] },
 ];
 
+/** The subject of rules that apply only where somebody's access names their policy. */
+export const ON_GRANTS = 'policy:<.+>';
+
+export async function listGrantPolicies(signal: AbortSignal): Promise<Record<string, string>> {
+  const { PolicyGroups } = await query<Schema<'idmListPolicyGroupsResponse'>>(
+    '/a/policy',
+    {},
+    { signal },
+  );
+  const isOnGrants = (rule: Rule) => rule.subjects.some((subject) => subject.startsWith('policy:'));
+  return Object.fromEntries(
+    PolicyGroups.filter(({ Policies }) => Policies.some(isOnGrants)).map(({ Uuid, Name }) => [
+      Uuid,
+      Name,
+    ]),
+  );
+}
+
 export const FILE_ACTIONS = {
-  read: 'viewing',
-  download: 'downloading',
-  write: 'editing',
-  upload: 'uploading',
-  delete: 'deleting',
+  read: t`viewing`,
+  download: t`downloading`,
+  write: t`editing`,
+  upload: t`uploading`,
+  delete: t`deleting`,
 };
 const ACTIONS: Record<string, string> = {
   ...FILE_ACTIONS,
-  login: 'signing in',
-  '<.+>': 'all requests',
+  login: t`signing in`,
+  '<.+>': t`all requests`,
 };
 
 export const actionsOf = (rule: Rule) =>
@@ -38,26 +58,27 @@ export const actionsOf = (rule: Rule) =>
 
 /** The option that holds each type's value, and its verb in the plain and the negated form. */
 export const TESTS: Record<string, [option: string, is: string, isNot: string]> = {
-  CIDRCondition: ['cidr', 'is in', 'is outside'],
-  OfficeHoursCondition: ['matches', 'is within', 'is outside'],
-  WithinPeriodCondition: ['matches', 'is within', 'is outside'],
-  DateWithinPeriodCondition: ['matches', 'is within', 'is outside'],
-  DateAfterCondition: ['matches', 'is after', 'is before'],
-  StringMatchCondition: ['matches', 'matches', 'doesn’t match'],
-  StringNotMatchCondition: ['matches', 'doesn’t match', 'matches'],
-  StringEqualCondition: ['equals', 'is', 'isn’t'],
-  BooleanCondition: ['value', 'is', 'isn’t'],
-  GreaterThanCondition: ['value', 'is above', 'is at most'],
+  CIDRCondition: ['cidr', t`is in`, t`is outside`],
+  OfficeHoursCondition: ['matches', t`is within`, t`is outside`],
+  WithinPeriodCondition: ['matches', t`is within`, t`is outside`],
+  DateWithinPeriodCondition: ['matches', t`is within`, t`is outside`],
+  DateAfterCondition: ['matches', t`is after`, t`is before`],
+  StringMatchCondition: ['matches', t`matches`, t`doesn’t match`],
+  StringNotMatchCondition: ['matches', t`doesn’t match`, t`matches`],
+  StringEqualCondition: ['equals', t`is`, t`isn’t`],
+  BooleanCondition: ['value', t`is`, t`isn’t`],
+  GreaterThanCondition: ['value', t`is above`, t`is at most`],
 };
 
 const FACTS: Record<string, string> = {
-  RemoteAddress: 'the IP address',
-  ServerTime: 'the time',
-  ClientTime: 'the person’s time',
-  UserAgent: 'the app',
-  NodeMetaName: 'the file name',
-  NodeMetaExtension: 'the file extension',
-  NodeMetaSize: 'the size in bytes',
+  RemoteAddress: t`the IP address`,
+  ServerTime: t`the time`,
+  ClientTime: t`the person’s time`,
+  UserAgent: t`the app`,
+  NodeMetaName: t`the file name`,
+  NodeMetaExtension: t`the file extension`,
+  NodeMetaPath: t`the path`,
+  NodeMetaSize: t`the size in bytes`,
 };
 
 export const factOf = (key: string) => FACTS[key] ?? key;
@@ -67,18 +88,19 @@ const nextYear = new Date().getFullYear() + 1;
 
 /** New conditions start with an example, which shows the format of their value. */
 export const EXAMPLES: [label: string, key: string, type: string, options: object][] = [
-  ['IP address', 'RemoteAddress', 'CIDRCondition', { cidr: '10.0.0.0/8', not: true }],
+  [t`IP address`, 'RemoteAddress', 'CIDRCondition', { cidr: '10.0.0.0/8', not: true }],
   [
-    'Office hours',
+    t`Office hours`,
     'ServerTime',
     'OfficeHoursCondition',
     { matches: 'Monday-Friday/09:00/18:30', zone: timeZone, not: true },
   ],
-  ['Date', 'ServerTime', 'DateAfterCondition', { matches: `${nextYear}-01-01T00:00+0000` }],
-  ['App', 'UserAgent', 'StringMatchCondition', { matches: 'rclone|curl' }],
-  ['File name', 'NodeMetaName', 'StringMatchCondition', { matches: 'confidential' }],
-  ['File extension', 'NodeMetaExtension', 'StringMatchCondition', { matches: '^(exe|bat)$' }],
-  ['File size', 'NodeMetaSize', 'GreaterThanCondition', { value: 1e9 }],
+  [t`Date`, 'ServerTime', 'DateAfterCondition', { matches: `${nextYear}-01-01T00:00+0000` }],
+  [t`App`, 'UserAgent', 'StringMatchCondition', { matches: 'rclone|curl' }],
+  [t`File name`, 'NodeMetaName', 'StringMatchCondition', { matches: 'confidential' }],
+  [t`File extension`, 'NodeMetaExtension', 'StringMatchCondition', { matches: '^(exe|bat)$' }],
+  [t`Path`, 'NodeMetaPath', 'StringMatchCondition', { matches: '/drafts/' }],
+  [t`File size`, 'NodeMetaSize', 'GreaterThanCondition', { value: 1e9 }],
 ];
 
 export function conditionText(key: string, { type, jsonOptions }: Condition) {
@@ -87,7 +109,10 @@ export function conditionText(key: string, { type, jsonOptions }: Condition) {
   const options = JSON.parse(jsonOptions);
   const value =
     type === 'OfficeHoursCondition'
-      ? options[option].replace('-', ' to ').replace('/', ', ').replace('/', '–')
+      ? options[option]
+          .replace('-', ` ${t`to`} `)
+          .replace('/', ', ')
+          .replace('/', '–')
       : options[option];
   return `${factOf(key)} ${options.not ? isNot : is} ${value}${options.zone ? ` (${options.zone})` : ''}`;
 }
@@ -110,9 +135,21 @@ export function newDraft(kind: string): Draft {
 
 /** Returns the group as it would be stored with the draft in it. */
 export function groupWith({ group, rule }: Draft): PolicyGroup {
-  if (!group.Policies.length) return { ...group, Name: rule.description, Policies: [rule] };
-  return {
-    ...group,
-    Policies: group.Policies.map((other) => (other.id === rule.id ? rule : other)),
-  };
+  const isNew = !group.Policies.length;
+  const Policies = isNew
+    ? [rule]
+    : group.Policies.map((other) => (other.id === rule.id ? rule : other));
+  // A policy on a grant leaves only what one of its rules allows.
+  if (rule.subjects.includes(ON_GRANTS) && !Policies.some(({ effect }) => effect === 'allow')) {
+    Policies.push({
+      id: 'otherwise',
+      description: '',
+      effect: 'allow',
+      subjects: [ON_GRANTS],
+      actions: ['read', 'write'],
+      resources: ['acl'],
+      conditions: {},
+    });
+  }
+  return { ...group, Name: isNew ? rule.description : group.Name, Policies };
 }

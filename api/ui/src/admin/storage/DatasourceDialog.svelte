@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import AmountField from '../../ui/AmountField.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import SelectField from '../../ui/SelectField.svelte';
@@ -16,7 +17,7 @@
 
   const options = {
     ...Object.fromEntries(policies.map(({ Uuid, Name }) => [Uuid, Name])),
-    '': 'Only current versions',
+    '': t`Only current versions`,
   };
   const stored = datasource.StorageConfiguration;
   const limits = $state(
@@ -38,33 +39,33 @@
 </script>
 
 <ChangeDialog
-  title="Datasource {datasource.Name}"
-  action="Save datasource"
+  title={t`Datasource ${datasource.Name}`}
+  action={t`Save datasource`}
   calls={[['POST', `/a/config/datasource/${datasource.Name}`, body]]}
   {onclose}
 >
-  <SelectField label="Versioning policy" {options} bind:value={policyId} />
+  <SelectField label={t`Versioning policy`} {options} bind:value={policyId} />
   <div class="two">
-    <AmountField label="Quota" unit="GB" bind:value={limits['skep:quota_bytes']} />
+    <AmountField label={t`Quota`} unit="GB" bind:value={limits['skep:quota_bytes']} />
     <AmountField
-      label="Time travel"
+      label={t`Time travel`}
       unit="days"
       placeholder="7"
       bind:value={limits['skep:history_seconds']}
     />
     <AmountField
-      label="Size of a recycle bin"
+      label={t`Size of a recycle bin`}
       unit="GB"
       bind:value={limits['skep:recycle_bytes']}
     />
     <AmountField
-      label="Time in a recycle bin"
+      label={t`Time in a recycle bin`}
       unit="days"
       bind:value={limits['skep:recycle_seconds']}
     />
   </div>
   {#if isNewPolicy && policy}<PolicyPreview {policy} datasources={[datasource.Name]} />
   {:else if isNewPolicy}<Outcome icon="warn">
-      The old versions of all files in {datasource.Name} will be removed for good.
+      {t`The old versions of all files in ${datasource.Name} will be removed for good.`}
     </Outcome>{/if}
 </ChangeDialog>

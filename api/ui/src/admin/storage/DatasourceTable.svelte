@@ -3,8 +3,10 @@
   import { formatBytes, plural } from '../../core/format';
   import { openDialog, report } from '../../core/overlays.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import Table from '../../ui/Table.svelte';
-  import type { Status } from '../cluster/cluster';
+  import { changingProfile } from '../cluster/actions';
+  import { profileOf, type Status } from '../cluster/cluster';
   import { editing } from '../menu';
   import State from '../State.svelte';
   import DatasourceDialog from './DatasourceDialog.svelte';
@@ -13,35 +15,35 @@
   let { status }: { status: Status } = $props();
 
   const edit = (name: string) =>
-    report('The datasource couldn’t be loaded', async () => {
+    report(t`The datasource couldn’t be loaded`, async () => {
       const datasource = await get<Schema<'objectDataSource'>>(`/a/config/datasource/${name}`);
       openDialog(DatasourceDialog, { datasource, policies: await listPolicies() });
     });
 </script>
 
 <Table
-  label="Datasources"
-  columns={['Name', 'Profile', 'Files', 'Stored', 'Versioning']}
+  label={t`Datasources`}
+  columns={[t`Name`, t`Profile`, t`Files`, t`Stored`, t`Versioning`]}
   rows={status.datasources}
-  menu={({ name }) => ({ name, entries: [editing(() => edit(name))] })}
+  menu={({ name }) => ({ name, entries: [editing(() => edit(name)), changingProfile(name)] })}
 >
   {#snippet cells(row)}
     {const pool = $derived(status.pools.find(({ id }) => id === row.pool))}
     <td class="strong">{row.name}</td>
     <td>
-      {pool?.code} by {pool?.domain}
-      {#if pool?.automatic}<span class="chip chip-flat">auto</span>{/if}
+      {pool && profileOf(pool)}
+      {#if pool?.automatic}<span class="chip chip-flat">{t`auto`}</span>{/if}
     </td>
     <td>
       {#if row.available}{formatBytes(row.logical_bytes)}
-        <span class="soft">in {plural(row.entries, 'item')}</span>{:else}<State
+        <span class="soft">{t`in ${plural(row.entries, 'item')}`}</span>{:else}<State
           tone="bad"
-          text="doesn’t respond"
+          text={t`doesn’t respond`}
         />{/if}
     </td>
     <td>
-      {row.available ? formatBytes(row.stored_bytes) : 'unknown'}
-      {#if row.quota_bytes}<span class="soft">of {formatBytes(row.quota_bytes)}</span>{/if}
+      {row.available ? formatBytes(row.stored_bytes) : t`unknown`}
+      {#if row.quota_bytes}<span class="soft">{t`of ${formatBytes(row.quota_bytes)}`}</span>{/if}
     </td>
     <td>{row.policy}</td>
   {/snippet}

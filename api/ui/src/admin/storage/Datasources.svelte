@@ -1,5 +1,6 @@
 <script lang="ts">
   import { openDialog } from '../../core/overlays.svelte';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
@@ -11,15 +12,15 @@
 </script>
 
 <Screen
-  title="Datasources"
-  subtitle="Each is a folder tree with its own redundancy, versioning and quota."
+  title={t`Datasources`}
+  subtitle={t`Each is a folder tree with its own redundancy, versioning and quota.`}
 >
   {#snippet actions()}<button
       class="btn btn-main"
       disabled={!cluster.value}
       onclick={() => openDialog(NewDatasourceDialog, { status: cluster.value!.status })}
     >
-      <Icon name="plus" />New datasource
+      <Icon name="plus" />{t`New datasource`}
     </button>{/snippet}
   <Loaded resource={cluster}>
     {#snippet children({ status })}<DatasourceTable {status} />{/snippet}

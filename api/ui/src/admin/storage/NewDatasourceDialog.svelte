@@ -1,5 +1,6 @@
 <script lang="ts">
-  import { formatBytes, plural } from '../../core/format';
+  import { formatBytes } from '../../core/format';
+  import { t } from '../../language/language';
   import AmountField from '../../ui/AmountField.svelte';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Outcome from '../../ui/Outcome.svelte';
@@ -7,7 +8,7 @@
   import TextField from '../../ui/TextField.svelte';
   import { skep } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
-  import { callOf, type Status } from '../cluster/cluster';
+  import { callOf, countOf, type Status } from '../cluster/cluster';
 
   let { status, onclose }: { status: Status; onclose: () => void } = $props();
 
@@ -25,8 +26,8 @@
 </script>
 
 <ChangeDialog
-  title="New datasource"
-  action="Create datasource"
+  title={t`New datasource`}
+  action={t`Create datasource`}
   calls={[
     callOf({
       action: 'create_datasource',
@@ -41,38 +42,44 @@
 >
   <div class="two">
     <TextField
-      label="Name"
+      label={t`Name`}
       required
       pattern="[a-z0-9_\-]+"
-      hint="Small letters, digits, - and _"
+      hint={t`Small letters, digits, - and _`}
       bind:value={name}
-    /><AmountField label="Quota" unit="GB" bind:value={quota} />
+    /><AmountField label={t`Quota`} unit="GB" bind:value={quota} />
   </div>
-  <Checkbox label="Choose the redundancy automatically" bind:checked={isAutomatic} />
+  <Checkbox label={t`Choose the redundancy automatically`} bind:checked={isAutomatic} />
   {#if !isAutomatic}
     <div class="three">
       <SelectField
-        label="Spread over"
-        options={{ device: 'Devices', node: 'Nodes', zone: 'Zones' }}
+        label={t`Spread over`}
+        options={{ device: t`Devices`, node: t`Nodes`, zone: t`Zones` }}
         bind:value={code.domain}
       />
       <TextField
-        label="Data shards"
+        label={t`Data shards`}
         type="number"
         min="1"
         required
         bind:value={code.data}
-      /><TextField label="Parity shards" type="number" min="0" required bind:value={code.parity} />
+      /><TextField
+        label={t`Parity shards`}
+        type="number"
+        min="0"
+        required
+        bind:value={code.parity}
+      />
     </div>
   {/if}
   <Outcome icon="database">
-    {#if isAutomatic}The redundancy follows the number of nodes.
+    {#if isAutomatic}{t`The redundancy follows the number of nodes.`}
     {:else}<b class="strong">
-        {plural(code.parity ?? 0, code.domain)} can fail, and 1 GB of large files takes {formatBytes(
+        {t`${countOf(code.parity ?? 0, code.domain)} can fail, and 1 GB of large files takes ${formatBytes(
           (1e9 * shards) / (code.data || 1),
-        )}.
+        )}.`}
       </b>
-      This needs {plural(shards, code.domain)}, and the cluster has {available[code.domain]}.{/if}
-    Add a workspace next, so that people can use it.
+      {t`This needs ${countOf(shards, code.domain)}, and the cluster has ${available[code.domain]}.`}{/if}
+    {t`Add a workspace next, so that people can use it.`}
   </Outcome>
 </ChangeDialog>

@@ -1,5 +1,6 @@
 <!-- Draws a policy's periods from young to old, with one mark for each version that is kept. -->
 <script lang="ts">
+  import { t } from '../../language/language';
   import type { Policy } from './versioning';
 
   const MARKS_MAX = 16;
@@ -13,8 +14,8 @@
         {#each { length: Math.min(Math.max(kept, 0), MARKS_MAX) }}<i></i>{/each}
       </span>
       <span class="detail">
-        <b>{age === '0' ? 'new' : age}</b><br /><span class="only-wide">keep</span>
-        {kept < 0 ? 'all' : kept || 'none'}
+        <b>{age === '0' ? t`new` : age}</b><br /><span class="only-wide">{t`keep`}</span>
+        {kept < 0 ? t`all` : kept || t`none`}
       </span>
     </li>
   {/each}

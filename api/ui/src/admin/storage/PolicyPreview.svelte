@@ -3,6 +3,7 @@
   import { debounced } from '../../core/forms';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import Outcome from '../../ui/Outcome.svelte';
   import Problem from '../../ui/Problem.svelte';
   import { sum } from '../cluster/cluster';
@@ -25,10 +26,10 @@
 {#if previews.error}<Problem error={previews.error} retry={previews.refresh} />
 {:else}
   <Outcome icon="versions">
-    {#if previews.loading}Counting the versions in {formatList(datasources)}…
+    {#if previews.loading}{t`Counting the versions in ${formatList(datasources)}…`}
     {:else}<b class="strong">
-        This would remove {plural(total('Versions'), 'version')} ({formatBytes(total('Bytes'))})
+        {t`This would remove ${plural(total('Versions'), 'version')} (${formatBytes(total('Bytes'))})`}
       </b>
-      from {formatList(datasources)} now. Current versions always stay.{/if}
+      {t`from ${formatList(datasources)} now. Current versions always stay.`}{/if}
   </Outcome>
 {/if}

@@ -5,6 +5,7 @@
   import { randomUuid } from '../../core/forms';
   import { openDialog } from '../../core/overlays.svelte';
   import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
@@ -37,37 +38,40 @@
     name: policy.Name,
     entries: [
       !policy.BuiltIn && editing(() => edit(policy)),
-      { label: 'Copy and edit', icon: 'copy', run: () => copy(policy) },
+      { label: t`Copy and edit`, icon: 'copy', run: () => copy(policy) },
       !policy.BuiltIn &&
         asking({
-          label: 'Delete policy',
+          label: t`Delete policy`,
           name: policy.Name,
-          text: 'A policy can be deleted once no datasource uses it.',
+          text: t`A policy can be deleted once no datasource uses it.`,
           call: ['DELETE', policyPath(policy)],
         }),
     ],
   });
 </script>
 
-<Screen title="Versioning" subtitle="A policy says how many old versions are kept as they age.">
+<Screen
+  title={t`Versioning`}
+  subtitle={t`A policy says how many old versions are kept as they age.`}
+>
   {#snippet actions()}<button
       class="btn btn-main"
       disabled={!loaded.value}
       onclick={() => copy(loaded.value!.policies[0])}
     >
-      <Icon name="plus" />New policy
+      <Icon name="plus" />{t`New policy`}
     </button>{/snippet}
   <Loaded resource={loaded}>
     {#snippet children({ policies })}
       <Table
-        label="Versioning policies"
-        columns={['Policy', 'Versions kept, by age', 'After deletion', 'Used by']}
+        label={t`Versioning policies`}
+        columns={[t`Policy`, t`Versions kept, by age`, t`After deletion`, t`Used by`]}
         rows={policies}
         {menu}
       >
         {#snippet cells(policy)}
           <td class="strong">
-            {policy.Name}{#if policy.BuiltIn}<span class="detail">built in</span>{/if}
+            {policy.Name}{#if policy.BuiltIn}<span class="detail">{t`built in`}</span>{/if}
           </td>
           <td><PeriodRail periods={policy.KeepPeriods} /></td><td>
             {AFTER_DELETION[policy.NodeDeletedStrategy]}

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { t } from '../../language/language';
   import AmountField from '../../ui/AmountField.svelte';
   import Fold from '../../ui/Fold.svelte';
   import IconButton from '../../ui/IconButton.svelte';
@@ -24,20 +25,20 @@
 </script>
 
 <ChangeDialog
-  title={stored.Name || 'New versioning policy'}
-  action="Save policy"
+  title={stored.Name || t`New versioning policy`}
+  action={t`Save policy`}
   calls={[['POST', policyPath(policy), { ...policy, Name: name }]]}
   {onclose}
 >
-  <TextField label="Name" required bind:value={name} />
-  <table aria-label="Periods">
+  <TextField label={t`Name`} required bind:value={name} />
+  <table aria-label={t`Periods`}>
     <thead>
       <tr>
-        <th>From age (10m, 3h, 1d)</th><th>Versions to keep</th><th>
+        <th>{t`From age (10m, 3h, 1d)`}</th><th>{t`Versions to keep`}</th><th>
           <IconButton
             icon="plus"
             small
-            label="Add a period"
+            label={t`Add a period`}
             onclick={() => policy.KeepPeriods.push({ IntervalStart: '365d', MaxNumber: 1 })}
           />
         </th>
@@ -50,7 +51,7 @@
             <input
               class="input"
               required
-              aria-label="Start of period {index + 1}"
+              aria-label={t`Start of period ${index + 1}`}
               bind:value={period.IntervalStart}
             />
           </td>
@@ -59,8 +60,8 @@
               class="input"
               type="number"
               min="0"
-              placeholder="All"
-              aria-label="Versions in period {index + 1}"
+              placeholder={t`All`}
+              aria-label={t`Versions in period ${index + 1}`}
               bind:value={
                 () => (period.MaxNumber === ALL ? null : period.MaxNumber),
                 (count) => (period.MaxNumber = count ?? ALL)
@@ -71,7 +72,7 @@
             <IconButton
               icon="close"
               small
-              label="Remove period {index + 1}"
+              label={t`Remove period ${index + 1}`}
               onclick={() => policy.KeepPeriods.splice(index, 1)}
             />
           </td>
@@ -82,12 +83,12 @@
   <PeriodRail periods={policy.KeepPeriods} />
   <div class="two">
     <SelectField
-      label="After permanent deletion"
+      label={t`After permanent deletion`}
       options={AFTER_DELETION}
       bind:value={policy.NodeDeletedStrategy}
     />
     <AmountField
-      label="Always keep for"
+      label={t`Always keep for`}
       unit="hours"
       placeholder="24"
       bind:value={
@@ -95,8 +96,8 @@
       }
     />
   </div>
-  <Fold label="Size limits">
-    {#each [['MaxTotalSize', 'All versions of a file'], ['MaxSizePerFile', 'Old versions of a file'], ['IgnoreFilesGreaterThan', 'Each old version']] as const as [field, label]}
+  <Fold label={t`Size limits`}>
+    {#each [['MaxTotalSize', t`All versions of a file`], ['MaxSizePerFile', t`Old versions of a file`], ['IgnoreFilesGreaterThan', t`Each old version`]] as const as [field, label]}
       <AmountField
         {label}
         unit="GB"
@@ -106,6 +107,6 @@
   </Fold>
   <PolicyPreview {policy} datasources={users.length ? users : datasources} />
   {#if !users.length}<p class="small soft">
-      Nothing is removed until a datasource uses this policy.
+      {t`Nothing is removed until a datasource uses this policy.`}
     </p>{/if}
 </ChangeDialog>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { resource } from '../../core/resource.svelte';
   import { session, workspaceOf } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import Dialog from '../../ui/Dialog.svelte';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
@@ -12,7 +13,7 @@
   import { folded } from '../order';
 
   interface Props {
-    verb: 'Move' | 'Copy';
+    verb: 'move' | 'copy';
     items: Item[];
     start: string;
     onclose: () => void;
@@ -31,7 +32,7 @@
       : session.workspaces.filter(({ canEdit }) => canEdit).map(({ slug }) => slug),
   );
   const disabled = $derived(
-    !workspaceOf(target)?.canEdit || (verb === 'Move' && target === parentOf(items[0].path)),
+    !workspaceOf(target)?.canEdit || (verb === 'move' && target === parentOf(items[0].path)),
   );
   const isOffered = (path: string) =>
     !chosen.has(path) && folded(labelOf(path)).includes(folded(filter));
@@ -43,27 +44,27 @@
 </script>
 
 <Dialog
-  title="{verb} {describe(items)}"
-  action="{verb} here"
+  title={verb === 'move' ? t`Move ${describe(items)}` : t`Copy ${describe(items)}`}
+  action={verb === 'move' ? t`Move here` : t`Copy here`}
   {disabled}
   {onclose}
-  onsubmit={() => (verb === 'Move' ? move : copy)(items, target)}
+  onsubmit={() => (verb === 'move' ? move : copy)(items, target)}
 >
   <div class="line">
     <IconButton
       icon="left"
-      label="Parent folder"
+      label={t`Parent folder`}
       disabled={!target}
       onclick={() => enter(parentOf(target))}
     />
     <b class="strong grow" aria-live="polite">
-      {trailOf(target).map(labelOf).join(' › ') || 'Workspaces and cells'}
+      {trailOf(target).map(labelOf).join(' › ') || t`Workspaces and cells`}
     </b>
   </div>
   <input
     class="input"
-    aria-label="Filter folders"
-    placeholder="Filter folders"
+    aria-label={t`Filter folders`}
+    placeholder={t`Filter folders`}
     bind:value={filter}
     bind:this={input}
   />
@@ -76,14 +77,16 @@
             <Icon name="folder" class="kind-folder" /><bdi class="clip">{labelOf(path)}</bdi>
           </button>
         {:else}
-          <p class="soft">There are no folders here.</p>
+          <p class="soft">{t`There are no folders here.`}</p>
         {/each}
-        {#if offered.length > SHOWN_MAX}<p class="soft">Use the filter to see the others.</p>{/if}
+        {#if offered.length > SHOWN_MAX}<p class="soft">
+            {t`Use the filter to see the others.`}
+          </p>{/if}
       {/snippet}
     </Loaded>
   </div>
   {#if target && workspaceOf(target) !== workspaceOf(items[0].path)}
-    <Outcome>Everyone with access to {labelOf(target)} will have access.</Outcome>
+    <Outcome>{t`Everyone with access to ${labelOf(target)} will have access.`}</Outcome>
   {/if}
 </Dialog>
 

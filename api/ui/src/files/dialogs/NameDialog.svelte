@@ -1,5 +1,6 @@
 <script lang="ts">
   import { onMount } from 'svelte';
+  import { t } from '../../language/language';
   import Dialog from '../../ui/Dialog.svelte';
   import Field from '../../ui/Field.svelte';
   import { splitName, type Item } from '../item';
@@ -18,13 +19,13 @@
 
   async function onsubmit() {
     const name = input.value.trim();
-    if (!name || name.includes('/')) throw new Error("A name can't be empty or contain a slash");
+    if (!name || name.includes('/')) throw new Error(t`A name can't be empty or contain a slash`);
     if (name !== item?.name) await save(name);
   }
 </script>
 
 <Dialog {...dialog} {onsubmit}>
-  <Field label="Name">
+  <Field label={t`Name`}>
     <input
       class="input"
       dir="auto"

@@ -1,15 +1,20 @@
 <!-- A list or grid of any length. It keeps the focus itself, and its active row stays mounted. -->
 <script lang="ts">
   import { onMount, untrack, type Snippet } from 'svelte';
+  import { openDialog } from '../../core/overlays.svelte';
+  import { preferences } from '../../core/preferences.svelte';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
+  import IconButton from '../../ui/IconButton.svelte';
   import { dropTarget, startDrag } from '../drag';
   import type { Item } from '../item';
   import { pendingText } from '../operations';
-  import { folded, type Order } from '../order';
+  import { folded, keyOf, type Order } from '../order';
   import type { Selection } from '../selection.svelte';
   import RowCells from './RowCells.svelte';
   import TileCell from './TileCell.svelte';
-  import { windowOf } from './window';
+  import ViewDialog from './ViewDialog.svelte';
+  import { slotKeeper, windowOf } from './window';
 
   interface Props {
     label: string;
@@ -20,6 +25,7 @@
     isStale?: boolean;
     /** The title of the last column, whose contents `cell` draws. */
     column: string;
+    isColumnNarrow?: boolean;
     cell: Snippet<[Item]>;
     onopen: (item: Item) => void;
     onmenu: (event: Event, anchor: Element) => void;
@@ -32,24 +38,34 @@
     isGrid,
     isStale,
     column,
+    isColumnNarrow,
     cell,
     onopen,
     onmenu,
   }: Props = $props();
 
   const TILE_WIDTH_MIN = 176;
+  const ALL_COLUMNS_WIDTH_MIN = 620;
   const CAPTION_HEIGHT = 52;
+  const REST_MS = 100;
   const TYPING_MS = 1000;
   const SORTABLE = [
-    ['name', 'Name'],
-    ['size', 'Size'],
-    ['modified', 'Changed'],
+    ['name', t`Name`],
+    ['size', t`Size`],
+    ['modified', t`Changed`],
   ] as const;
 
   let grid: HTMLElement;
+  let isScrolling = $state(false);
+  let restTimer: number;
   let [width, height, headHeight, rowHeight, scrollTop] = $state([0, 0, 0, 0, 0]);
   let [typed, typedAt, isTouch] = ['', -Infinity, false];
 
+  // In a narrow list, one column makes room for the names.
+  const hiddenColumns = $derived([
+    ...(isColumnNarrow ? preferences.hiddenColumns : []),
+    ...(width && width < ALL_COLUMNS_WIDTH_MIN ? [isColumnNarrow ? 'author' : 'modified'] : []),
+  ]);
   const perLine = $derived(isGrid ? Math.max(1, Math.floor(width / TILE_WIDTH_MIN)) : 1);
   const lineHeight = $derived(
     isGrid ? Math.round((width / perLine) * 0.75) + CAPTION_HEIGHT : rowHeight || 40,
@@ -63,13 +79,34 @@
       scrollTop,
     }),
   );
+  const slotsFor = slotKeeper();
   const drawn = $derived.by(() => {
     const [first, end] = [view.first * perLine, Math.min(view.end * perLine, items.length)];
     const indexes = new Set(Array.from({ length: end - first }, (_, offset) => first + offset));
     if (selection.active >= 0) indexes.add(selection.active);
-    return [...indexes].sort((a, b) => a - b).map((index) => ({ index, item: items[index] }));
+    const ordered = [...indexes].sort((a, b) => a - b);
+    const slots = slotsFor(ordered.map((index) => items[index].path));
+    const rows = ordered.map((index) => ({
+      index,
+      item: items[index],
+      slot: slots.get(items[index].path)!,
+    }));
+    // Screen readers follow the order of the elements, but moving them can wait until the list rests.
+    return isScrolling ? rows.sort((a, b) => a.slot - b.slot) : rows;
   });
   const activeId = $derived(items[selection.active]?.id);
+
+  function onscroll() {
+    [scrollTop, isScrolling] = [grid.scrollTop, true];
+    clearTimeout(restTimer);
+    restTimer = window.setTimeout(rest, REST_MS);
+  }
+
+  /** Waits for a pressed button, because moving its row would swallow the click. */
+  function rest() {
+    if (grid?.matches(':active')) restTimer = window.setTimeout(rest, REST_MS);
+    else isScrolling = false;
+  }
 
   function reveal() {
     if (selection.active >= 0)
@@ -125,11 +162,11 @@
 
   /** Returns true for a letter of a name. Shortcuts cannot begin a name, but can continue one. */
   const isJump = ({ key, timeStamp }: KeyboardEvent) =>
-    key.length === 1 && (timeStamp - typedAt < TYPING_MS || !' ./?fit'.includes(key));
+    key.length === 1 && (timeStamp - typedAt < TYPING_MS || !' ./?fgit'.includes(key));
 
   function jump({ key, timeStamp }: KeyboardEvent) {
     typed = (timeStamp - typedAt < TYPING_MS ? typed : '') + folded(key);
-    const found = items.find(({ name }) => folded(name).startsWith(typed));
+    const found = items.find((item) => keyOf(item).startsWith(typed));
     if (found) selection.only(found);
     typedAt = performance.now();
   }
@@ -172,7 +209,8 @@
     'list scroll',
     isStale && 'stale',
     isGrid && 'is-grid',
-    column !== 'By' && 'has-wide-column',
+    !isColumnNarrow && 'has-wide-column',
+    !isGrid && hiddenColumns.map((name) => `without-${name}`),
   ]}
   role="grid"
   tabindex="0"
@@ -183,12 +221,12 @@
   bind:this={grid}
   bind:clientWidth={width}
   bind:clientHeight={height}
-  onscroll={() => (scrollTop = grid.scrollTop)}
+  {onscroll}
   onpointerdown={(event) => (isTouch = event.pointerType === 'touch')}
   {onkeydown}
 >
   <div class="cols" role="row" aria-rowindex="1" bind:offsetHeight={headHeight}>
-    <span role="columnheader"><span class="unseen">Selected</span></span>
+    <span role="columnheader"><span class="unseen">{t`Selected`}</span></span>
     {#each SORTABLE as [by, title] (by)}
       {const direction = $derived(
         order?.by !== by ? undefined : order.descending ? 'descending' : 'ascending',
@@ -200,10 +238,20 @@
       </span>
     {/each}
     <span role="columnheader" class="only-wide" hidden={isGrid}>{column}</span>
-    <span role="columnheader"><span class="unseen">Actions</span></span>
+    <span role="columnheader">
+      <span class="unseen">{t`Actions`}</span>{#if isColumnNarrow && !isGrid}<IconButton
+          small
+          class="only-wide"
+          icon="settings"
+          label={t`View options`}
+          onclick={() => openDialog(ViewDialog, {})}
+        />{/if}
+    </span>
   </div>
   <div class="lines" role="rowgroup" style:block-size="{view.scrollHeight}px">
-    {#each drawn as { item, index } (item.path)}
+    {#each drawn as row (row.slot)}
+      {const { item, index } = $derived(row)}
+      {const top = $derived(view.offsetOf(lineOf(index)))}
       {const isSelected = $derived(selection.has(item))}
       {const folder = $derived(item.isFolder && !item.at ? item.path : undefined)}
       <!-- svelte-ignore a11y_click_events_have_key_events, a11y_interactive_supports_focus -->
@@ -218,7 +266,7 @@
         aria-rowindex={index + 2}
         aria-selected={isSelected}
         draggable="true"
-        style:inset-block-start="{view.offsetOf(lineOf(index))}px"
+        style:inset-block-start="{top}px"
         style:inset-inline-start="{((index % perLine) * 100) / perLine}%"
         style:inline-size="{100 / perLine}%"
         style:block-size="{lineHeight}px"
@@ -244,9 +292,10 @@
   }
   .list {
     --last: 96px;
-    --cols: 30px minmax(0, 1fr) 86px 100px var(--last) 30px;
+    --cols: 30px minmax(0, 1fr) var(--size, 86px) var(--when, 116px) var(--last) 30px;
     display: block;
     overflow-anchor: none;
+    will-change: scroll-position;
     user-select: none;
   }
   .has-wide-column {
@@ -267,7 +316,8 @@
     scrollbar-gutter: stable;
   }
   .is-grid .cols {
-    --cols: 4px 64px 72px 90px 0;
+    --cols: 4px repeat(3, max-content) 0;
+    column-gap: var(--s3);
   }
   .lines {
     position: relative;
@@ -279,11 +329,31 @@
     position: absolute;
     margin: 0;
   }
+  .row {
+    contain: strict;
+  }
   .tile {
     padding: var(--s2);
   }
   .list:focus-visible .tile.is-active {
     box-shadow: inset 0 0 0 2px var(--focus);
+  }
+  @media (width >= 640px) {
+    .without-size {
+      --size: 0;
+    }
+    .without-modified {
+      --when: 0;
+    }
+    .without-author {
+      --last: 0;
+    }
+    .without-size :global([role='row'] > :nth-child(3)),
+    .without-modified :global([role='row'] > :nth-child(4)),
+    .without-author :global([role='row'] > :nth-child(5)) {
+      visibility: hidden;
+      overflow: hidden;
+    }
   }
   @media (width < 640px) {
     .probe {
@@ -293,7 +363,8 @@
       display: none;
     }
     .cols {
-      --cols: 4px 64px 72px 90px 0;
+      --cols: 4px repeat(3, max-content) 0;
+      column-gap: var(--s3);
     }
   }
 </style>

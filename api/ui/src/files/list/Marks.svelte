@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import { isFavourite, lockedBy, type Item } from '../item';
 
@@ -8,8 +9,8 @@
 </script>
 
 <span class="marks">
-  {#if isFavourite(item)}<Icon small name="star-on" label="Favourite" />{/if}
-  {#if isShared('ROOM')}<Icon small name="cell" label="Shared in a cell" />{/if}
-  {#if isShared('LINK')}<Icon small name="link" label="Has a public link" />{/if}
-  {#if lockedBy(item)}<Icon small name="lock" label="Locked by {lockedBy(item)}" />{/if}
+  {#if isFavourite(item)}<Icon small name="star-on" label={t`Favourite`} />{/if}
+  {#if isShared('ROOM')}<Icon small name="cell" label={t`Shared in a cell`} />{/if}
+  {#if isShared('LINK')}<Icon small name="link" label={t`Has a public link`} />{/if}
+  {#if lockedBy(item)}<Icon small name="lock" label={t`Locked by ${lockedBy(item)}`} />{/if}
 </span>

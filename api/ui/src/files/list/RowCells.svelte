@@ -2,8 +2,9 @@
   import type { Snippet } from 'svelte';
   import { formatBytes, formatMoment, formatWhen } from '../../core/format';
   import { folderUrl, itemUrl } from '../../core/router.svelte';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
-  import IconButton from '../../ui/IconButton.svelte';
+
   import { kindOf, tagsOf, type Item } from '../item';
   import { pendingText } from '../operations';
   import FileName from './FileName.svelte';
@@ -18,7 +19,7 @@
     class="tick"
     type="checkbox"
     tabindex="-1"
-    aria-label="Select {item.name}"
+    aria-label={t`Select ${item.name}`}
     checked={isSelected}
   />
 </span>
@@ -48,7 +49,10 @@
   {#if pendingText(item)}{pendingText(item)}{:else}{@render cell(item)}{/if}
 </span>
 <span role="gridcell" class="c-more">
-  <IconButton small class="more" icon="more" tabindex={-1} label="Actions for {item.name}" />
+  <!-- Rows are created while scrolling, and a plain button is much cheaper than an IconButton. -->
+  <button class="btn-icon btn-icon-s more" tabindex="-1" aria-label={t`Actions for ${item.name}`}>
+    <Icon small name="more" />
+  </button>
 </span>
 
 <style>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { formatBytes, formatWhen } from '../../core/format';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import { kindOf, type Item } from '../item';
   import { pendingText } from '../operations';
@@ -15,7 +16,7 @@
     class="tick c-pick"
     type="checkbox"
     tabindex="-1"
-    aria-label="Select {item.name}"
+    aria-label={t`Select ${item.name}`}
     checked={isSelected}
   />
   <span class="pic">

@@ -27,3 +27,17 @@ export function windowOf({ lines, lineHeight, height, scrollTop }: Viewport) {
       Math.min(line * lineHeight, Math.max(top, (line + 1) * lineHeight - height)) / scale,
   };
 }
+
+/**
+ * Returns a function that numbers the drawn rows. A row keeps its number while it is drawn, and a
+ * new one takes that of a row that left. Refilling elements is much cheaper than creating them.
+ */
+export function slotKeeper() {
+  let slots = new Map<string, number>();
+  let count = 0;
+  return (keys: string[]) => {
+    const free = [...slots].flatMap(([key, slot]) => (keys.includes(key) ? [] : slot));
+    slots = new Map(keys.map((key) => [key, slots.get(key) ?? free.shift() ?? count++]));
+    return slots;
+  };
+}

@@ -5,6 +5,7 @@
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
   import { workspaceOf } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import Problem from '../../ui/Problem.svelte';
   import { noteOf, splitTags, tagsOf, type Item } from '../item';
@@ -31,7 +32,7 @@
       await setNote([current], 'usermeta-tags', [...new Set(edit(tagsOf(current)))].join(','));
       await full.refresh();
     }
-    saving = saving.then(() => report("The tags weren't saved", save));
+    saving = saving.then(() => report(t`The tags weren't saved`, save));
   }
 
   function onsubmit(event: SubmitEvent) {
@@ -45,17 +46,17 @@
 <Thumbnail {item} />
 <Problem error={full.error} retry={full.refresh} />
 <dl class="facts">
-  <dt>Size</dt>
+  <dt>{t`Size`}</dt>
   <dd title={plural(item.size, 'byte')}>{formatBytes(item.size)}</dd>
-  <dt>Changed</dt>
+  <dt>{t`Changed`}</dt>
   <dd>{formatMoment(item.modified)}</dd>
   {#if !item.isFolder}
-    <dt>Type</dt>
+    <dt>{t`Type`}</dt>
     <dd class="clip">{note('mime')}</dd>
     <dt>BLAKE3</dt>
     <dd class="mono clip">{note('skep:blake3')}</dd>
   {:else if full.value?.notes?.['skep:files']}
-    <dt>Contains</dt>
+    <dt>{t`Contains`}</dt>
     <dd>
       {plural(Number(note('skep:files')), 'file')}, {plural(Number(note('skep:folders')), 'folder')}
     </dd>
@@ -63,17 +64,17 @@
 </dl>
 {#each locks.value?.Locks ?? [] as lock (lock)}
   <p class="note">
-    <Icon name="lock" />Locked by {lock.Owner} since {formatMoment(Number(lock.TakenAt))}
+    <Icon name="lock" />{t`Locked by ${lock.Owner} since ${formatMoment(Number(lock.TakenAt))}`}
   </p>
 {/each}
 <form class="line wrap" {onsubmit}>
   {#each tagsOf(full.value ?? item) as tag (tag)}
     <span class="chip">
-      <a href="/search?q={encodeURIComponent(tag)}">{tag}</a>
+      <a href="/search?tag={encodeURIComponent(tag)}">{tag}</a>
       {#if canEdit}
         <button
           type="button"
-          aria-label="Remove tag {tag}"
+          aria-label={t`Remove tag ${tag}`}
           onclick={() => editTags((tags) => tags.filter((other) => other !== tag))}
         >
           <Icon small name="close" />
@@ -84,8 +85,8 @@
   {#if canEdit}
     <label class="search">
       <Icon small name="tag" /><input
-        aria-label="Add a tag"
-        placeholder="Add a tag"
+        aria-label={t`Add a tag`}
+        placeholder={t`Add a tag`}
         bind:value={typed}
       />
     </label>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import ItemActivity from '../../activity/ItemActivity.svelte';
   import Comments from '../../chat/Comments.svelte';
+  import { t } from '../../language/language';
   import SharingTab from '../../sharing/SharingTab.svelte';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
@@ -16,25 +17,25 @@
   // Every refresh of the list makes new objects. The tabs reload only if the item really changed.
   const json = $derived(JSON.stringify(listed));
   const item: Item = $derived(JSON.parse(json));
-  const tabs = $derived(
-    ['Details', ...(item.isFolder ? [] : ['Versions']), 'Sharing', 'Comments'].map((label) => ({
-      id: label.toLowerCase(),
-      label,
-    })),
-  );
+  const tabs = $derived([
+    { id: 'details', label: t`Details` },
+    ...(item.isFolder ? [] : [{ id: 'versions', label: t`Versions` }]),
+    { id: 'sharing', label: t`Sharing` },
+    { id: 'comments', label: t`Comments` },
+  ]);
   const tab = $derived(tabs.find(({ id }) => id === panel.tab) ?? tabs[0]);
 </script>
 
-<aside class="aside is-kept" aria-label="Details of {item.name}">
+<aside class="aside is-kept" aria-label={t`Details of ${item.name}`}>
   <header class="aside-head">
     <Icon name={kindOf(item)} class="kind-{kindOf(item)}" />
     <div class="grow">
       <h2><FileName {item} /></h2>
       <p class="small faint clip">{locationOf(item.path)}</p>
     </div>
-    <IconButton small icon="close" label="Close details" onclick={onclose} />
+    <IconButton small icon="close" label={t`Close details`} onclick={onclose} />
   </header>
-  <Tabs {tabs} label="Details" bind:value={() => tab.id, (id) => (panel.tab = id)} />
+  <Tabs {tabs} label={t`Details`} bind:value={() => tab.id, (id) => (panel.tab = id)} />
   {#key item.id}
     {#if tab.id === 'comments'}
       <Comments {item} />

@@ -1,10 +1,11 @@
 <script lang="ts">
   import { query } from '../../core/api';
-  import { formatBytes, formatMoment, plural } from '../../core/format';
+  import { formatBytes, formatDate, formatMoment, plural } from '../../core/format';
   import { openDialog, report } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
   import { workspaceOf } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import Avatar from '../../ui/Avatar.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';
@@ -38,14 +39,14 @@
         {const removed = $derived(Number(version.Number) - Number(Versions[index + 1]?.Number) - 1)}
         <li class={{ 'is-now': version.IsHead, 'is-open': isOpen }}>
           {#if version.IsHead}
-            <b class="strong">Current version</b>
+            <b class="strong">{t`Current version`}</b>
           {:else}
             <button
               class="linkish strong"
               aria-expanded={isOpen}
               onclick={() => (chosen = old.version)}
             >
-              Version {version.Number}
+              {t`Version ${version.Number}`}
             </button>
           {/if}
           <div class="meta">
@@ -53,39 +54,44 @@
             {version.OwnerName} · {formatMoment(old.modified)} · {formatBytes(old.size)}
           </div>
           {#if version.Description}<p class="verdict">{version.Description}</p>{/if}
+          {#if version.RemovedAt && !version.IsHead}<p class="verdict">
+              {Number(version.RemovedAt)
+                ? t`Kept until about ${formatDate(Number(version.RemovedAt))}`
+                : t`Kept by the versioning policy`}
+            </p>{/if}
           {#if isOpen}
             <div class="do">
               <button class="btn btn-s" onclick={() => openDialog(Compare, { old, current: item })}>
-                Compare
+                {t`Compare`}
               </button>
               {#if workspaceOf(item.path)?.canEdit}
                 <button
                   class="btn btn-s"
-                  onclick={() => report("The version wasn't restored", () => restoreVersion(old))}
+                  onclick={() => report(t`The version wasn't restored`, () => restoreVersion(old))}
                 >
-                  Restore
+                  {t`Restore`}
                 </button>
               {/if}
               <IconButton
                 small
                 icon="eye"
-                label="Preview this version"
+                label={t`Preview this version`}
                 onclick={() => openDialog(Preview, { item: old })}
               />
               <IconButton
                 small
                 icon="download"
-                label="Download this version"
-                onclick={() => report("The download didn't start", () => download([old]))}
+                label={t`Download this version`}
+                onclick={() => report(t`The download didn't start`, () => download([old]))}
               />
             </div>
           {/if}
         </li>
-        {#if removed > 0}<li class="is-gap">{plural(removed, 'version')} removed</li>{/if}
+        {#if removed > 0}<li class="is-gap">{t`${plural(removed, 'version')} removed`}</li>{/if}
       {/each}
     </ol>
     {#if Versions.length === limit}<button class="btn" onclick={() => (limit += PAGE)}>
-        Show older versions
+        {t`Show older versions`}
       </button>{/if}
   {/snippet}
 </Loaded>

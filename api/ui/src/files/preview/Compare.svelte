@@ -2,13 +2,14 @@
   import { formatBytes, formatMoment } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
   import { workspaceOf } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import Dialog from '../../ui/Dialog.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import { readText, TEXT_BYTES_MAX } from '../content';
   import { kindOf, type Item } from '../item';
   import { restoreVersion } from '../operations';
   import { compareLines } from './difference';
-  import Media from './Media.svelte';
+  import ImageSlider from './ImageSlider.svelte';
 
   let { old, current, onclose }: { old: Item; current: Item; onclose: () => void } = $props();
 
@@ -32,9 +33,9 @@
 
 <Dialog
   wide
-  title="Changes in {old.name}"
-  subtitle="From {formatMoment(old.modified)} to the current version"
-  action={workspaceOf(old.path)?.canEdit ? 'Restore the older version' : undefined}
+  title={t`Changes in ${old.name}`}
+  subtitle={t`From ${formatMoment(old.modified)} to the current version`}
+  action={workspaceOf(old.path)?.canEdit ? t`Restore the older version` : undefined}
   onsubmit={() => restoreVersion(old)}
   {onclose}
 >
@@ -47,25 +48,22 @@
             {#if place > 0 && lines[place - 1].index < index - 1}<p class="faint">⋯</p>{/if}
             <svelte:element this={TAGS[kind]} class="text mono {kind}">{text}</svelte:element>
           {:else}
-            <p>Both versions have the same text.</p>
+            <p>{t`Both versions have the same text.`}</p>
           {/each}
-          {#if lines.length > SHOWN_MAX}<p class="note">Further changes aren't shown.</p>{/if}
+          {#if lines.length > SHOWN_MAX}<p class="note">{t`Further changes aren't shown.`}</p>{/if}
         </div>
       {:else}
         <div class="two">
           {#each [old, current] as item (item)}
-            <figure class="stack">
-              <figcaption>
-                <b class="strong">{item === old ? 'Older' : 'Current'}</b> · {formatBytes(
-                  item.size,
-                )}
-              </figcaption>
-              {#if isImage}<Media {item} />{/if}
-            </figure>
+            <p class={{ num: item === current }}>
+              <b class="strong">{item === old ? t`Older` : t`Current`}</b> · {formatBytes(
+                item.size,
+              )}
+            </p>
           {/each}
         </div>
-        {#if !isImage}<p class="note">
-            Only pictures, and texts of up to 1 MB, can be compared here.
+        {#if isImage}<ImageSlider {old} {current} />{:else}<p class="note">
+            {t`Only pictures, and texts of up to 1 MB, can be compared here.`}
           </p>{/if}
       {/if}
     {/snippet}
@@ -73,9 +71,6 @@
 </Dialog>
 
 <style>
-  figure {
-    overflow: auto;
-  }
   .text {
     display: block;
     padding: 1px var(--s2);

@@ -1,11 +1,12 @@
 <script lang="ts">
   import { resource } from '../../core/resource.svelte';
+  import { t } from '../../language/language';
   import Empty from '../../ui/Empty.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import { contentUrl } from '../content';
   import { kindOf, type Item } from '../item';
 
-  let { item }: { item: Item } = $props();
+  let { item, turns = 0 }: { item: Item; turns?: number } = $props();
 
   const url = resource(() => contentUrl(item));
   const kind = $derived(kindOf(item));
@@ -31,18 +32,24 @@
     {#if hasFailed}
       <Empty
         icon={kind}
-        title="Your browser couldn't show this file"
-        text="Download it to open it."
+        title={t`Your browser couldn't show this file`}
+        text={t`Download it to open it.`}
       />
     {:else if kind === 'image'}
       <button
         type="button"
         class="linkish"
-        title="Zoom"
+        title={t`Zoom`}
         aria-pressed={isZoomed}
         onclick={() => (isZoomed = !isZoomed)}
       >
-        <img {src} alt={item.name} {onerror} />
+        <img
+          {src}
+          alt={item.name}
+          class={{ sideways: turns % 2 }}
+          style:rotate="{turns * 90}deg"
+          {onerror}
+        />
       </button>
     {:else}
       <svelte:element
@@ -76,5 +83,17 @@
     min-block-size: 0;
     object-fit: scale-down;
     cursor: zoom-in;
+  }
+  [aria-pressed='false']:has(.sideways) {
+    container-type: size;
+    position: relative;
+  }
+  [aria-pressed='false'] .sideways {
+    position: absolute;
+    top: 50%;
+    left: 50%;
+    translate: -50% -50%;
+    inline-size: 100cqb;
+    block-size: 100cqi;
   }
 </style>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { resource } from '../../core/resource.svelte';
+  import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
   import Problem from '../../ui/Problem.svelte';
   import { readBytes } from '../content';
@@ -9,7 +10,7 @@
 
   const BYTES_MAX = 100 << 20;
   const PAGES_MAX = 2000;
-  const TOO_LARGE = 'This document is too large for a preview. Download it to open it.';
+  const TOO_LARGE = t`This document is too large for a preview. Download it to open it.`;
   let error = $state.raw<unknown>();
 
   const pages = resource(async (signal) => {

@@ -1,12 +1,14 @@
 <script lang="ts">
   import { formatBytes, formatMoment } from '../../core/format';
   import { report } from '../../core/overlays.svelte';
+  import { isRightToLeft, t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { modal } from '../../ui/modal';
   import { download } from '../content';
   import { extensionOf, kindOf, type Item } from '../item';
   import FileName from '../list/FileName.svelte';
+  import Archive from './Archive.svelte';
   import Media from './Media.svelte';
   import Pdf from './Pdf.svelte';
   import Text from './Text.svelte';
@@ -20,44 +22,54 @@
 
   const kind = $derived(kindOf(item));
   let stage: HTMLElement;
+  let turns = $state(0);
 
   $effect(() => {
+    turns = 0;
     if (item) stage.focus();
   });
 
   function onkeydown(event: KeyboardEvent) {
     if (event.target instanceof HTMLMediaElement) return;
     const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-    if (step) onstep?.(step);
+    if (step) onstep?.(isRightToLeft ? -step : step);
     else if (event.key === ' ' && event.target === stage) onclose();
     else return;
     event.preventDefault();
   }
 </script>
 
-<dialog class="dialog" aria-label="Preview of {item.name}" {onclose} {onkeydown} {@attach modal}>
+<dialog
+  class="dialog"
+  aria-label={t`Preview of ${item.name}`}
+  {onclose}
+  {onkeydown}
+  {@attach modal}
+>
   <header>
     <Icon name={kind} class="kind-{kind} only-wide" />
     <div class="grow">
       <h2><FileName {item} /></h2>
       <p class="small soft clip">{formatBytes(item.size)} · {formatMoment(item.modified)}</p>
     </div>
+    {#if kind === 'image'}<IconButton icon="retry" label={t`Rotate`} onclick={() => turns++} />{/if}
     {#if onstep}
-      <IconButton icon="left" label="Previous file" onclick={() => onstep(-1)} />
-      <IconButton icon="right" label="Next file" onclick={() => onstep(1)} />
+      <IconButton icon="left" label={t`Previous file`} onclick={() => onstep(-1)} />
+      <IconButton icon="right" label={t`Next file`} onclick={() => onstep(1)} />
     {/if}
     <IconButton
       icon="download"
-      label="Download"
-      onclick={() => report("The download didn't start", () => download([item]))}
+      label={t`Download`}
+      onclick={() => report(t`The download didn't start`, () => download([item]))}
     />
-    <IconButton icon="close" label="Close" onclick={onclose} />
+    <IconButton icon="close" label={t`Close`} onclick={onclose} />
   </header>
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (it scrolls) -->
   <div class="stage" tabindex="0" bind:this={stage}>
     {#key item}
-      {#if ['image', 'video', 'audio'].includes(kind)}<Media {item} />
+      {#if ['image', 'video', 'audio'].includes(kind)}<Media {item} {turns} />
       {:else if kind === 'pdf'}<Pdf {item} />
+      {:else if extensionOf(item) === 'zip'}<Archive {item} />
       {:else}<Text {item} extension={extensionOf(item)} />{/if}
     {/key}
   </div>

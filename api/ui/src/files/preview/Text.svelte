@@ -1,5 +1,6 @@
 <script lang="ts">
   import { resource } from '../../core/resource.svelte';
+  import { t } from '../../language/language';
   import Empty from '../../ui/Empty.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import { readText, TEXT_BYTES_MAX } from '../content';
@@ -17,14 +18,14 @@
   {#snippet children(rendered)}
     {#if rendered}
       {#if item.size > TEXT_BYTES_MAX}<p class="note is-warn">
-          This is only the beginning. Download the file to see all of it.
+          {t`This is only the beginning. Download the file to see all of it.`}
         </p>{/if}
       <article dir="auto" {@attach (article) => article.replaceChildren(rendered)}></article>
     {:else}
       <Empty
         icon={kindOf(item)}
-        title="There is no preview for this kind of file"
-        text="Download it to open it."
+        title={t`There is no preview for this kind of file`}
+        text={t`Download it to open it.`}
       />
     {/if}
   {/snippet}

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { t } from '../../language/language';
   import Dialog from '../../ui/Dialog.svelte';
   import Field from '../../ui/Field.svelte';
 
@@ -9,19 +10,19 @@
   }
   let { stamp, travel, onclose }: Props = $props();
 
-  const AGO_HOURS = { 'An hour ago': 1, 'A day ago': 24, 'Three days ago': 72 };
+  const AGO_HOURS = { [t`An hour ago`]: 1, [t`A day ago`]: 24, [t`Three days ago`]: 72 };
   const localText = (ms: number) =>
     new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
   let value = $derived(localText(stamp / 1000));
 </script>
 
 <Dialog
-  title="Time travel"
-  action="Show folder"
+  title={t`Time travel`}
+  action={t`Show folder`}
   onsubmit={() => travel(Date.parse(value) * 1000)}
   {onclose}
 >
-  <Field label="Date and time">
+  <Field label={t`Date and time`}>
     <input class="input" type="datetime-local" step="1" required bind:value />
   </Field>
   <div class="line wrap">

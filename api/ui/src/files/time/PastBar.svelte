@@ -3,6 +3,7 @@
   import { copyText, openDialog } from '../../core/overlays.svelte';
   import { folderUrl } from '../../core/router.svelte';
   import { workspaceOf } from '../../core/session.svelte';
+  import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import type { Listing } from '../listing';
   import { SECOND, stampOf, type FolderHistory } from './history.svelte';
@@ -17,6 +18,13 @@
   }
   let { path, at, listing, history, onlyChanges = $bindable() }: Props = $props();
 
+  const KINDS: Record<string, string> = {
+    deleted: t`deleted`,
+    changed: t`changed`,
+    moved: t`moved`,
+    added: t`added`,
+  };
+
   const seconds = $derived(stampOf(at) / SECOND);
   const summary = $derived.by(() => {
     if (!listing || !history.isCompared) return '';
@@ -24,7 +32,7 @@
     for (const since of listing.items.map(history.since)) if (since) counts[since.kind]++;
     return formatList(
       Object.entries(counts).flatMap(([kind, count]) =>
-        count ? `${formatNumber(count)} ${kind}` : [],
+        count ? `${formatNumber(count)} ${KINDS[kind]}` : [],
       ),
     );
   });
@@ -33,19 +41,19 @@
 <div class="past">
   <Icon name="travel" />
   <h1 class="grow">
-    {formatDate(seconds)}, {formatExactTime(seconds)} <span class="nobreak">Read-only</span>
+    {formatDate(seconds)}, {formatExactTime(seconds)} <span class="nobreak">{t`Read-only`}</span>
   </h1>
   <button class="btn" onclick={() => copyText(location.href)}>
-    <Icon small name="link" /><span class="label-wide">Copy link to this moment</span>
+    <Icon small name="link" /><span class="label-wide">{t`Copy link to this moment`}</span>
   </button>
-  <a class="btn" href={folderUrl(path)}>Back to now</a>
+  <a class="btn" href={folderUrl(path)}>{t`Back to now`}</a>
 </div>
-<div class="bar" role="toolbar" aria-label="Folder in the past">
+<div class="bar" role="toolbar" aria-label={t`Folder in the past`}>
   <p class="grow small soft clip" role="status">
-    {#if summary}<b class="strong">{summary}</b> since then.{/if}
+    {#if summary}<b class="strong">{summary}</b> {t`since then.`}{/if}
   </p>
   <label class="choice small">
-    <input class="tick" type="checkbox" bind:checked={onlyChanges} />Only show changes
+    <input class="tick" type="checkbox" bind:checked={onlyChanges} />{t`Only show changes`}
   </label>
   {#if listing?.root && workspaceOf(path)?.canEdit}
     <button
@@ -53,7 +61,7 @@
       onclick={() =>
         openDialog(RestoreDialog, { items: [listing.folder], isRoot: listing.root === path })}
     >
-      <Icon name="undo" />Restore folder…
+      <Icon name="undo" />{t`Restore folder…`}
     </button>
   {/if}
 </div>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { formatMoment } from '../../core/format';
+  import { t } from '../../language/language';
   import Dialog from '../../ui/Dialog.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import { describe, type Item } from '../item';
@@ -12,29 +13,41 @@
 </script>
 
 <Dialog
-  title="Restore {describe(items)}"
-  subtitle="As of {formatMoment(stampOf(items[0].at!) / SECOND)}"
-  action="Restore"
+  title={t`Restore ${describe(items)}`}
+  subtitle={t`As of ${formatMoment(stampOf(items[0].at!) / SECOND)}`}
+  action={t`Restore`}
   onsubmit={() => restorePast(items, where)}
   {onclose}
 >
   {#if !isRoot}
     <label class="choice">
-      <input class="tick" type="radio" name="where" value="over" bind:group={where} />In the
-      original place
+      <input
+        class="tick"
+        type="radio"
+        name="where"
+        value="over"
+        bind:group={where}
+      />{t`In the original place`}
     </label>
     <label class="choice">
-      <input class="tick" type="radio" name="where" value="beside" bind:group={where} />As a copy,
-      beside what is there now
+      <input
+        class="tick"
+        type="radio"
+        name="where"
+        value="beside"
+        bind:group={where}
+      />{t`As a copy, beside what is there now`}
     </label>
   {/if}
   <Outcome icon="versions">
     {#if where === 'beside'}
-      Nothing that is there now will change. If a name is taken, the copy gets a number.
+      {t`Nothing that is there now will change. If a name is taken, the copy gets a number.`}
     {:else}
-      Changed files get their old content as a new version.
+      {t`Changed files get their old content as a new version.`}
       {#if items.some(({ isFolder }) => isFolder)}
-        <b class="strong">Items that were added to a restored folder since then will be deleted.</b>
+        <b class="strong">
+          {t`Items that were added to a restored folder since then will be deleted.`}
+        </b>
       {/if}
     {/if}
   </Outcome>

@@ -3,6 +3,7 @@
   import { formatDay, formatExactTime, formatMoment, formatTime } from '../../core/format';
   import { isTyping, openDialog } from '../../core/overlays.svelte';
   import { folderUrl, navigate } from '../../core/router.svelte';
+  import { isRightToLeft, t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { instantOf, isDeletion, SECOND, stampOf, type FolderHistory } from './history.svelte';
@@ -34,8 +35,8 @@
   ]);
   const tallest = $derived(Math.max(4, ...bars.map(([, group]) => group.length)));
   const previous = $derived(changes.findLast(({ Stamp }) => Stamp <= chosen));
-  const isMirrored = document.dir === 'rtl';
-  const x = (share: number) => `${(isMirrored ? 1 - share : share) * 100 || 0}%`;
+
+  const x = (share: number) => `${(isRightToLeft ? 1 - share : share) * 100 || 0}%`;
   const formatTick = $derived(
     span > 48 * HOUR ? formatDay : span > HOUR / 6 ? formatTime : formatExactTime,
   );
@@ -57,7 +58,7 @@
 
   function point(event: PointerEvent) {
     const fromLeft = (event.clientX - track.getBoundingClientRect().left) / width;
-    const share = Math.max(0, isMirrored ? 1 - fromLeft : fromLeft);
+    const share = Math.max(0, isRightToLeft ? 1 - fromLeft : fromLeft);
     const stamp = share > 0.99 ? Infinity : start + share * span;
     track.setPointerCapture(event.pointerId);
     drag = { start, stamp };
@@ -72,7 +73,9 @@
 
   function onkeydown(event: KeyboardEvent) {
     if (isTyping(event) || event.ctrlKey || event.metaKey || event.altKey) return;
-    const [ArrowLeft, ArrowRight] = isMirrored ? [stepForward, stepBack] : [stepBack, stepForward];
+    const [ArrowLeft, ArrowRight] = isRightToLeft
+      ? [stepForward, stepBack]
+      : [stepBack, stepForward];
     const onTrack = { ArrowLeft, ArrowRight, Home: () => travel(start), End: () => travel(now) };
     const action = { t: at ? onTrack.End : stepBack, ...(event.target === track && onTrack) }[
       event.key
@@ -86,19 +89,19 @@
 
 <svelte:window {onkeydown} />
 
-<div class="rail" role="group" aria-label="Time travel">
+<div class="rail" role="group" aria-label={t`Time travel`}>
   <button class="btn btn-quiet rail-now" onclick={chooseMoment}>
     <Icon name="travel" />{chosen < now
       ? `${formatDay(chosen / SECOND)}, ${formatTime(chosen / SECOND)}`
-      : 'Time travel'}
+      : t`Time travel`}
   </button>
   <div
     class="rail-track"
     role="slider"
     tabindex="0"
-    aria-label="Show this folder at an earlier time"
+    aria-label={t`Show this folder at an earlier time`}
     aria-valuenow={Math.round(((chosen - start) / span) * 100)}
-    aria-valuetext={at ? formatMoment(chosen / SECOND) : 'Now'}
+    aria-valuetext={at ? formatMoment(chosen / SECOND) : t`Now`}
     bind:this={track}
     bind:clientWidth={width}
     onpointerdown={point}
@@ -127,7 +130,7 @@
           {formatTick((start + share * span) / SECOND)}
         </text>
       {/each}
-      <text x={x(1)} y="53" text-anchor="middle">now</text>
+      <text x={x(1)} y="53" text-anchor="middle">{t`now`}</text>
       <svg x={x((chosen - start) / span)}>
         <rect class="stem-line" x="-0.75" y="4" width="1.5" height="30" />
         <circle class="knob" cy="34" r="7" />
@@ -135,8 +138,8 @@
     </svg>
   </div>
   <span class="nobreak">
-    <IconButton icon="left" label="Previous change" disabled={!previous} onclick={stepBack} />
-    <IconButton icon="right" label="Next change" disabled={!at} onclick={stepForward} />
+    <IconButton icon="left" label={t`Previous change`} disabled={!previous} onclick={stepBack} />
+    <IconButton icon="right" label={t`Next change`} disabled={!at} onclick={stepForward} />
   </span>
 </div>
 
@@ -148,7 +151,7 @@
   }
   @media (width >= 640px) {
     .rail-now {
-      inline-size: 140px;
+      min-inline-size: 140px;
       justify-content: start;
     }
   }

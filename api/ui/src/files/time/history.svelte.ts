@@ -4,6 +4,7 @@ import { encodePath, get } from '../../core/api';
 import { formatWhen, plural } from '../../core/format';
 import { resource } from '../../core/resource.svelte';
 import type { Schema } from '../../core/schema';
+import { t } from '../../language/language';
 import { watchFolder } from '../changes';
 import { isWithin, labelOf, parentOf, RECYCLE_BIN, type Item } from '../item';
 import { ifMissing, list } from '../listing';
@@ -57,16 +58,17 @@ export function folderHistory(path: () => string, at: () => string) {
     const isLater = ({ Stamp }: Change) => Stamp > stampOf(at());
     const now = present.value.byId.get(item.id);
     if (now && now.name !== item.name)
-      return { kind: 'moved', icon: 'move', text: `Renamed to ${now.name}` };
+      return { kind: 'moved', icon: 'move', text: t`Renamed to ${now.name}` };
     if (!now && !present.value.names.has(item.name))
       return departure(byId.get(item.id)?.findLast((change) => change.From && isLater(change)));
-    if (!now) return { kind: 'changed', icon: 'edit', text: 'Replaced or restored since' };
+    if (!now) return { kind: 'changed', icon: 'edit', text: t`Replaced or restored since` };
     const count = byMember.get(item.name)?.filter(isLater).length ?? 0;
     if (item.isFolder ? count === 0 : now.etag === item.etag) return;
     return {
       kind: 'changed',
       icon: 'edit',
-      text: `${count && recent.value?.IsComplete ? plural(count, 'change') : 'Changed'} since`,
+      text:
+        count && recent.value?.IsComplete ? t`${plural(count, 'change')} since` : t`Changed since`,
     };
   }
 
@@ -86,7 +88,7 @@ export function folderHistory(path: () => string, at: () => string) {
       byMember
         .get(item.name)
         ?.at(-1)
-        ?.Login.replace(/^link:.*/, 'visitor') ?? '',
+        ?.Login.replace(/^link:.*/, t`visitor`) ?? '',
     countAdded(then: Item[]) {
       const known = new Set(then.flatMap(({ id, name }) => [id, name]));
       return [...(present.value?.byId.values() ?? [])].filter(
@@ -96,13 +98,13 @@ export function folderHistory(path: () => string, at: () => string) {
   };
 }
 
-function departure(change?: Change): Difference {
-  if (!change) return { kind: 'deleted', icon: 'bin', text: 'Deleted or moved since' };
+export function departure(change?: Change): Difference {
+  if (!change) return { kind: 'deleted', icon: 'bin', text: t`Deleted or moved since` };
   if (!isDeletion(change))
-    return { kind: 'moved', icon: 'move', text: `Moved to ${labelOf(parentOf(change.To!))}` };
+    return { kind: 'moved', icon: 'move', text: t`Moved to ${labelOf(parentOf(change.To!))}` };
   return {
     kind: 'deleted',
     icon: 'bin',
-    text: `Deleted by ${change.Login || 'Skep'} · ${formatWhen(change.Stamp / SECOND)}`,
+    text: t`Deleted by ${change.Login || 'Skep'} · ${formatWhen(change.Stamp / SECOND)}`,
   };
 }

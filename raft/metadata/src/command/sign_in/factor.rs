@@ -53,21 +53,38 @@ pub(super) fn attempt(
     command: &UseFactor,
 ) -> Result<Done, Stop> {
     let (key, mut record) = existing(transaction, &command.user)?;
-    if transaction.stamp() < record.closed_until {
+    let revision = user::existing(transaction, &command.user)?.1.revision;
+    if transaction.stamp() < record.closed_until && !record.ends_pause(&command.recovery_sha256) {
         return Err(refuse(RejectionCode::Forbidden, "there were too many wrong codes"));
     }
     if is_wrong(command) {
         record.wrong_codes += 1;
         if record.wrong_codes >= limits::WRONG_CODES_MAX {
             record.wrong_codes = 0;
-            record.closed_until = transaction.stamp_in(limits::SECOND_STEP_CLOSED_SECONDS);
+            let doublings = record.pauses.min(limits::SECOND_STEP_DOUBLINGS);
+            record.closed_until =
+                transaction.stamp_in(limits::SECOND_STEP_CLOSED_SECONDS << doublings);
+            (record.pauses, record.paused_revision) = (record.pauses.saturating_add(1), revision);
         }
     } else {
         use_up(&mut record, command).ok_or_else(|| refuse(RejectionCode::TokenUsed, ""))?;
-        record.wrong_codes = 0;
+        (record.wrong_codes, record.closed_until) = (0, 0);
+        // A new password alone proves nothing, because the guesser may be able to reset it.
+        if revision != record.paused_revision {
+            record.pauses = 0;
+        }
     }
     transaction.put(&key, &record);
     Ok(Done::default())
+}
+
+impl FactorsRecord {
+    /// Returns true if the recovery code with this hash works during the current pause. Such a
+    /// code cannot be guessed, so it lets the user in when the pauses have begun to grow.
+    #[must_use]
+    pub fn ends_pause(&self, recovery_sha256: &bytes::Bytes) -> bool {
+        self.pauses > 1 && self.recovery_sha256.contains(recovery_sha256)
+    }
 }
 
 /// Returns `None` if the code has already been used.

@@ -24,6 +24,7 @@ pub(super) fn put_settings(
     for value in [&settings.host, &settings.user, &settings.from, &settings.site_url] {
         text(value, "mail setting", limits::NAME_BYTES_MAX)?;
     }
+    text(&settings.authority_pem, "certificate", limits::MAIL_AUTHORITY_BYTES_MAX)?;
     if settings.password_sealed.len() > limits::TEXT_BYTES_MAX {
         return Err(invalid("the SMTP password is too long"));
     }

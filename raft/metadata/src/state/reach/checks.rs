@@ -5,8 +5,8 @@
 
 use skep_placement::ids::EntryId;
 
-use super::BIN;
 use super::file_checks::is_denied_below;
+use super::{BIN, origin};
 use crate::keys::CurrentKey;
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
@@ -14,7 +14,7 @@ use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::Direction;
-use crate::wire::meta::v1::{Done, EntryPath, RejectionCode};
+use crate::wire::meta::v1::{Done, EntryKind, EntryPath, RejectionCode};
 
 /// Resolves a command's path. Rejects the command if the entry is missing or hidden.
 pub(crate) fn existing(
@@ -75,10 +75,12 @@ pub(crate) fn check_below(
     if is_denied_below(transaction, folder, needs)? {
         return Err(refusal());
     }
-    let mut has_rows = false;
-    for entry in sight.rows_without(needs) {
-        has_rows = true;
-        if path::locate(sight.state, entry)?.is_some_and(|row| row.chain.contains(&folder.entry)) {
+    let has_rows = sight.rows_without(needs).next().is_some();
+    for row in sight.stored_without(needs) {
+        if let Some(inner) = path::locate(sight.state, row?.0.entry)?
+            && inner.chain.contains(&folder.entry)
+            && !sight.trail(&inner)?.allows(needs)
+        {
             return Err(refusal());
         }
     }
@@ -119,7 +121,35 @@ pub(crate) fn check_destruction(
     if is_shared && !is_detached(located) {
         return Err(forbidden("nothing can be deleted permanently through a share"));
     }
-    check(transaction, located, bits::REMOVE)
+    check(transaction, located, bits::REMOVE)?;
+    check_bins_below(transaction, located)
+}
+
+/// Rejects the destruction of a folder with a bin in it that holds a protected entry. No row need
+/// lead there, because the folder that the entry was deleted from may have moved away.
+fn check_bins_below(transaction: &Transaction<'_>, located: &Located) -> Result<(), Stop> {
+    let (sight, needs) = (transaction.sight(), bits::READ | bits::REMOVE);
+    if sight.rows_without(needs).next().is_none() || !located.is_folder() || is_detached(located) {
+        return Ok(());
+    }
+    let mut open = vec![(located.entry, sight.trail(located)?)];
+    while let Some((folder, trail)) = open.pop() {
+        if !origin::may_be_below(transaction, folder)? {
+            continue;
+        }
+        for row in read::rows::<CurrentKey>(sight.state, &[&folder], Direction::Forward) {
+            let (key, current) = row?;
+            transaction.count_inspection()?;
+            let member = sight.member(&trail, &key.name.0, &current)?;
+            if !member.allows(needs) {
+                return Err(forbidden("something in it may not be deleted"));
+            }
+            if current.kind() == EntryKind::Folder {
+                open.push((read::stored_id(&current.entry, "an entry id")?, member));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Rejects a move to the name `name` in `folder` that would reveal more of `source` to the caller.

@@ -9,12 +9,12 @@ use skep_placement::ids::EntryId;
 use super::{Sight, Trail};
 use crate::keys::CurrentKey;
 use crate::state::path::{self, Located};
-use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
+use crate::state::{lineage, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{EntryKind, RejectionCode};
+use crate::wire::meta::v1::{EntryKind, EntryProperty, RejectionCode};
 
 /// Rejects the command if a rule forbids uploading a file that it has just written, or that it has
 /// brought in from the place `from`.
@@ -28,13 +28,15 @@ pub(crate) fn check_arrival(
     else {
         return Ok(());
     };
-    let is_refused = if arrived.is_folder() {
-        let is_renamed = from.is_some_and(|from| from.chain == arrived.chain);
-        !is_renamed && is_denied_below(transaction, arrived, bits::ADD)?
-    } else {
-        sight.denied_by_rules(&sight.trail(arrived)?, name, &arrived.current)? & bits::ADD != 0
-    };
-    if is_refused {
+    let mut tests =
+        sight.reach.iter().flat_map(|reach| &reach.entry_rules).flat_map(|of| &of.tests);
+    // A new name changes nothing about the files below a folder, except their paths.
+    let may_differ_below = arrived.is_folder()
+        && (from.is_none_or(|from| from.chain != arrived.chain)
+            || tests.any(|test| test.property() == EntryProperty::Path));
+    if sight.denied_by_rules(&sight.trail(arrived)?, name, &arrived.current)? & bits::ADD != 0
+        || (may_differ_below && is_denied_below(transaction, arrived, bits::ADD)?)
+    {
         let detail = "a security policy does not allow you to store such a file here";
         return Err(refuse(RejectionCode::Forbidden, detail));
     }
@@ -61,12 +63,14 @@ pub(super) fn is_denied_below(
             let (key, current) = row?;
             transaction.count_inspection()?;
             let member = sight.member(&trail, &key.name.0, &current)?;
-            if current.kind() == EntryKind::Folder {
-                open.push((read::stored_id(&current.entry, "an entry id")?, member));
-            } else if !member.allows(needs)
+            let is_folder = current.kind() == EntryKind::Folder;
+            if (is_folder || !member.allows(needs))
                 && sight.denied_by_rules(&member, &key.name.0, &current)? & needs != 0
             {
                 return Ok(true);
+            }
+            if is_folder {
+                open.push((read::stored_id(&current.entry, "an entry id")?, member));
             }
         }
     }
@@ -86,10 +90,11 @@ fn may_apply_below(
         if trail.is_within(&rule.within) || trail.is_bin() {
             return Ok(true);
         }
-        if let Ok(within) = EntryId::try_from(rule.within.as_ref())
-            && path::locate(sight.state, within)?.is_some_and(|within| within.is_within(folder))
-        {
-            return Ok(true);
+        let Ok(within) = EntryId::try_from(rule.within.as_ref()) else { continue };
+        for row in lineage::relatives(sight.state, within) {
+            if path::locate(sight.state, row?.0.entry)?.is_some_and(|it| it.is_within(folder)) {
+                return Ok(true);
+            }
         }
     }
     Ok(false)

@@ -9,10 +9,12 @@ use skep_placement::ids::EntryId;
 use super::{BIN, PRESENT_ONLY, rights_at};
 use crate::keys::{ByIdKey, CurrentKey, Descending, VersionKey};
 use crate::state::path::{self, Located, Lookup};
-use crate::state::read;
 use crate::state::rights::{bits, entry_rules};
+use crate::state::{lineage, read};
 use crate::store::{ReadState, StateError};
-use crate::wire::meta::v1::{CurrentRecord, Entry, Reach, ReadPurpose, VersionRecord};
+use crate::wire::meta::v1::{
+    ByIdRecord, CurrentRecord, Entry, EntryKind, Reach, ReadPurpose, VersionRecord,
+};
 
 /// A group's state, and the reach that is in force for the caller.
 #[derive(Clone, Copy)]
@@ -20,6 +22,8 @@ pub(crate) struct Sight<'a> {
     pub(crate) state: &'a dyn ReadState,
     /// `None` if the caller is not restricted.
     pub(crate) reach: Option<&'a Reach>,
+    /// True if the rows that hide entries are known to name none in this datasource.
+    pub(crate) are_rows_elsewhere: bool,
 }
 
 /// The way from the root of the tree to an entry, and the caller's rights on that entry.
@@ -52,8 +56,12 @@ impl Trail {
     /// Returns true if the entry is `folder` or lies below it, or did so before it was recycled. An
     /// empty id stands for the root of the tree.
     pub(super) fn is_within(&self, folder: &[u8]) -> bool {
-        let mut chain = self.with_origin.as_ref().unwrap_or(&self.chain).iter();
-        chain.any(|entry| folder.is_empty() || entry.0 == folder)
+        let mut chain = self.judged_chain().iter();
+        chain.any(|entry| folder.is_empty() || lineage::are_related(&entry.0, folder))
+    }
+
+    pub(super) fn judged_chain(&self) -> &[EntryId] {
+        self.with_origin.as_ref().unwrap_or(&self.chain)
     }
 
     pub(super) fn is_bin(&self) -> bool {
@@ -65,7 +73,17 @@ impl Trail {
     }
 }
 
-impl Sight<'_> {
+impl<'a> Sight<'a> {
+    pub(crate) fn new(state: &'a dyn ReadState, reach: Option<&'a Reach>) -> Self {
+        Self { state, reach, are_rows_elsewhere: false }
+    }
+
+    /// Looks for the hidden entries. Without this, any row that hides one withholds all totals.
+    pub(crate) fn with_totals(self) -> Result<Self, StateError> {
+        let are_rows_elsewhere = self.stored_without(bits::READ).next().transpose()?.is_none();
+        Ok(Self { are_rows_elsewhere, ..self })
+    }
+
     /// Returns the stamp before which the past is hidden.
     pub(crate) fn since(&self) -> u64 {
         self.reach.map_or(0, |reach| reach.since)
@@ -202,7 +220,12 @@ impl Sight<'_> {
         name: &str,
         current: &CurrentRecord,
     ) -> Result<Trail, StateError> {
-        Ok(Trail { rights: trail.rights & !self.denied_by_rules(&trail, name, current)?, ..trail })
+        let mut denied = self.denied_by_rules(&trail, name, current)?;
+        if current.kind() == EntryKind::Folder {
+            // A rule against creating such a folder does not forbid adding files to it.
+            denied &= !bits::ADD;
+        }
+        Ok(Trail { rights: trail.rights & !denied, ..trail })
     }
 
     /// Returns the rights that rules on the properties of files take away from one file.
@@ -213,9 +236,10 @@ impl Sight<'_> {
         current: &CurrentRecord,
     ) -> Result<u32, StateError> {
         let mut denied = 0;
+        let paths = || self.tested_paths(trail, name);
         for rule in self.reach.into_iter().flat_map(|reach| &reach.entry_rules) {
             if trail.is_within(&rule.within)
-                && entry_rules::record_passes(self.state, &rule.tests, name, current)?
+                && entry_rules::record_passes(self.state, &rule.tests, name, current, paths)?
             {
                 denied |= rule.denied;
             }
@@ -284,6 +308,14 @@ impl Sight<'_> {
         self.rows(move |rights| rights & needs != needs)
     }
 
+    /// Returns the stored entries that those rows restrict: the named ones and their relatives.
+    pub(super) fn stored_without(
+        &self,
+        needs: u32,
+    ) -> impl Iterator<Item = Result<(ByIdKey, ByIdRecord), StateError>> {
+        self.rows_without(needs).flat_map(|entry| lineage::relatives(self.state, entry))
+    }
+
     fn rows(&self, wanted: impl Fn(u32) -> bool) -> impl Iterator<Item = EntryId> {
         let rows = self.reach.into_iter().flat_map(|reach| &reach.layers).flat_map(|one| &one.at);
         rows.filter(move |row| wanted(row.rights))
@@ -303,9 +335,8 @@ impl Sight<'_> {
         if folder.is_bin || !folder.allows(needs) || self.has_entry_rule_on(needs) {
             return Ok(true);
         }
-        for entry in self.rows_without(needs) {
-            let record = read::get(self.state, &ByIdKey { entry })?;
-            if record.is_some_and(|record| record.parent == parent.0.as_slice()) {
+        for row in self.stored_without(needs) {
+            if row?.1.parent == parent.0.as_slice() {
                 return Ok(true);
             }
         }
@@ -334,16 +365,19 @@ impl Sight<'_> {
     /// Adds the caller's rights to an entry, and removes what the caller must not learn.
     pub(crate) fn present(&self, mut entry: Entry, trail: &Trail) -> Entry {
         entry.rights = self.reach.map(|_| trail.rights);
+        entry.visible_since = self.since();
+        if !trail.allows(bits::READ) {
+            (entry.sums, entry.size, entry.meta) = (None, 0, Vec::new());
+        }
         self.hide_totals(&mut entry);
         entry
     }
 
     /// Removes a folder's totals if they could include hidden entries.
     pub(crate) fn hide_totals(&self, entry: &mut Entry) {
-        if entry.sums.is_some()
-            && (self.rows_without(bits::READ).next().is_some()
-                || self.has_entry_rule_on(bits::READ))
-        {
+        let has_rows =
+            || !self.are_rows_elsewhere && self.rows_without(bits::READ).next().is_some();
+        if entry.sums.is_some() && (has_rows() || self.has_entry_rule_on(bits::READ)) {
             (entry.sums, entry.size) = (None, 0);
         }
     }

@@ -83,6 +83,7 @@ impl SurvivingReplica {
             chunk: instance_id(*chunk),
             instance: instance_id(*instance),
             begun: BEGUN,
+            ..FoundInstance::default()
         };
         let query = Query {
             what: Some(query::What::Orphans(OrphansQuery {
@@ -113,6 +114,7 @@ fn stored(chunk: u64, instance: u64) -> StoredChunk {
         begun: BEGUN,
         blake3: vec![1; 32].into(),
         code: Some(Code { data: 1, parity: 1 }),
+        devices: vec![1, 2],
         ..StoredChunk::default()
     }
 }

@@ -1,4 +1,5 @@
-//! Evaluates conditions on a file's name, size, time and notes. Folders never pass them.
+//! Evaluates conditions on a file's name, path, size, time and notes. Folders pass them only
+//! if a condition asks for folders.
 //!
 //! The group that stores the file does this for every query and command, so no protocol can skip it
 //! and the file cannot change between the test and the access. The result depends only on the rule
@@ -10,8 +11,16 @@ use crate::state::read;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryProperty, EntryTest};
 
+/// The texts that a test of the kind of entry sees.
+pub(super) const FILE: &str = "LEAF";
+pub(super) const FOLDER: &str = "COLLECTION";
+
 /// The properties that one test can look at.
+#[derive(Default)]
 struct TestedFile<'a> {
+    kind: EntryKind,
+    /// The paths that the entry may have. If there are none, its path is unknown.
+    paths: &'a [String],
     name: &'a str,
     size: u64,
     mtime: u64,
@@ -21,13 +30,21 @@ struct TestedFile<'a> {
 
 /// Returns true if a file, which was read with its notes, passes all tests.
 #[must_use]
-pub fn passes_all(tests: &[EntryTest], entry: &Entry) -> bool {
-    entry.kind() == EntryKind::File
+pub fn passes_all(tests: &[EntryTest], entry: &Entry, names: &[String]) -> bool {
+    let (kind, paths) = (entry.kind(), &[format!("/{}", names.join("/"))]);
+    (kind == EntryKind::File || covers_folders(tests))
         && tests.iter().all(|test| {
             let note = entry.meta.iter().find(|note| note.namespace == test.namespace);
             let note = note.map(|note| note.json.as_str());
-            TestedFile { name: &entry.name, size: entry.size, mtime: entry.mtime, note }
-                .passes(test)
+            TestedFile {
+                kind,
+                paths,
+                name: &entry.name,
+                size: entry.size,
+                mtime: entry.mtime,
+                note,
+            }
+            .passes(test)
         })
 }
 
@@ -37,8 +54,9 @@ pub(crate) fn record_passes(
     tests: &[EntryTest],
     name: &str,
     current: &CurrentRecord,
+    paths: impl Fn() -> Result<Vec<String>, StateError>,
 ) -> Result<bool, StateError> {
-    if current.kind() != EntryKind::File {
+    if current.kind() != EntryKind::File && !covers_folders(tests) {
         return Ok(false);
     }
     for test in tests {
@@ -52,12 +70,26 @@ pub(crate) fn record_passes(
             None
         };
         let note = note.as_ref().map(|note| note.json.as_str());
-        let file = TestedFile { name, size: current.size, mtime: current.mtime, note };
+        let paths = &if test.property() == EntryProperty::Path { paths()? } else { Vec::new() };
+        let file = TestedFile {
+            kind: current.kind(),
+            paths,
+            name,
+            size: current.size,
+            mtime: current.mtime,
+            note,
+        };
         if !file.passes(test) {
             return Ok(false);
         }
     }
     Ok(true)
+}
+
+/// Returns true if one of the tests is about the kind of entry, and folders pass it.
+pub(super) fn covers_folders(tests: &[EntryTest]) -> bool {
+    let folder = TestedFile { kind: EntryKind::Folder, ..TestedFile::default() };
+    tests.iter().any(|test| test.property() == EntryProperty::Kind && folder.passes(test))
 }
 
 impl TestedFile<'_> {
@@ -67,6 +99,12 @@ impl TestedFile<'_> {
         let range = test.from..test.until;
         let matches = match test.property() {
             EntryProperty::Unspecified => return true,
+            EntryProperty::Path => {
+                let passes = |path: &String| pattern.matches(path) != test.negated;
+                return self.paths.is_empty() || self.paths.iter().any(passes);
+            }
+            EntryProperty::Kind if self.kind == EntryKind::Folder => pattern.matches(FOLDER),
+            EntryProperty::Kind => pattern.matches(FILE),
             EntryProperty::Name => pattern.matches(self.name),
             EntryProperty::Extension => {
                 pattern.matches(self.name.rsplit_once('.').map_or("", |(_, extension)| extension))

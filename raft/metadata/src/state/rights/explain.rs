@@ -154,7 +154,9 @@ fn explained(layers: Layers, question: &Question<'_>) -> Explanation {
     let rights = rights_at(&layers.reach, chain);
     let mut all = Vec::new();
     for (layer, (kind, mut findings)) in layers.reach.layers.iter().zip(layers.findings) {
-        findings.retain(|finding| finding.entry.is_none_or(|entry| chain.contains(&entry)));
+        findings.retain(|finding| {
+            finding.entry.is_none_or(|entry| question.target.is_restricted_with(entry))
+        });
         let (left, row) = judge(layer, chain);
         let is_inside =
             layer.within.is_empty() || chain.iter().any(|entry| layer.within == entry.0.as_slice());

@@ -3,17 +3,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::cache::{self, Standing};
+use super::gate::Rules;
 use super::layers::Evaluation;
 use super::{
-    Action, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits, own_layer,
-    rights_at,
+    Action, DENIALS, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits,
+    own_layer, rights_at,
 };
 use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceByRootKey, WorkspaceKey};
 use crate::state::reach::BIN;
-use crate::state::read;
+use crate::state::{lineage, read};
 use crate::store::{Direction, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
@@ -41,6 +43,11 @@ impl Target {
         let ids = located.ancestors.iter().chain(located.entry.as_ref().map(|own| &own.entry));
         let chain = ids.map(|id| read::stored_id(id, "an entry id")).collect::<Result<_, _>>()?;
         Ok(Self { datasource, chain, names: located.names.clone() })
+    }
+
+    /// Returns true if a restriction on `named` applies to the entry.
+    pub(super) fn is_restricted_with(&self, named: EntryId) -> bool {
+        self.chain.iter().any(|entry| lineage::are_related(&entry.0, &named.0))
     }
 
     /// Returns the position of a root in the chain.
@@ -227,7 +234,25 @@ pub fn is_denied(
 ) -> Result<bool, StateError> {
     let standing = Standing::of_user(view, user)?;
     let mut rows = standing.denials.iter().flat_map(|of| own_layer::rows(of, target.datasource.0));
-    Ok(rows.any(|(entry, _)| target.chain.contains(&entry)))
+    Ok(rows.any(|(entry, _)| target.is_restricted_with(entry)))
+}
+
+/// Returns true if a grant, a denial or a security policy can withhold a right on one of these
+/// entries by naming its lineage.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn restricts_any(view: &SystemView, entries: &[Bytes]) -> Result<bool, StateError> {
+    let lineages: BTreeSet<&[u8]> = entries.iter().map(|entry| lineage::of(entry)).collect();
+    let is_named = |entry: &[u8]| lineages.contains(lineage::of(entry));
+    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
+    {
+        let mut rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
+        if rows.any(|row| row.rights != bits::ALL && is_named(&row.entry)) {
+            return Ok(true);
+        }
+    }
+    Ok(Rules::of(view)?.folders().any(|folder| is_named(&folder.0)))
 }
 
 /// Returns the workspaces in which a caller may have any right, ordered by id. It reads no cell or

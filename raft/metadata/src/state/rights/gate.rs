@@ -9,6 +9,7 @@
 mod call;
 mod condition;
 mod files;
+mod json_conditions;
 mod office_hours;
 mod person;
 mod rule;
@@ -17,9 +18,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 
 use bytes::Bytes;
+use skep_placement::ids::RecordId;
 
 pub use call::is_open_to_strangers;
 pub use files::{FileRule, GrantLimit};
+pub use json_conditions::JsonConditions;
 pub use person::Person;
 
 use super::Facts;
@@ -124,6 +127,14 @@ impl Rules {
     #[must_use]
     pub fn names_roles(&self) -> bool {
         self.names_roles
+    }
+
+    /// Returns true if a rule that denies names this role or team.
+    #[must_use]
+    pub fn restrict_role(&self, role: RecordId) -> bool {
+        let subject = format!("role:{role}");
+        let mut all = self.calls.iter().chain(&self.sign_ins).chain(&self.files);
+        all.any(|rule| !rule.allows && rule.names_exactly(&subject))
     }
 
     /// Describes a user for [`Rules::admit`]. Roles are read only if a rule names one.

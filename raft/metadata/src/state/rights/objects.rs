@@ -2,7 +2,7 @@
 
 use skep_placement::ids::RecordId;
 
-use super::{Action, Denial, Verdict};
+use super::{Action, Denial, Facts, Verdict};
 use crate::state::namespace;
 use crate::state::resource_policy::{self, ObjectAction, Subjects};
 use crate::store::StateError;
@@ -17,6 +17,7 @@ use crate::wire::meta::v1::{JobRecord, UserRecord};
 pub(super) fn of_namespace(
     view: &SystemView,
     user: &UserRecord,
+    facts: &Facts,
     name: &str,
     action: Action,
 ) -> Result<Verdict, StateError> {
@@ -31,7 +32,8 @@ pub(super) fn of_namespace(
         return Ok(Err(Denial::Reserved));
     }
     if let Some(record) = view.namespace(name)? {
-        return Ok(if resource_policy::may(&record.policies, &Subjects::of(view, user)?, may) {
+        let subjects = Subjects { facts: Some(facts.clone()), ..Subjects::of(view, user)? };
+        return Ok(if resource_policy::may(&record.policies, &subjects, may) {
             Ok(())
         } else {
             Err(Denial::Policy)

@@ -115,9 +115,13 @@ pub(super) fn cell_grants<'a>(grants: &'a [GrantRecord], user: &UserRecord) -> &
     grants.iter().find(|grant| grant.user == user.id).map_or(grants, std::slice::from_ref)
 }
 
-/// Returns the entries and rights of a grant's rows in one datasource.
+/// Returns the entries and rights of a grant's rows for one datasource. Rows of other
+/// datasources count too, because their entries may have moved here.
 pub(super) fn rows(grant: &GrantRecord, datasource: u64) -> impl Iterator<Item = (EntryId, u32)> {
-    let rows = grant.at.iter().filter(move |row| row.datasource == datasource);
+    let rows = grant
+        .at
+        .iter()
+        .filter(move |row| row.datasource == datasource || row.entry != EntryId::ROOT.0.as_slice());
     rows.filter_map(|row| Some((EntryId::try_from(row.entry.as_ref()).ok()?, row.rights)))
 }
 

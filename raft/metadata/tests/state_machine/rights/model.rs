@@ -318,7 +318,8 @@ impl WorldPair {
 
     fn show_card(&mut self, number: u64) {
         let (subject, action) = ("*".to_owned(), "OWNER".to_owned());
-        let row = meta::ResourcePolicy { subject, action, allow: true };
+        let row =
+            meta::ResourcePolicy { subject, action, allow: true, conditions_json: String::new() };
         self.world.share(number, |share| share.policies = vec![row]);
     }
 
@@ -327,8 +328,13 @@ impl WorldPair {
         if heir == user || self.model.people[&heir].disabled {
             return;
         }
-        let command =
-            meta::HandOver { user: id(user), heir: id(heir), limit: 100, ..Default::default() };
+        let command = meta::HandOver {
+            user: id(user),
+            heir: id(heir),
+            keeps_links: true,
+            limit: 100,
+            ..Default::default()
+        };
         self.world.sharing(workspace_command::What::HandOver(command));
         for share in SHARES {
             if self.shared(share).owner == user {
@@ -340,7 +346,8 @@ impl WorldPair {
 
     fn move_entry(&mut self) {
         let (entry, folder) = (self.any_entry(0), self.any_entry(0));
-        if !self.model.upwards(folder).contains(&entry) {
+        // A direct member of a bin also keeps its origin's rights, which the reference leaves out.
+        if folder != BIN && !self.model.upwards(folder).contains(&entry) {
             let from = self.path(entry);
             self.model.entries.insert(entry, folder);
             let command = moving(&from, &self.path(entry));

@@ -4,7 +4,7 @@ use super::Person;
 use crate::state::rights::Facts;
 
 /// The paths by which people sign in.
-const SIGN_IN_PATHS: [&str; 4] = ["/a/frontend/session", "/login", "/oidc/", "/oauth2/"];
+const SIGN_IN_PATHS: [&str; 5] = ["/a/frontend/session", "/login", "/oidc/", "/oauth2/", "/auth/"];
 /// The other paths that serve callers who are not signed in.
 const PUBLIC_PATHS: [&str; 5] = [
     "/public/",

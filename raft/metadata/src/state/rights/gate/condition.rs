@@ -4,6 +4,7 @@
 
 use std::net::IpAddr;
 use std::ops::Range;
+use std::sync::Arc;
 
 use ipnet::IpNet;
 use jiff::Timestamp;
@@ -12,6 +13,7 @@ use serde_json::{Map, Value};
 use super::InvalidRule;
 use super::office_hours::OfficeHours;
 use crate::state::rights::Facts;
+use crate::state::rights::entry_rules::{FILE, FOLDER};
 use crate::state::rights::pattern::{self, Pattern};
 use crate::wire::meta::v1::{EntryProperty, EntryTest, PolicyCondition, RequestFacts};
 
@@ -29,6 +31,9 @@ const TYPES: [(&str, &str, &str); 10] = [
     ("OfficeHoursCondition", "matches", "within"),
 ];
 
+/// The key of conditions on cookies.
+pub(super) const COOKIES: &str = "CookiesString";
+
 /// A parsed condition.
 pub(super) enum Condition {
     /// The gateway evaluates it.
@@ -45,7 +50,7 @@ pub(super) struct RequestTest {
 
 #[derive(Debug)]
 enum FactTest {
-    Text(fn(&RequestFacts) -> &str, Pattern),
+    Text(fn(&RequestFacts) -> &str, Arc<Pattern>),
     Networks(Vec<IpNet>),
     /// The range is in seconds since the Unix epoch.
     Period(Range<u64>),
@@ -88,9 +93,9 @@ impl Condition {
             // A search would find `::1` in `2001:db8::1`.
             ("RemoteAddress", _) => FactTest::Text(
                 |request| &request.address,
-                Pattern::search(&pattern::whole(&given.expression()?))?,
+                Pattern::cached(&pattern::whole(&given.expression()?))?,
             ),
-            (key, _) => FactTest::Text(fact_named(key)?, Pattern::search(&given.expression()?)?),
+            (key, _) => FactTest::Text(fact_named(key)?, Pattern::cached(&given.expression()?)?),
         };
         Ok(Self::Request(RequestTest { test, is_negated: given.is_negated }))
     }
@@ -109,6 +114,8 @@ fn fact_named(key: &str) -> Result<fn(&RequestFacts) -> &str, InvalidRule> {
         "RequestURI" => |request| &request.path,
         "HttpProtocol" => |request| &request.protocol,
         "UserAgent" => |request| &request.user_agent,
+        "ContentType" => |request| &request.content_type,
+        COOKIES => |request| &request.cookies,
         "RequestHost" => |request| &request.host,
         "RequestHostname" => |request| name_and_port(&request.host).0,
         "RequestPort" => |request| name_and_port(&request.host).1,
@@ -129,6 +136,8 @@ fn entry_test(key: &str, given: &Arguments<'_>) -> Result<EntryTest, InvalidRule
     let namespace = key.strip_prefix(':').unwrap_or_default();
     let (property, pattern, range) = match key {
         "Name" => (EntryProperty::Name, given.expression()?, 0..0),
+        "Path" => (EntryProperty::Path, given.expression()?, 0..0),
+        "Type" => (EntryProperty::Kind, format!("(?i){}", given.expression()?), 0..0),
         "Extension" => (EntryProperty::Extension, format!("(?i){}", given.expression()?), 0..0),
         "Size" if given.kind == "GreaterThanCondition" => {
             let bytes: u64 = given.value.parse().map_err(|_other| given.is_not("a size"))?;
@@ -139,7 +148,10 @@ fn entry_test(key: &str, given: &Arguments<'_>) -> Result<EntryTest, InvalidRule
         _ if namespace.is_empty() => return Err(unknown_key()),
         _ => (EntryProperty::Note, given.expression()?, 0..0),
     };
-    Pattern::cached(&pattern)?;
+    let compiled = Pattern::cached(&pattern)?;
+    if property == EntryProperty::Kind && !compiled.matches(FILE) && !compiled.matches(FOLDER) {
+        return Err(given.is_not("LEAF or COLLECTION"));
+    }
     Ok(EntryTest {
         property: property.into(),
         namespace: namespace.to_owned(),

@@ -64,6 +64,17 @@ pub struct GrantLimit {
 }
 
 impl Rules {
+    /// Returns the folders that rules name.
+    pub(crate) fn folders(&self) -> impl Iterator<Item = EntryId> {
+        self.files.iter().flat_map(|rule| rule.folders.iter().copied())
+    }
+
+    /// Returns true if a rule on files has a condition on cookies.
+    #[must_use]
+    pub fn need_cookies_for_files(&self) -> bool {
+        self.files.iter().any(|rule| rule.tests_cookies)
+    }
+
     /// Returns true if any rule denies access to files to people whom it names.
     #[must_use]
     pub fn has_file_rules(&self) -> bool {
@@ -116,7 +127,7 @@ impl Rules {
     }
 }
 
-fn bits_of(rule: &Rule) -> u32 {
+pub(super) fn bits_of(rule: &Rule) -> u32 {
     let named = FILE_ACTIONS.iter().filter(|(action, _)| rule.has_action(action));
     named.fold(0, |all, (_, bits)| all | bits)
 }

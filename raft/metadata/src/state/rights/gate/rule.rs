@@ -7,11 +7,11 @@ use skep_placement::ids::{EntryId, RecordId};
 
 use super::call::Call;
 use super::condition::{self, Condition, RequestTest};
-use super::files::FILE_ACTIONS;
+use super::files::{FILE_ACTIONS, bits_of};
 use super::{InvalidRule, Person};
 use crate::state::people;
-use crate::state::rights::Facts;
 use crate::state::rights::pattern::Pattern;
+use crate::state::rights::{Facts, bits, entry_rules};
 use crate::wire::meta::v1::{EntryTest, PolicyGroupRecord, PolicyRule, ResourceGroup};
 
 const PROTOCOLS: [&str; 6] = ["rest", "dav", "s3", "ws", "public", "web"];
@@ -28,6 +28,7 @@ pub(super) struct Rule {
     pub(super) allows: bool,
     pub(super) names_roles: bool,
     pub(super) names_people: bool,
+    pub(super) tests_cookies: bool,
     /// True if the rule is about the grants that name its group.
     pub(super) names_grants: bool,
     pub(super) folders: Vec<EntryId>,
@@ -64,6 +65,7 @@ impl Rule {
             names_roles: rule.subjects.iter().any(|subject| subject.starts_with("role:")),
             names_people: rule.subjects.iter().any(|subject| !subject.starts_with("policy:")),
             names_grants: names_grants(rule),
+            tests_cookies: rule.conditions.iter().any(|test| test.key == condition::COOKIES),
             folders: rule.resources.iter().filter_map(|resource| folder_of(resource)).collect(),
             entry_tests,
             wording: wording.join(" and "),
@@ -76,6 +78,10 @@ impl Rule {
 
     pub(super) fn names(&self, person: &Person) -> bool {
         person.subjects.iter().any(|subject| any_matches(&self.subjects, subject))
+    }
+
+    pub(super) fn names_exactly(&self, subject: &str) -> bool {
+        self.subjects.iter().any(|named| matches!(named, Pattern::Exact(text) if text == subject))
     }
 
     pub(super) fn covers(&self, resource: &str) -> bool {
@@ -131,6 +137,15 @@ pub(super) fn check(group: &PolicyGroupRecord, rule: &PolicyRule) -> Result<(), 
             let why = "a condition on files needs a rule that denies, in a group of the kind acl";
             return Err(InvalidRule::new(why).at(&condition.key));
         }
+    }
+    // Such a rule would hide a folder, but not the files below it.
+    if let Some(rule) = Rule::compile(group, rule)
+        && entry_rules::covers_folders(&rule.entry_tests)
+        && bits_of(&rule) & !(bits::ADD | bits::REMOVE) != 0
+    {
+        let why = "a condition that folders meet can deny only upload and delete; to close a \
+                   folder, use the resource acl:UUID";
+        return Err(InvalidRule::new(why).at("NodeMetaType"));
     }
     Ok(())
 }

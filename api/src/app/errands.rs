@@ -1,0 +1,77 @@
+//! The background work that is done with the rights of a user who is not there: mails about
+//! notices, and the archive of the audit log.
+
+use std::sync::Arc;
+
+use skep_metadata::state::rights::Facts;
+use skep_metadata::wire::meta::v1::UserRecord;
+use skep_placement::ids::RecordId;
+use skep_raft::workers::WorkerName;
+use tokio_util::sync::CancellationToken;
+
+use super::{App, Caller};
+use crate::auth::authenticator::SignedIn;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::activity::digest;
+use crate::service::audit::archive;
+use crate::service::jobs::worker::cluster_context;
+
+impl App {
+    /// Mails notices and archives the audit log until `stop` is cancelled.
+    pub async fn run_errands(self, stop: CancellationToken) {
+        let mails = Box::pin(self.repeat(WorkerName::Mail, || self.mail_notices()));
+        let days = Box::pin(self.repeat(WorkerName::AuditArchive, || self.archive_audit()));
+        tokio::join!(stop.run_until_cancelled(mails), stop.run_until_cancelled(days));
+    }
+
+    /// Queues the mails about notices that are due.
+    ///
+    /// # Errors
+    /// A group is unavailable, or the mail queue is full. The notices stay due.
+    pub async fn mail_notices(&self) -> Result<(), Failure> {
+        digest::queue_due(self).await
+    }
+
+    /// Archives the days that have ended, if this node leads the system group.
+    ///
+    /// # Errors
+    /// A file cannot be written. Its lines are kept meanwhile.
+    pub async fn archive_audit(&self) -> Result<(), Failure> {
+        let worker = self.service().metadata().worker(WorkerName::AuditArchive);
+        while archive::write_next_day(self, &worker).await? {}
+        Ok(())
+    }
+
+    /// Returns a user as a caller without an address or a client, unless it is disabled or gone.
+    pub(crate) async fn absent_caller(
+        &self,
+        user: RecordId,
+        purpose: &str,
+    ) -> Result<Option<(Caller, UserRecord)>, Failure> {
+        let context = cluster_context(purpose);
+        let view = self.service().metadata().system(context.deadline()).await?;
+        let Some(account) = view.user(user)?.filter(|user| !user.disabled) else { return Ok(None) };
+        let now_micros = self.authenticator().now_micros(&view)?;
+        let who = SignedIn::named(&view, &account.login)?
+            .with_facts(Facts { now_micros, ..Facts::default() });
+        Ok(Some((Caller::new(self.clone(), Arc::new(who), view, context), account)))
+    }
+
+    async fn repeat<F: Future<Output = Result<(), Failure>>>(
+        &self,
+        name: WorkerName,
+        errand: impl Fn() -> F,
+    ) {
+        let worker = self.service().metadata().worker(name);
+        loop {
+            tokio::time::sleep(limits::ERRAND_INTERVAL).await;
+            if !worker.is_paused()
+                && let Err(failure) = errand().await
+            {
+                tracing::warn!(worker = name.as_str(), %failure, "the work will be tried again");
+                worker.failed(failure);
+            }
+        }
+    }
+}

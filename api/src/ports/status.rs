@@ -1,0 +1,261 @@
+//! The reports about the state of a node and of its cluster.
+
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::{ProgressStatus, ScrubStatus, WorkerStatus};
+
+/// A node's readiness to serve requests.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct Readiness {
+    /// True if the node should receive requests.
+    pub ready: bool,
+    /// The reasons why the node is not ready. Empty if it is ready.
+    pub reasons: Vec<String>,
+}
+
+/// The state of the whole cluster, for people and scripts.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct ClusterStatus {
+    /// The cluster's id as a UUID.
+    pub cluster: String,
+    /// The id of the node that produced this status.
+    pub answered_by: u64,
+    /// All nodes that were not removed.
+    pub nodes: Vec<NodeStatus>,
+    /// All devices that are not lost.
+    pub devices: Vec<DeviceStatus>,
+    /// All Raft groups.
+    pub groups: Vec<GroupStatus>,
+    /// All pools.
+    pub pools: Vec<PoolStatus>,
+    /// All datasources.
+    pub datasources: Vec<DatasourceStatus>,
+    /// The number of chunks awaiting repair.
+    pub repair_queue: u64,
+    /// The number of chunks stored with a weaker code than the current profile, within the scanned
+    /// part of the repair queues.
+    pub below_profile: u64,
+    /// True if the repair queues were only partly scanned, so that `below_profile` is a lower
+    /// bound.
+    pub below_profile_at_least: bool,
+    /// Bytes awaiting garbage collection: unreferenced contents, and instances that devices have
+    /// yet to delete.
+    pub awaiting_collection_bytes: u64,
+    /// The space that all devices take, by purpose.
+    pub disk: DiskUsage,
+    /// Logical bytes of permanently deleted entries that are kept until their history expires.
+    pub unlinked_bytes: u64,
+    /// The first hundred workspace and user quotas, with their usage.
+    pub quotas: Vec<QuotaStatus>,
+    /// The background workers of each node.
+    pub workers: Vec<WorkerStatus>,
+    /// The checks of each group's replicas and shards.
+    pub scrubs: Vec<ScrubStatus>,
+    /// The progress of all moves and repairs, if there are any.
+    pub progress: Option<ProgressStatus>,
+    /// True if every chunk is known to have all the shards of its profile on responding devices.
+    pub full_redundancy: bool,
+    /// True if the redundancy is full, no data has to move, and no node or device is leaving.
+    pub settled: bool,
+    /// Unfinished jobs.
+    pub jobs: Vec<JobStatus>,
+    /// Warnings for the operator, for example about unprotected or missing data.
+    pub warnings: Vec<String>,
+}
+
+/// The status of a node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct NodeStatus {
+    /// The node's id.
+    pub id: u64,
+    /// The node's name.
+    pub name: String,
+    /// The node's zone.
+    pub zone: String,
+    /// `active`, `draining` or `leaving`.
+    pub state: String,
+    /// True if the node is responding.
+    pub alive: bool,
+    /// The URL of the node's API.
+    pub api: String,
+    /// The node's RPC address, as `host:port`.
+    pub rpc: String,
+    /// The version of the node's binary.
+    pub version: String,
+    /// The milliseconds by which the node's clock is ahead of the cluster median, if known.
+    pub clock_offset_ms: Option<i64>,
+    /// The time since an unresponsive node last responded, if known.
+    pub silent_seconds: Option<u64>,
+}
+
+/// The status of a device.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct DeviceStatus {
+    /// The device's id.
+    pub id: u64,
+    /// The id of the device's node.
+    pub node: u64,
+    /// The device's directory.
+    pub label: String,
+    /// The device's share of the data, usually its size in GiB.
+    pub weight: u64,
+    /// `active`, `draining`, `leaving`, `full`, `failed` or `silent`.
+    pub state: String,
+    /// The capacity of the file system.
+    pub total_bytes: u64,
+    /// The free space in the file system.
+    pub free_bytes: u64,
+    /// The size of the stored shards. Shards of deleted files count until they are collected.
+    pub live_bytes: u64,
+    /// The space still taken by deleted shards, which compaction will free.
+    pub reclaimable_bytes: u64,
+    /// The directory's size as `du` reports it: shards, reclaimable space and the device's own
+    /// records.
+    pub allocated_bytes: u64,
+    /// The number of stored shards.
+    pub shards: u64,
+}
+
+/// The status of a Raft group.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct GroupStatus {
+    /// The group's id. 0 is the system group.
+    pub id: u64,
+    /// `system`, or the datasource's name.
+    pub name: String,
+    /// The leader's node id, if a leader is known.
+    pub leader: Option<u64>,
+    /// The voters' node ids.
+    pub voters: Vec<u64>,
+    /// The learners' node ids.
+    pub learners: Vec<u64>,
+    /// The number of log entries by which the slowest voter trails the leader, as seen by the
+    /// leader.
+    pub lag: u64,
+    /// The applied index of the responding replica.
+    pub applied: u64,
+}
+
+/// The status of a pool.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct PoolStatus {
+    /// The pool's id.
+    pub id: u64,
+    /// The current erasure code, as `k+m`.
+    pub code: String,
+    /// The failure domain: `device`, `node` or `zone`.
+    pub domain: String,
+    /// True if the code adapts to the number of nodes.
+    pub automatic: bool,
+    /// The number of placement groups.
+    pub placement_groups: u32,
+    /// The number of placement groups with fewer devices than shards.
+    pub incomplete: u32,
+}
+
+/// The status of a datasource.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct DatasourceStatus {
+    /// The datasource's id.
+    pub id: u64,
+    /// The datasource's name.
+    pub name: String,
+    /// The id of the datasource's pool.
+    pub pool: u64,
+    /// The number of files and folders.
+    pub entries: u64,
+    /// Bytes of current versions.
+    pub logical_bytes: u64,
+    /// Bytes on devices and inline, all shards counted.
+    pub stored_bytes: u64,
+    /// The number of live chunks.
+    pub chunks: u64,
+    /// Contents stored inline in the metadata.
+    pub inlined: StoredClass,
+    /// Small chunks, kept as whole copies.
+    pub copies: StoredClass,
+    /// Large chunks, erasure-coded.
+    pub coded: StoredClass,
+    /// True if the datasource's group responded. Otherwise its counters are zero.
+    pub available: bool,
+    /// The number of file versions, including current ones.
+    pub versions: u64,
+    /// Bytes awaiting garbage collection: unreferenced contents, and instances that devices have
+    /// yet to delete.
+    pub condemned_bytes: u64,
+    /// Logical bytes of permanently deleted entries that are kept until their history expires.
+    pub unlinked_bytes: u64,
+    /// The number of locks, including expired ones that have not been removed yet.
+    pub locks: u64,
+    /// The limit on stored bytes. 0 means unlimited.
+    pub quota_bytes: u64,
+    /// The limit on entries. 0 means unlimited.
+    pub quota_entries: u64,
+    /// The name of the versioning policy in force.
+    pub policy: String,
+}
+
+/// The quota of a workspace, or of a user's home folder in a workspace.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct QuotaStatus {
+    /// The owner of the quota: `workspace` or `user`.
+    pub kind: String,
+    /// The slug of the workspace.
+    pub workspace: String,
+    /// The owner of the home folder. Empty for the workspace root.
+    pub login: String,
+    /// Logical bytes of current versions.
+    pub used_bytes: u64,
+    /// The limit on logical bytes. 0 means unlimited.
+    pub quota_bytes: u64,
+    /// The number of files and folders.
+    pub used_entries: u64,
+    /// The limit on files and folders. 0 means unlimited.
+    pub quota_entries: u64,
+    /// True if the datasource responded. Otherwise the usage is zero.
+    pub available: bool,
+}
+
+/// The disk space that devices take. The first four fields add up to the total.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct DiskUsage {
+    /// Shards that are not condemned, including those of old versions and running uploads.
+    pub live_bytes: u64,
+    /// Shards that will be deleted after the grace period.
+    pub condemned_bytes: u64,
+    /// Deleted shards whose space compaction can free.
+    pub reclaimable_bytes: u64,
+    /// Indexes, record headers and padding.
+    pub overhead_bytes: u64,
+    /// The size of all device folders, as `du` reports it.
+    pub total_bytes: u64,
+}
+
+/// The storage used by one size class. Content shared by several files counts once.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct StoredClass {
+    /// Plaintext bytes.
+    pub logical_bytes: u64,
+    /// Bytes used on devices (counting all shards) or in the metadata.
+    pub stored_bytes: u64,
+}
+
+/// The status of a job.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct JobStatus {
+    /// The job's id as a UUID.
+    pub id: String,
+    /// The kind of job, such as `copy`, `move` or `delete`.
+    pub name: String,
+    /// The user who started the job.
+    pub login: String,
+    /// The job's state, such as `queued` or `running`.
+    pub state: String,
+    /// The node that runs the job.
+    pub node: Option<u64>,
+    /// The progress, from 0 to 1,000.
+    pub progress_permille: u64,
+    /// The job's current activity, or the reason why it failed.
+    pub message: String,
+}

@@ -1,0 +1,140 @@
+//! Reads entries and texts for the index, in the cluster's own name.
+
+use bytes::Bytes;
+use skep_metadata::state::namespace::TAGS;
+use skep_metadata::wire::meta::v1::{
+    Answer, ChangeRecord, ChangesPage, ChangesQuery, Entry, EntryKind, EntryPath, LocateQuery,
+    StatQuery, answer, query,
+};
+use skep_placement::ids::{DatasourceId, EntryId};
+use tokio::time::Instant;
+
+use super::index::{IndexUpdate, IndexedEntry, SearchHit, SubtreeKey};
+use super::text::TextSource;
+use super::{IndexingError, limits};
+use crate::service::tree::entry_id;
+use crate::service::{Service, id_bytes, required};
+
+/// Reads one datasource.
+pub(super) struct TreeReader {
+    pub(super) service: Service,
+    pub(super) datasource: DatasourceId,
+}
+
+/// The result of trying to read a file's text.
+pub(super) struct FetchedText {
+    pub(super) key: SubtreeKey,
+    source: Option<TextSource>,
+    /// `None` if the file could not be read.
+    text: Option<String>,
+}
+
+/// Reads the texts of at least the first of these files.
+pub(super) async fn fetch_texts(service: Service, files: Vec<SearchHit>) -> Vec<FetchedText> {
+    let (started, mut texts) = (Instant::now(), Vec::new());
+    for SearchHit { key, .. } in files {
+        let tree = TreeReader { service: service.clone(), datasource: key.datasource };
+        let current = tree.current(key.entry).await.ok().flatten();
+        let source = current.and_then(|(entry, _)| TextSource::of(&entry));
+        let mut text = None;
+        if let Some(source) = &source {
+            match source.read(&service, key.datasource).await {
+                Ok(read) => text = Some(read),
+                Err(error) => tracing::info!(entry = %key.entry, %error, "a text was not indexed"),
+            }
+        }
+        texts.push(FetchedText { key, source, text });
+        if started.elapsed() > limits::TEXT_BATCH_TIME {
+            break;
+        }
+    }
+    texts
+}
+
+impl TreeReader {
+    pub(super) fn key(&self, entry: EntryId) -> SubtreeKey {
+        SubtreeKey { datasource: self.datasource, entry }
+    }
+
+    pub(super) async fn ask(&self, what: query::What) -> Result<Answer, IndexingError> {
+        self.service.query_as_cluster(self.datasource, what).await.map_err(IndexingError::Cluster)
+    }
+
+    pub(super) async fn changes(&self, wanted: ChangesQuery) -> Result<ChangesPage, IndexingError> {
+        let page = match self.ask(query::What::Changes(wanted)).await?.what {
+            Some(answer::What::Changes(page)) => Some(page),
+            _ => None,
+        };
+        required(page, "changes").map_err(IndexingError::Cluster)
+    }
+
+    /// Returns the update that reflects the current state of a changed entry.
+    pub(super) async fn update(&self, change: &ChangeRecord) -> Result<IndexUpdate, IndexingError> {
+        let id = id_of(&change.entry);
+        Ok(match self.current(id).await? {
+            Some((entry, ancestors)) => IndexUpdate::Put(self.describe(&entry, &ancestors).await),
+            None => IndexUpdate::Remove(self.key(id)),
+        })
+    }
+
+    /// Like [`TreeReader::update`], and adds the text unless the file has changed since.
+    pub(super) async fn update_with(
+        &self,
+        fetched: FetchedText,
+    ) -> Result<IndexUpdate, IndexingError> {
+        let Some((entry, ancestors)) = self.current(fetched.key.entry).await? else {
+            return Ok(IndexUpdate::Remove(fetched.key));
+        };
+        let mut indexed = self.describe(&entry, &ancestors).await;
+        if indexed.text_due.is_some() && TextSource::of(&entry) == fetched.source {
+            let retry_at = self.service.now_micros() + limits::TEXT_RETRY_SECONDS * 1_000_000;
+            indexed.text_due = fetched.text.is_none().then_some(retry_at);
+            indexed.text = fetched.text.unwrap_or_default();
+        }
+        Ok(IndexUpdate::Put(indexed))
+    }
+
+    /// Returns an entry with its notes and its ancestors, or `None` if it is not in the tree.
+    async fn current(&self, id: EntryId) -> Result<Option<(Entry, Vec<EntryId>)>, IndexingError> {
+        let locate = query::What::Locate(LocateQuery { entry: id_bytes(id.0) });
+        let stat = StatQuery { path: by_id(id), with_meta: true, ..StatQuery::default() };
+        if let Some(answer::What::Locate(located)) = self.ask(locate).await?.what
+            && let Some(answer::What::Entry(entry)) = self.ask(query::What::Stat(stat)).await?.what
+        {
+            return Ok(Some((entry, located.ancestors.iter().map(id_of).collect())));
+        }
+        Ok(None)
+    }
+
+    /// Returns the searchable parts of an entry. A text that could be slow to read is left for
+    /// later.
+    pub(super) async fn describe(&self, entry: &Entry, ancestors: &[EntryId]) -> Box<IndexedEntry> {
+        let text = match TextSource::of(entry) {
+            Some(source) if source.is_cheap() => {
+                source.read(&self.service, self.datasource).await.ok()
+            }
+            Some(_) => None,
+            None => Some(String::new()),
+        };
+        let (id, tags) = (entry_id(entry), entry.meta.iter().find(|note| note.namespace == TAGS));
+        let (version, chain) = (entry.version.clone(), [ancestors, &[id]].concat());
+        Box::new(IndexedEntry {
+            hit: SearchHit { key: self.key(id), version, chain },
+            kind: entry.kind(),
+            size: if entry.kind() == EntryKind::File { entry.size } else { 0 },
+            mtime: entry.mtime,
+            name: entry.name.clone(),
+            tags: tags.and_then(|note| serde_json::from_str(&note.json).ok()).unwrap_or_default(),
+            text_due: text.is_none().then_some(0),
+            text: text.unwrap_or_default(),
+        })
+    }
+}
+
+fn id_of(id: &Bytes) -> EntryId {
+    EntryId::try_from(id.as_ref()).unwrap_or_default()
+}
+
+pub(super) fn by_id(entry: EntryId) -> Option<EntryPath> {
+    Some(EntryPath { base: id_bytes(entry.0), names: Vec::new() })
+}

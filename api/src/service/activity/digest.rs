@@ -1,0 +1,77 @@
+//! Mails people the notices that they have not read in their inbox: watches, mentions and others.
+//!
+//! Invariants: a mail lists only what its reader may see when it is written. It is queued before
+//! its notices are marked, so a crash repeats it and never loses it.
+
+use skep_metadata::wire::meta::v1::{
+    InboxQuery, MarkMailed, PeopleAnswer, people_command, people_query,
+};
+use skep_placement::ids::{DatasourceId, RecordId};
+
+use super::{shown, worker};
+use crate::app::App;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::id_bytes;
+use crate::service::identity::record_id;
+use crate::service::jobs::worker::cluster_context;
+use crate::service::mail::Mail;
+use crate::service::people::attributes::NOTICE_MAILS;
+
+/// Queues the mails that are due in the datasources which this node leads.
+pub(crate) async fn queue_due(app: &App) -> Result<(), Failure> {
+    let service = app.service();
+    if service.metadata().system_stale().mail_settings()?.is_none() {
+        return Ok(());
+    }
+    for datasource in worker::led_datasources(service).await {
+        let due = people_query::What::MailsDueAt(service.now_micros());
+        for user in service.query_people(datasource, due).await?.ids {
+            queue_for(app, datasource, record_id(&user)).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn queue_for(app: &App, datasource: DatasourceId, user: RecordId) -> Result<(), Failure> {
+    let service = app.service();
+    let unread = InboxQuery { user: id_bytes(user.0), after: 0, unread_only: true };
+    let mut inbox = service.query_people(datasource, people_query::What::Inbox(unread)).await?;
+    let counters = inbox.participant.unwrap_or_default();
+    let oldest = service.now_micros().saturating_sub(limits::NOTICE_MAIL_AGE_MICROS);
+    inbox
+        .notices
+        .retain(|row| row.is_mailed() && row.number > counters.mailed && row.stamp > oldest);
+    if let Some(mail) = compose(app, user, (datasource, inbox)).await? {
+        service.queue_mails(None, vec![mail], &cluster_context("mail-notices")).await?;
+    }
+    let mark = MarkMailed { user: id_bytes(user.0), until: counters.notices };
+    service.propose_upkeep(datasource, people_command::What::MarkMailed(mark)).await.map(drop)
+}
+
+/// Returns `None` if the user wants no mail, or may see none of the notices.
+async fn compose(
+    app: &App,
+    user: RecordId,
+    inbox: (DatasourceId, PeopleAnswer),
+) -> Result<Option<Mail>, Failure> {
+    let Some((reader, account)) = app.absent_caller(user, "mail-notices").await? else {
+        return Ok(None);
+    };
+    if account.email.is_empty() || account.attributes.contains_key(NOTICE_MAILS) {
+        return Ok(None);
+    }
+    let items = shown::newest(&reader, &vec![inbox], limits::NOTICES_PER_MAIL + 1).await?;
+    let mut lines: Vec<&str> = items.iter().map(|item| item.summary.as_str()).collect();
+    if let Some(last) = lines.get_mut(limits::NOTICES_PER_MAIL) {
+        *last = "and more";
+    }
+    lines.dedup();
+    let subject = match lines.as_slice() {
+        [] => return Ok(None),
+        [only] => (*only).to_owned(),
+        [newest, ..] => format!("{newest}, and more"),
+    };
+    let text = format!("- {}\n\nYou find these in your notifications:", lines.join("\n- "));
+    Ok(Some(Mail { to: account.email, subject, text, path: "/".to_owned() }))
+}

@@ -1,0 +1,41 @@
+//! Reads in the cluster's own name, for the search index and thumbnails.
+//!
+//! The results ignore all rights, so they must not reach a caller unchecked.
+
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{Answer, ContentQuery, Query, answer, query};
+use skep_placement::ids::DatasourceId;
+use tokio::time::Instant;
+
+use super::Service;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::ports::{ByteStream, ReadRequest};
+
+impl Service {
+    pub(crate) async fn query_as_cluster(
+        &self,
+        datasource: DatasourceId,
+        what: query::What,
+    ) -> Result<Answer, Failure> {
+        let question = Query { what: Some(what), reach: None };
+        let deadline = Instant::now() + limits::METADATA_WAIT;
+        Ok(self.metadata().query(datasource.into(), question, deadline).await?)
+    }
+
+    /// Streams a range, which must lie within the content and not be empty.
+    pub(crate) async fn read_as_cluster(
+        &self,
+        datasource: DatasourceId,
+        wanted: ContentQuery,
+    ) -> Result<ByteStream, Failure> {
+        let (reader, offset, length) = (Bytes::new(), wanted.offset, wanted.length);
+        let wanted = ContentQuery { chunks_max: limits::CHUNKS_PER_PAGE, ..wanted };
+        match self.query_as_cluster(datasource, query::What::Content(wanted)).await?.what {
+            Some(answer::What::Content(first)) => {
+                Ok(self.chunks().read(ReadRequest { datasource, reader, first, offset, length }))
+            }
+            _ => Err(Failure::not_found("the file's content")),
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Chooses the job that a node starts next, so that one user's jobs do not delay another's.
+//!
+//! Most of a node's slots are kept for users who have no job running there. If those are taken
+//! too, the users take turns. Each user's jobs start in order.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_metadata::wire::meta::v1::JobRecord;
+use skep_placement::ids::RecordId;
+
+use super::{JobKind, job_id};
+use crate::limits;
+
+/// One user's jobs of one sort. Those that only need to be marked as done do not wait for copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct JobLane {
+    user: RecordId,
+    has_work: bool,
+}
+
+impl JobLane {
+    fn of(job: &JobRecord) -> Self {
+        let user = RecordId::try_from(job.user.as_ref()).unwrap_or_default();
+        Self { user, has_work: JobKind::of(job).is_some_and(JobKind::has_work) }
+    }
+}
+
+/// The jobs that run on this node, and the order of the users' turns.
+#[derive(Debug, Default)]
+pub(super) struct JobSchedule {
+    running: BTreeMap<RecordId, JobLane>,
+    /// The number of the latest turn of each lane with waiting jobs.
+    last_turns: BTreeMap<JobLane, u64>,
+    turns: u64,
+}
+
+impl JobSchedule {
+    /// Removes the job to start from `waiting`, which is in order of priority.
+    pub(super) fn take_next(&mut self, waiting: &mut Vec<JobRecord>) -> Option<JobRecord> {
+        waiting.retain(|job| !self.running.contains_key(&job_id(job)));
+        let lanes: BTreeSet<JobLane> = waiting.iter().map(JobLane::of).collect();
+        self.last_turns.retain(|lane, _| lanes.contains(lane));
+        let ranked = waiting.iter().map(JobLane::of).enumerate().map(|(place, lane)| {
+            let is_busy = self.running.values().any(|running| *running == lane);
+            (is_busy, self.last_turns.get(&lane), place)
+        });
+        let (is_busy, _, place) = ranked.min()?;
+        let slots = if is_busy { limits::JOBS_WITHOUT_SHARING } else { limits::JOBS_AT_ONCE };
+        (self.running.len() < slots).then(|| waiting.remove(place))
+    }
+
+    pub(super) fn started(&mut self, job: &JobRecord) {
+        self.turns += 1;
+        self.last_turns.insert(JobLane::of(job), self.turns);
+        self.running.insert(job_id(job), JobLane::of(job));
+    }
+
+    pub(super) fn ended(&mut self, job: RecordId) {
+        self.running.remove(&job);
+    }
+}

@@ -1,0 +1,183 @@
+//! Tests that restrictions follow a folder when it is recreated under another id.
+
+use serde_json::json;
+
+use super::{Office, now};
+use crate::jobs::run;
+
+const FILES: [&str; 4] = [
+    "common-files/a/denied/in/x.txt",
+    "common-files/a/narrow/in/x.txt",
+    "common-files/a/ruled/in/x.txt",
+    "common-files/a/free/in/x.txt",
+];
+
+impl Office {
+    /// Restores a path in Ana's name, and checks how the job ends.
+    pub(super) async fn restore(&self, path: &str, at: &str, status: &str) {
+        let wanted = json!({"node": path, "at": at});
+        let task = run(&self.node, &self.ana.token, "restore-instant", &wanted).await;
+        assert_eq!(task["Status"], status, "{task}");
+    }
+
+    /// Restricts Bob by a denial, a narrower grant and a security policy.
+    async fn restrict(&self) {
+        self.set(&self.bob.id, "deny", "common-files/a/denied").await;
+        self.set(&self.bob.id, "read", "common-files/a/narrow").await;
+        let folder = format!("acl:{}", self.id("common-files/a/ruled").await);
+        let group = json!({"Uuid": "test", "ResourceGroup": "acl", "Policies": [{
+            "id": "rule", "effect": "deny", "subjects": ["user:bob"], "resources": [folder],
+            "actions": ["download"],
+        }]});
+        self.node.call_as(&self.admin, "PUT", "/a/policy", group).await;
+    }
+
+    async fn is_restricted(&self) {
+        self.expect(&self.ana, "GET common-files/a/denied/in/x.txt 200").await;
+        let script = "GET common-files/a/denied/in/x.txt 404
+            GET common-files/a/narrow/in/x.txt 200
+            PUT common-files/a/narrow/in/x.txt new 403
+            GET common-files/a/ruled/in/x.txt 403
+            PUT common-files/a/free/in/x.txt new 204
+            DELETE common-files/a 403";
+        self.expect(&self.bob, script).await;
+        let listed = self.names(&self.bob, "common-files/a").await;
+        assert_eq!(listed, ["free", "narrow", "ruled"], "the denied folder is not listed");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restrictions_survive_every_way_of_restoring() {
+    let office = Office::with(&FILES).await;
+    let _jobs = office.node.start_worker();
+    let Office { node, ana, .. } = &office;
+    office.restrict().await;
+    for paths in [&["common-files/a"][..], &FILES] {
+        let then = now();
+        office.expect(ana, "DELETE common-files/a 204").await;
+        for path in paths {
+            office.restore(path, &then, "Finished").await;
+        }
+        office.is_restricted().await;
+    }
+    for path in FILES.into_iter().chain(["common-files/a"]) {
+        office.expect(ana, &format!("DELETE {path} 204")).await;
+    }
+    for name in ["x", "x (2)", "x (3)", "x (4)"] {
+        let nodes = json!({"Nodes": [{"Path": format!("common-files/recycle_bin/{name}.txt")}]});
+        node.call_as(ana, "POST", "/a/tree/restore", nodes).await;
+    }
+    office.is_restricted().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restrictions_survive_a_restore_that_rebuilds_the_folder() {
+    let office = Office::with(&FILES).await;
+    let _jobs = office.node.start_worker();
+    office.restrict().await;
+    // A comparison gives up at this depth, so the restore is staged.
+    let chain = "/d".repeat(60);
+    office.create(&["common-files/a/free/d"]).await;
+    for _ in 0..5 {
+        office.create(&[&format!("common-files{chain}")]).await;
+        office
+            .expect(&office.ana, &format!("MOVE common-files/a/free/d common-files{chain}/d 201"))
+            .await;
+        office.expect(&office.ana, "MOVE common-files/d common-files/a/free/d 201").await;
+    }
+    for path in ["common-files/a", "common-files"] {
+        let wanted = json!({"node": path, "at": now()});
+        office
+            .expect(&office.ana, "DELETE common-files/a 204\nDELETE common-files/recycle_bin 204")
+            .await;
+        let task = run(&office.node, &office.ana.token, "restore-instant", &wanted).await;
+        assert!(task.to_string().contains("rebuilt"), "{task}");
+        office.is_restricted().await;
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restrictions_that_are_added_during_a_move_follow_to_the_other_datasource() {
+    let office = Office::with(&FILES).await;
+    let _jobs = office.node.start_worker();
+    let Office { node, ana, bob, .. } = &office;
+    let held = &node.chunks.held;
+    held.send_replace(true);
+    let meanwhile = async {
+        node.eventually("a read", async || held.receiver_count() > 0).await;
+        office.restrict().await;
+        held.send_replace(false);
+    };
+    tokio::join!(office.expect(ana, "MOVE common-files/a personal-files/a 201"), meanwhile);
+    let cell = office.share(&["personal-files/a"], "rw").await;
+    for (folder, status) in [("denied", 404), ("ruled", 403), ("free", 200)] {
+        office.expect(bob, &format!("GET {cell}/{folder}/in/x.txt {status}")).await;
+    }
+    office.expect(ana, "COPY personal-files/a common-files/copy 201").await;
+    office.expect(bob, "GET common-files/copy/denied/in/x.txt 200").await;
+    office.expect(ana, "MOVE personal-files/a common-files/a 201").await;
+    office.is_restricted().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restricted_folder_is_not_restored_into_its_namesake() {
+    let office = Office::with(&FILES).await;
+    let _jobs = office.node.start_worker();
+    office.restrict().await;
+    let then = now();
+    for folder in ["denied", "narrow", "ruled"].map(|name| format!("common-files/a/{name}")) {
+        office.expect(&office.ana, &format!("DELETE {folder} 204\nMKCOL {folder} 201")).await;
+        for path in ["common-files/a", &format!("{folder}/in/x.txt")] {
+            office.restore(path, &then, "Error").await;
+        }
+        office
+            .expect(&office.ana, &format!("GET {folder}/in/x.txt 404\nDELETE {folder} 204"))
+            .await;
+    }
+    office
+        .expect(&office.ana, "DELETE common-files/a/free 204\nMKCOL common-files/a/free 201")
+        .await;
+    office.restore("common-files/a", &then, "Finished").await;
+    office.is_restricted().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_inherited_restriction_can_be_lifted_and_no_right_is_inherited() {
+    let office = Office::with(&FILES).await;
+    let _jobs = office.node.start_worker();
+    let Office { node, admin, ana, bob } = &office;
+    office.restrict().await;
+    let then = now();
+    office.expect(ana, "MOVE common-files/a common-files/old 201").await;
+    office.restore("common-files/a", &then, "Finished").await;
+    let guest = node.external(ana, "guest").await;
+    office.set(&guest.id, "read", "common-files/a/free").await;
+    office.expect(&guest, "GET common-files/a/free/in/x.txt 200").await;
+    office.expect(&guest, "GET common-files/old/free/in/x.txt 404").await;
+    for action in ["read", "write"] {
+        office.set(&bob.id, action, "common-files/a/narrow").await;
+    }
+    let denial = json!({"RoleID": bob.id, "NodeID": office.id("common-files/a/denied").await});
+    node.call_as(admin, "POST", "/a/acl/bulk/delete", denial).await;
+    let script = "PUT common-files/a/narrow/in/x.txt new 204
+        PUT common-files/old/narrow/in/x.txt new 403
+        GET common-files/a/denied/in/x.txt 200";
+    office.expect(bob, script).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denial_withholds_totals_only_where_its_folder_is() {
+    let office = Office::with(&FILES).await;
+    office.restrict().await;
+    office
+        .expect(&office.bob, "MKCOL personal-files/f 201\nPUT personal-files/f/a.txt four 201")
+        .await;
+    assert_eq!(office.stat(&office.bob, "personal-files/f").await["Size"], "4");
+    assert_ne!(office.stat(&office.bob, "common-files/a").await["Size"], "20");
+    office.node.stop().await;
+}

@@ -1,0 +1,32 @@
+//! Tests that matches which a caller may not see do not take the place of those that they may.
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::Office;
+use crate::search::{find, while_indexing};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn many_hidden_matches_do_not_crowd_out_a_visible_one() {
+    let (outside, inside) = ("common-files/pay.bin", "common-files/hr/open/pay.bin");
+    let (office, folder) = (Office::with(&[outside, inside]).await, TempDir::new().unwrap());
+    let Office { node, ana, bob, .. } = &office;
+    for batch in 0..6 {
+        let path = |number| format!("common-files/hr/pay {batch} {number}");
+        let files: Vec<_> =
+            (0..200).map(|n| json!({"Type": "PUT_FILE", "Path": path(n)})).collect();
+        node.call_as(ana, "POST", "/a/tree/batch", json!({"Operations": files})).await;
+    }
+    let pay = json!({"FileName": "pay"});
+    while_indexing(node, folder.path(), async {
+        office.set(&bob.id, "write", "common-files/hr").await;
+        office.set(&bob.id, "read", "common-files/hr/open").await;
+        assert_eq!(find(node, &bob.token, pay.clone()).await, [inside, outside]);
+        office.set(&bob.id, "deny", "common-files/hr").await;
+        assert_eq!(find(node, &bob.token, pay.clone()).await, [outside]);
+        office.expect(ana, "DELETE common-files/hr 204").await;
+        assert_eq!(find(node, &ana.token, pay).await, [outside]);
+    })
+    .await;
+    office.node.stop().await;
+}

@@ -1,0 +1,98 @@
+//! The node around the API of a test. It is always ready, and converts files in this process.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use futures_util::future::BoxFuture;
+use skep_api::app::{App, AppOptions, AppParts};
+use skep_api::convert::Conversion;
+use skep_api::error_code::{ErrorCode, Failure};
+use skep_api::peer_requests::{LiveNodes, PeerRequest};
+use skep_api::ports::{
+    ByteStream, ClusterAction, ClusterStatus, NodePort, NodeStatus, PreparedAction, Readiness,
+};
+use skep_metadata::system_view::SystemView;
+use skep_placement::ids::NodeId;
+
+use super::{Node, OsRandom};
+
+#[derive(Default)]
+pub(crate) struct FakePort {
+    /// The status to report instead of that of a single node.
+    pub(crate) status: Option<ClusterStatus>,
+    /// The assets of each peer, by path. Peers fail to make thumbnails.
+    pub(crate) peers: Mutex<BTreeMap<NodeId, BTreeMap<String, Bytes>>>,
+}
+
+impl Node {
+    pub(crate) async fn start_behind(port: Arc<FakePort>) -> Self {
+        let node = Self::start().await;
+        let parts = AppParts {
+            metadata: node.metadata.clone(),
+            chunks: node.chunks.clone(),
+            node: port,
+            clock: node.clock.port(),
+            random: Arc::new(OsRandom),
+        };
+        let app = App::new(parts, AppOptions::default());
+        Self { router: skep_api::server::routes(app.clone()), app, ..node }
+    }
+}
+
+impl NodePort for FakePort {
+    fn ready(&self) -> Readiness {
+        Readiness { ready: true, reasons: Vec::new() }
+    }
+
+    fn tasks(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn prepare<'a>(
+        &'a self,
+        _view: &'a SystemView,
+        _action: ClusterAction,
+        _mode: skep_api::ports::ActionMode,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
+        Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
+    }
+
+    fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]> {
+        zeroize::Zeroizing::new([3; 32])
+    }
+
+    fn metrics_text(&self) -> String {
+        "# HELP skep_up This node runs.\nskep_up 1\n".to_owned()
+    }
+
+    fn status(&self) -> BoxFuture<'_, ClusterStatus> {
+        let (name, state) = ("n1".to_owned(), "active".to_owned());
+        let node = NodeStatus { id: 1, name, state, alive: true, ..NodeStatus::default() };
+        let alone = ClusterStatus { nodes: vec![node], ..ClusterStatus::default() };
+        Box::pin(async { self.status.clone().unwrap_or(alone) })
+    }
+
+    fn convert(
+        &self,
+        conversion: Conversion,
+        source: ByteStream,
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        Box::pin(
+            async move { Ok(conversion.run(source.map_ok(Vec::from).try_concat().await?).into()) },
+        )
+    }
+
+    fn live_nodes(&self) -> LiveNodes {
+        let others = self.peers.lock().expect("not poisoned").keys().copied().collect();
+        LiveNodes { own: NodeId(1), others }
+    }
+
+    fn ask_peer(&self, node: NodeId, request: PeerRequest) -> BoxFuture<'_, Option<Bytes>> {
+        Box::pin(async move {
+            let PeerRequest::Asset(path) = request else { return None };
+            Some(self.peers.lock().ok()?.get(&node)?.get(&path).cloned().unwrap_or_default())
+        })
+    }
+}

@@ -1,0 +1,33 @@
+//! Tests that users share a node's slots for jobs.
+
+use std::sync::atomic::Ordering;
+
+use serde_json::json;
+use skep_api::limits;
+
+use super::{begin, end_of, run};
+use crate::harness::Node;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_users_stuck_jobs_do_not_delay_anothers() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let (admin, alice) = (node.token().await, node.session_of("alice").await);
+    node.write("common-files/a", &"a".repeat(10_000)).await;
+    let copy_to = |target: &str| json!({"nodes": ["common-files/a"], "target": target});
+    node.chunks.held.send_replace(true);
+    let mut stuck = Vec::new();
+    for number in 0..=limits::JOBS_AT_ONCE {
+        let parameters = copy_to(&format!("personal-files/{number}"));
+        stuck.push(begin(&node, &admin, "copy", &parameters).await);
+    }
+    node.eventually("two reads", async || node.chunks.reads.load(Ordering::Relaxed) >= 2).await;
+    // A copy within a datasource reads no bytes.
+    assert_eq!(run(&node, &alice, "copy", &copy_to("common-files/b")).await["Status"], "Finished");
+    node.chunks.held.send_replace(false);
+    for job in stuck {
+        assert_eq!(end_of(&node, &admin, &job).await["Status"], "Finished");
+    }
+    worker.stop().await;
+    node.stop().await;
+}

@@ -1,0 +1,156 @@
+//! Tests when a job stages, links, withdraws and discards its hidden copy.
+
+use std::sync::atomic::Ordering;
+
+use serde_json::{Value, json};
+use skep_api::limits;
+use skep_metadata::system_view::JobFilter;
+use skep_metadata::wire::meta::v1::{
+    EntryPath, JobState, MoveEntry, Query, StatQuery, answer, query, tree_command,
+};
+use skep_placement::ids::EntryId;
+
+use super::{begin, end_of, exists, has_staged_copy, run, staged_path};
+use crate::harness::Node;
+use crate::shortcuts::{COMMON, now};
+
+/// Creates a folder with one file, and returns the parameters that transfer it to `common-files`.
+async fn source_folder(node: &Node) -> Value {
+    node.mkdir("personal-files/dir").await;
+    node.write("personal-files/dir/a", &"a".repeat(10_000)).await;
+    json!({"nodes": ["personal-files/dir"], "target": "common-files/dir"})
+}
+
+async fn wait_for_reads(node: &Node, count: u64) {
+    node.eventually("a read", async || node.chunks.reads.load(Ordering::Relaxed) >= count).await;
+}
+
+/// Returns the ETag of the job's hidden folder, which is the stamp of its last change.
+async fn hidden_folder_stamp(node: &Node) -> u64 {
+    let path = Some(EntryPath { base: staged_path(node).await.base, names: Vec::new() });
+    let what = Some(query::What::Stat(StatQuery { path, ..StatQuery::default() }));
+    let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
+    let found = node.metadata.query(COMMON, Query { what, reach: None }, deadline).await;
+    match found.expect("the group answers").what {
+        Some(answer::What::Entry(folder)) => folder.etag.parse().expect("a stamp"),
+        other => panic!("there is no hidden folder: {other:?}"),
+    }
+}
+
+/// Interrupts a move and links its copy by hand, so that it resumes by removing the source.
+async fn interrupted_move(node: &Node, token: &str) -> String {
+    let parameters = source_folder(node).await;
+    let worker = node.start_worker();
+    node.chunks.held.send_replace(true);
+    let job = begin(node, token, "move", &parameters).await;
+    wait_for_reads(node, 1).await;
+    worker.stop().await;
+    node.chunks.held.send_replace(false);
+    let names = vec!["common-files".to_owned(), "dir".to_owned()];
+    let to = Some(EntryPath { base: EntryId::ROOT.0.to_vec().into(), names });
+    let link = MoveEntry { from: Some(staged_path(node).await), to, ..MoveEntry::default() };
+    node.propose_tree_command(tree_command::What::MoveEntry(link)).await;
+    job
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_job_records_its_failure_before_it_discards_its_copy() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let token = node.token().await;
+    let parameters = source_folder(&node).await;
+    node.chunks.corrupt_reads.store(true, Ordering::Relaxed);
+    node.chunks.held.send_replace(true);
+    begin(&node, &token, "copy", &parameters).await;
+    wait_for_reads(&node, 1).await;
+    assert!(has_staged_copy(&node).await);
+    node.chunks.held.send_replace(false);
+    // Poll without a pause, to see the job's state as soon as the copy is gone.
+    let deadline = tokio::time::Instant::now() + limits::DAV_JOB_WAIT;
+    while has_staged_copy(&node).await {
+        assert!(tokio::time::Instant::now() < deadline, "the copy was not discarded");
+        tokio::task::yield_now().await;
+    }
+    let jobs = node.metadata.system_stale().jobs(&JobFilter::default()).expect("the jobs are read");
+    assert_eq!(jobs[0].state(), JobState::Failed, "another node could still resume the job");
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_beyond_the_quota_stores_no_bytes() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let token = node.token().await;
+    node.mkdir("common-files/dir").await;
+    node.write("common-files/dir/a", &"a".repeat(10_000)).await;
+    let quota = json!({"Attributes": {"skep:quota_bytes": "9999"}});
+    assert_eq!(node.rest(&token, "PUT", "/a/user/admin", &quota).await.status, 200);
+    let past = format!("common-files@{}/dir", now());
+    for source in ["common-files/dir", "common-files/dir/a", past.as_str()] {
+        let copy = json!({"nodes": [source], "target": "personal-files/copy"});
+        let task = run(&node, &token, "copy", &copy).await;
+        assert!(task.to_string().contains("the quota is used up"), "{source}: {task}");
+        assert_eq!(node.chunks.reads.load(Ordering::Relaxed), 0, "{source} was read");
+    }
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_keeps_a_target_that_appears_while_it_catches_up() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    source_folder(&node).await;
+    node.chunks.held.send_replace(true);
+    let interfere = async {
+        wait_for_reads(&node, 1).await;
+        node.write("personal-files/dir/b", "beta").await;
+        // Let the job copy the first file, and block it again at the new one.
+        node.chunks.held_commits.send_replace(true);
+        node.chunks.held.send_replace(false);
+        node.eventually("a commit", async || node.chunks.held_commits.receiver_count() > 0).await;
+        node.chunks.held.send_replace(true);
+        node.chunks.held_commits.send_replace(false);
+        wait_for_reads(&node, 2).await;
+        node.mkdir("common-files/dir").await;
+        node.write("common-files/dir/b", "newest").await;
+        node.chunks.held.send_replace(false);
+    };
+    let onto = [("destination", "/dav/common-files/dir")];
+    let (moved, ()) =
+        tokio::join!(node.dav("MOVE", "/dav/personal-files/dir", &onto, ""), interfere);
+    assert_eq!(moved.status, 409, "{}", moved.text());
+    assert_eq!(node.read("common-files/dir/b").await, Ok("newest".to_owned()));
+    assert_eq!(node.read("personal-files/dir/b").await, Ok("beta".to_owned()));
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumed_move_fences_off_its_earlier_owner() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let job = interrupted_move(&node, &token).await;
+    let seen_by_earlier_owner = hidden_folder_stamp(&node).await;
+    let worker = node.start_worker();
+    assert_eq!(end_of(&node, &token, &job).await["Status"], "Finished");
+    assert_ne!(hidden_folder_stamp(&node).await, seen_by_earlier_owner);
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumed_move_withdraws_its_copy_to_catch_up() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let job = interrupted_move(&node, &token).await;
+    node.write("personal-files/dir/b", "beta").await;
+    let worker = node.start_worker();
+    let task = end_of(&node, &token, &job).await;
+    assert_eq!(task["Status"], "Finished", "{task}");
+    assert_eq!(node.names(&token, "common-files/dir").await, ["a", "b"]);
+    assert!(!exists(&node, "personal-files/dir/b").await, "the source is gone");
+    worker.stop().await;
+    node.stop().await;
+}

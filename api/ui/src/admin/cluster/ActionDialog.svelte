@@ -1,0 +1,58 @@
+<!-- Changes the cluster. The server first says what the change would do, or why it refuses. -->
+<script lang="ts">
+  import { ApiError, messageOf } from '../../core/errors';
+  import { debounced } from '../../core/forms';
+  import { toast } from '../../core/overlays.svelte';
+  import { resource } from '../../core/resource.svelte';
+  import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
+  import Checkbox from '../../ui/Checkbox.svelte';
+  import Outcome from '../../ui/Outcome.svelte';
+  import Problem from '../../ui/Problem.svelte';
+  import TextField from '../../ui/TextField.svelte';
+  import { send, skep } from '../calls';
+  import ChangeDialog from '../ChangeDialog.svelte';
+  import type { Action } from './actions';
+  import { ACTIONS_PATH, callOf } from './cluster';
+
+  type Result = Schema<'ClusterActionResult'>;
+
+  let { label, name, text, field, confirmation, plan, onclose }: Action & { onclose: () => void } =
+    $props();
+
+  let value = $state(field?.value ?? '');
+  let force = $state(false);
+
+  const [action, words] = $derived(plan(String(value ?? ''), force));
+  const isComplete = $derived(!field?.required || String(value ?? '') !== '');
+  const calls = $derived([callOf(action)]);
+  const trial = resource(async (signal) =>
+    isComplete ? debounced<Result>(`${ACTIONS_PATH}?dry_run=true`, action, signal) : undefined,
+  );
+
+  const onsubmit = async () => toast(messageOf((await send<Result>(calls)).message));
+</script>
+
+<ChangeDialog
+  title="{label}: {name}"
+  action={label}
+  danger={!!confirmation}
+  disabled={!isComplete || trial.loading || !!trial.error}
+  command={skep(...words, ...(force ? ['--force'] : []))}
+  {text}
+  {confirmation}
+  {calls}
+  {onsubmit}
+  {onclose}
+>
+  {#if field}<TextField {...field} bind:value />{/if}
+  {#if trial.error}<Problem error={trial.error} retry={trial.refresh} />
+  {:else if trial.value}<Outcome>
+      <b class="strong">{t`Preview`}:</b>
+      <span lang="en" dir="ltr">{messageOf(trial.value.message)}</span>
+    </Outcome>{/if}
+  {#if 'force' in action && (force || (trial.error instanceof ApiError && trial.error.status === 409))}<Checkbox
+      label={t`Do it anyway, even if data is lost`}
+      bind:checked={force}
+    />{/if}
+</ChangeDialog>

@@ -1,0 +1,52 @@
+// The language of the page. The English text in the source is the key of its translations.
+//
+// Invariant: the catalogue is loaded before any other module runs, so constants can be translated.
+// Changing the language therefore reloads the page.
+
+import { recall, remember } from '../core/storage';
+import { PSEUDO_LANGUAGES } from './pseudo';
+
+/** A counted noun has one text for each plural category of the language. */
+type Catalogue = Record<string, string | Partial<Record<Intl.LDMLPluralRule, string>>>;
+
+const catalogues = import.meta.glob<Catalogue>('./*.json', { import: 'default' });
+
+export const LANGUAGES = ['en', ...Object.keys(catalogues).map((path) => path.slice(2, -5))];
+
+const wanted =
+  [recall('language', ''), ...navigator.languages.map((tag) => tag.split('-')[0])].find(
+    (tag) => LANGUAGES.includes(tag) || tag in PSEUDO_LANGUAGES,
+  ) ?? 'en';
+const catalogue = await catalogues[`./${wanted}.json`]?.().catch(() => undefined);
+const disguise = PSEUDO_LANGUAGES[wanted] ?? String;
+
+export const language = catalogue || wanted in PSEUDO_LANGUAGES ? wanted : 'en';
+export const locale = language.startsWith('en') ? 'en-GB' : language;
+export const isRightToLeft = /^(ar|fa|he|ur)\b/.test(language);
+
+Object.assign(document.documentElement, { lang: language, dir: isRightToLeft ? 'rtl' : 'ltr' });
+
+export function setLanguage(tag: string) {
+  remember('language', tag);
+  location.reload();
+}
+
+/** Keeps a name or a number from reordering the words around it. */
+export const isolated = (text: string) => (isRightToLeft ? `\u2068${text}\u2069` : text);
+
+/** Translates a template. Its key has `{0}`, `{1}`, … in place of the values. */
+export function t(parts: TemplateStringsArray, ...values: unknown[]): string {
+  const key = parts.reduce((text, part, index) => `${text}{${index - 1}}${part}`);
+  const translated = catalogue?.[key];
+  const text = typeof translated === 'string' ? translated : disguise(key);
+  return text.replace(/\{(\d)\}/g, (_, index) => isolated(String(values[index] ?? '')));
+}
+
+let pluralRules: Intl.PluralRules | undefined;
+
+/** Returns the form of a noun that follows this number. Its key is `one|many`. */
+export function nounFor(count: number, one: string, many: string) {
+  const forms = catalogue?.[`${one}|${many}`];
+  if (typeof forms !== 'object') return disguise(count === 1 ? one : many);
+  return forms[(pluralRules ??= new Intl.PluralRules(locale)).select(count)] ?? forms.other;
+}

@@ -1,0 +1,240 @@
+//! Begins and ends each kind of fault, and looks for evidence that it has bitten.
+//!
+//! Evidence is an effect that the runner observes, never the fact that an injection succeeded.
+
+mod bit_flips;
+
+use std::fs;
+use std::time::Duration;
+
+use rand::Rng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rustix::process::Signal;
+use serde_json::Value;
+
+use super::plan::FaultKind;
+use super::testbed::{DATASOURCE, Host, Testbed, device_of, named, rows};
+use super::workload::{WITNESS, Workload};
+use super::{eventually, require, text};
+use crate::power::Disk;
+
+/// The time for which a paused node must have kept a client waiting.
+const PAUSE_NOTICED: Duration = Duration::from_millis(500);
+/// The jumps of a clock, in seconds. Jumps ahead are short, because orphans that are dated in the
+/// future stay until that time has come.
+const CLOCK_JUMPS: [i64; 5] = [-86_400, -3_600, -15, 5, 15];
+const PROFILES: [&str; 3] = ["1+1", "1+2", "2+1"];
+
+/// A fault of a run, and the state against which its effect is measured.
+#[derive(Debug)]
+pub(super) struct InjectedFault {
+    pub(super) kind: FaultKind,
+    pub(super) victim: usize,
+    pub(super) bit_flips: u64,
+    /// The index of the disk that fills up or fails.
+    disk: usize,
+    /// The profile to which the datasource changes.
+    profile: &'static str,
+    log_bytes_before: usize,
+    device_before: Value,
+}
+
+impl InjectedFault {
+    /// Injects a fault. `before` is the status from before all faults of the run.
+    pub(super) async fn begin(
+        kind: FaultKind,
+        victim: usize,
+        testbed: &mut Testbed,
+        before: &Value,
+        random: &mut StdRng,
+    ) -> Result<Self, String> {
+        let host = &mut testbed.hosts[victim];
+        let mut fault = Self {
+            kind,
+            victim,
+            bit_flips: 0,
+            disk: random.random_range(0..2),
+            profile: other_profile(before, random),
+            log_bytes_before: host.log().len(),
+            device_before: device_of(before, host).clone(),
+        };
+        match kind {
+            FaultKind::Kill => host.kill(),
+            FaultKind::Pause => host.signal(Signal::STOP),
+            FaultKind::PowerCut => cut_power(std::slice::from_mut(host))?,
+            FaultKind::PowerCutAll => cut_power(&mut testbed.hosts)?,
+            FaultKind::Partition => host.network()?.filter(["", ""])?,
+            FaultKind::PartialPartition => separate_pair(testbed, victim, random)?,
+            FaultKind::OneWayPartition => block_one_way(host, random)?,
+            FaultKind::SlowLink => host.network()?.throttle(random.random_range(500..4_000))?,
+            FaultKind::LossyLink => {
+                let share = format!("numgen random mod 100 < {}", random.random_range(5..30));
+                host.network()?.filter([&share, &share])?;
+            }
+            FaultKind::FullDisk => host.disks[fault.disk].fill()?,
+            FaultKind::FsyncError => host.disks[fault.disk].fail_syncs()?,
+            FaultKind::FlipSegment => fault.bit_flips = bit_flips::in_segments(host, random)?,
+            FaultKind::FlipLog => fault.bit_flips = bit_flips::in_log(host, random)?,
+            FaultKind::FlipRocksdb => fault.bit_flips = bit_flips::in_rocksdb(host, random)?,
+            FaultKind::WipeDisk => {
+                host.kill();
+                fs::remove_dir_all(host.device_folder()).map_err(text)?;
+                fs::create_dir(host.device_folder()).map_err(text)?;
+            }
+            FaultKind::ClockJump => {
+                host.set_clock_offset(*CLOCK_JUMPS.choose(random).expect("there are jumps"))?;
+            }
+            FaultKind::Drain => {
+                let line = format!("node drain {} --yes", host.name);
+                testbed.operate(&line).await?;
+            }
+            FaultKind::Join => {
+                fault.victim = testbed.hosts.len();
+                testbed.add_node().await?;
+            }
+            FaultKind::ProfileChange => {
+                let line = format!("datasource set-profile {DATASOURCE} {}", fault.profile);
+                testbed.operate(&line).await?;
+            }
+        }
+        Ok(fault)
+    }
+
+    /// Returns true if the evidence appears only after the run's other faults have ended.
+    pub(super) fn bites_late(&self) -> bool {
+        use FaultKind::{Drain, FlipLog, FlipRocksdb, FlipSegment, Join, ProfileChange, WipeDisk};
+        [FlipSegment, FlipLog, FlipRocksdb, WipeDisk, Drain, Join, ProfileChange]
+            .contains(&self.kind)
+    }
+
+    /// Waits for evidence that the fault has bitten.
+    pub(super) async fn wait_for_bite(
+        &self,
+        testbed: &Testbed,
+        workload: &Workload,
+    ) -> Result<(), String> {
+        let what = format!("{} to bite", self.kind);
+        eventually(&what, async || require(self.has_bitten(testbed, workload).await?, "no effect"))
+            .await
+    }
+
+    async fn has_bitten(&self, testbed: &Testbed, workload: &Workload) -> Result<bool, String> {
+        let host = &testbed.hosts[self.victim];
+        let has_logged = |words: &[&str]| {
+            let log = host.log();
+            let new = log.get(self.log_bytes_before..).unwrap_or(&log);
+            words.iter().any(|word| new.contains(word))
+        };
+        let device = async || host.status().await.map(|status| device_of(&status, host).clone());
+        let shards = |device: &Value| device["shards"].as_u64().unwrap_or(0);
+        Ok(match self.kind {
+            FaultKind::Kill | FaultKind::PowerCut | FaultKind::PowerCutAll => {
+                workload.was_cut_off_from(self.victim)
+            }
+            FaultKind::Pause => {
+                tokio::time::timeout(PAUSE_NOTICED, host.client.open("/healthz")).await.is_err()
+            }
+            FaultKind::Partition
+            | FaultKind::PartialPartition
+            | FaultKind::OneWayPartition
+            | FaultKind::LossyLink => host.network()?.dropped_packets()? > 0,
+            FaultKind::SlowLink => host.network()?.delayed_packets()? > 0,
+            FaultKind::FullDisk => {
+                // Collection and the purging of the log keep freeing space.
+                host.disks[self.disk].fill()?;
+                has_logged(&["No space left", "is full", "nearly full"])
+                    || device().await?["state"] == "full"
+            }
+            FaultKind::FsyncError => has_logged(&["Input/output error", "Read-only file system"]),
+            FaultKind::FlipSegment | FaultKind::FlipLog | FaultKind::FlipRocksdb => {
+                self.bit_flips > 0 && has_logged(&["damaged", "corrupt", "Corruption"])
+            }
+            FaultKind::WipeDisk => {
+                device().await?["id"].as_u64() > self.device_before["id"].as_u64()
+            }
+            FaultKind::ClockJump => {
+                let status = host.status().await?;
+                let offset = named(&status, "nodes", &host.name)["clock_offset_ms"].as_i64();
+                offset.is_some_and(|milliseconds| milliseconds.abs() > 2_000)
+            }
+            FaultKind::Drain => {
+                let device = device().await?;
+                device["state"] != "silent" && 2 * shards(&device) < shards(&self.device_before)
+            }
+            FaultKind::Join => shards(&device().await?) > 0,
+            FaultKind::ProfileChange => {
+                let chunk = host.skep(&format!("debug chunk --path {WITNESS}")).await?;
+                chunk.contains(&format!("in code {}", self.profile))
+            }
+        })
+    }
+
+    /// Ends the fault as a technician would: it restores power, links and space, and starts the
+    /// node. It never repairs data. A change of the topology continues.
+    pub(super) async fn end(&self, testbed: &mut Testbed) -> Result<(), String> {
+        let host = &mut testbed.hosts[self.victim];
+        match self.kind {
+            FaultKind::Kill | FaultKind::FlipLog | FaultKind::FlipRocksdb | FaultKind::WipeDisk => {
+                host.start()?;
+            }
+            FaultKind::Pause => host.signal(Signal::CONT),
+            FaultKind::PowerCut | FaultKind::FsyncError => host.reboot().await?,
+            FaultKind::PowerCutAll => {
+                for host in &mut testbed.hosts {
+                    host.reboot().await?;
+                }
+            }
+            FaultKind::Partition
+            | FaultKind::PartialPartition
+            | FaultKind::OneWayPartition
+            | FaultKind::LossyLink => host.network()?.remove_filter()?,
+            FaultKind::SlowLink => host.network()?.remove_throttle()?,
+            FaultKind::FullDisk => {
+                host.disks[self.disk].remove_ballast()?;
+                // A write that failed for lack of space may have stopped the node or its device.
+                if host.log().split_off(self.log_bytes_before).contains("No space left") {
+                    host.kill();
+                }
+                host.start()?;
+            }
+            FaultKind::ClockJump => host.set_clock_offset(0)?,
+            FaultKind::FlipSegment
+            | FaultKind::Drain
+            | FaultKind::Join
+            | FaultKind::ProfileChange => {}
+        }
+        Ok(())
+    }
+}
+
+/// Stops the processes first, because a machine without power cannot react to its failing disk.
+fn cut_power(hosts: &mut [Host]) -> Result<(), String> {
+    hosts.iter_mut().for_each(|host| host.signal(Signal::STOP));
+    Disk::cut_all(hosts.iter().flat_map(|host| &host.disks))?;
+    hosts.iter_mut().for_each(Host::kill);
+    Ok(())
+}
+
+fn separate_pair(testbed: &Testbed, victim: usize, random: &mut StdRng) -> Result<(), String> {
+    let count = testbed.hosts.len();
+    let other = &testbed.hosts[(victim + random.random_range(1..count)) % count].network()?.address;
+    testbed.hosts[victim]
+        .network()?
+        .filter([&format!("ip saddr {other}"), &format!("ip daddr {other}")])
+}
+
+/// Blocks the connections of one direction. Blocking the packets of one direction would stall TCP
+/// in both, like a symmetric partition.
+fn block_one_way(host: &Host, random: &mut StdRng) -> Result<(), String> {
+    let [calls, answers] = ["dport", "sport"].map(|end| format!("tcp {end} {}", host.rpc_port));
+    host.network()?.filter(if random.random() { [&calls, &answers] } else { [&answers, &calls] })
+}
+
+fn other_profile(status: &Value, random: &mut StdRng) -> &'static str {
+    let pool = &named(status, "datasources", DATASOURCE)["pool"];
+    let is_used =
+        |code| rows(status, "pools").iter().any(|row| row["id"] == *pool && row["code"] == code);
+    let others: Vec<&str> = PROFILES.into_iter().filter(|code| !is_used(*code)).collect();
+    others.choose(random).expect("only one profile is in use")
+}

@@ -1,0 +1,122 @@
+//! The runner's command line, and the goal at which it stops.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use clap::{Parser, ValueEnum};
+
+use super::plan::FaultKind;
+use super::results::RunRecord;
+
+/// The number of runs on one cluster, unless the options name another.
+const SERIES_RUNS: u64 = 20;
+const CAMPAIGN_POWER_CUTS: u64 = 100;
+const CAMPAIGN_BIT_FLIPS: u64 = 1_000;
+
+/// Runs real clusters under faults, and judges what their clients saw.
+#[derive(Clone, Debug, Parser)]
+#[command(name = "cargo xtask chaos", bin_name = "cargo xtask chaos")]
+pub struct ChaosOptions {
+    /// Start no further run after this many minutes
+    #[arg(long, value_name = "M")]
+    pub minutes: Option<u32>,
+    /// Stop after this many runs; without any limit, there is one run for each fault
+    #[arg(long, value_name = "N")]
+    pub runs: Option<u64>,
+    /// The seed of the first cluster; each further cluster takes the next number
+    #[arg(long, value_name = "S")]
+    pub seed: Option<u64>,
+    /// Inject only these faults, separated by commas
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub fault: Vec<FaultKind>,
+    /// Run a fixed campaign
+    #[arg(long, conflicts_with_all = ["fault", "runs", "series"])]
+    pub campaign: Option<Campaign>,
+    /// Start a new cluster after this many runs
+    #[arg(long, value_name = "N", default_value_t = SERIES_RUNS)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    pub series: u64,
+    /// The number of answered operations below which a run is invalid
+    #[arg(long, value_name = "N", default_value_t = 3_400)]
+    pub operations: usize,
+    /// Continue with a new cluster after a run that did not pass
+    #[arg(long)]
+    pub keep_going: bool,
+    /// The folder of RESULTS.md
+    #[arg(long, hide = true)]
+    pub results: Option<PathBuf>,
+    /// The commit that the results name
+    #[arg(long, hide = true, default_value = "unknown")]
+    pub commit: String,
+}
+
+/// A fixed choice of faults with a goal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Campaign {
+    /// A hundred power cuts in a row of one whole cluster
+    PowerCuts,
+    /// A thousand flipped bits in segments, logs and RocksDB files
+    BitFlips,
+}
+
+/// The work that is left. The first limit that is reached ends it.
+#[derive(Debug)]
+pub(super) struct Goal {
+    until: Option<Instant>,
+    runs: u64,
+    bit_flips: u64,
+}
+
+impl ChaosOptions {
+    pub(super) fn wanted_faults(&self) -> Vec<FaultKind> {
+        match self.campaign {
+            Some(Campaign::PowerCuts) => vec![FaultKind::PowerCutAll],
+            Some(Campaign::BitFlips) => {
+                vec![FaultKind::FlipSegment, FaultKind::FlipLog, FaultKind::FlipRocksdb]
+            }
+            None if self.fault.is_empty() => FaultKind::value_variants().to_vec(),
+            None => self.fault.clone(),
+        }
+    }
+
+    pub(super) fn series_runs(&self) -> u64 {
+        if self.campaign == Some(Campaign::PowerCuts) { CAMPAIGN_POWER_CUTS } else { self.series }
+    }
+
+    pub(super) fn goal(&self, now: Instant) -> Goal {
+        let until = self.minutes.map(|minutes| now + Duration::from_secs(60) * minutes);
+        let open = Goal { until, runs: u64::MAX, bit_flips: u64::MAX };
+        match (self.campaign, self.runs) {
+            (Some(Campaign::PowerCuts), _) => Goal { runs: CAMPAIGN_POWER_CUTS, ..open },
+            (Some(Campaign::BitFlips), _) => Goal { bit_flips: CAMPAIGN_BIT_FLIPS, ..open },
+            (None, Some(runs)) => Goal { runs, ..open },
+            (None, None) if until.is_some() => open,
+            (None, None) => Goal { runs: self.fault.len() as u64, ..open },
+        }
+    }
+
+    /// Returns the command that repeats the first `runs` runs of a series.
+    pub fn repeating_command(&self, seed: u64, runs: usize) -> String {
+        let mut command = format!(
+            "cargo xtask chaos --seed {seed} --runs {runs} --series {runs} --operations {}",
+            self.operations
+        );
+        if self.fault != FaultKind::value_variants() {
+            let names: Vec<String> = self.fault.iter().map(ToString::to_string).collect();
+            command += &format!(" --fault {}", names.join(","));
+        }
+        command
+    }
+}
+
+impl Goal {
+    pub(super) fn count(&mut self, run: &RunRecord) {
+        self.runs = self.runs.saturating_sub(1);
+        self.bit_flips = self.bit_flips.saturating_sub(run.bit_flips);
+    }
+
+    pub(super) fn is_reached(&self) -> bool {
+        let is_late = self.until.is_some_and(|until| Instant::now() >= until);
+        is_late || self.runs == 0 || self.bit_flips == 0
+    }
+}

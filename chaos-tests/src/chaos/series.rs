@@ -1,0 +1,201 @@
+//! Takes one cluster through its runs. The first run that does not pass ends the series.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand::{Rng, SeedableRng};
+use serde_json::Value;
+
+use super::faults::InjectedFault;
+use super::options::{ChaosOptions, Goal};
+use super::plan::{self, FaultKind, RunPlan};
+use super::results::RunVerdict::{self, Failed, Invalid, Passed};
+use super::results::{RunRecord, SeriesRecord};
+use super::sandbox::Sandbox;
+use super::testbed::{DATASOURCE, NODES_MAX, Testbed};
+use super::workload::{self, Workload};
+use super::{eventually, say, verdict};
+
+/// The time for which all faults of a run are in force. It mostly outlasts an election.
+const HOLD_MILLISECONDS: std::ops::Range<u64> = 1_000..3_500;
+
+struct Series<'a> {
+    options: &'a ChaosOptions,
+    testbed: Testbed,
+    admin_token: String,
+    workloads: Vec<Arc<Workload>>,
+}
+
+/// Runs one series, and counts its runs towards the goal.
+pub(super) async fn run(
+    options: &ChaosOptions,
+    sandbox: &Sandbox,
+    seed: u64,
+    goal: &mut Goal,
+) -> SeriesRecord {
+    say(&format!("starting a cluster with seed {seed}"));
+    let mut sandbox = sandbox.clone();
+    sandbox.faketime_library.take_if(|_library| !options.fault.contains(&FaultKind::ClockJump));
+    let mut runs = Vec::new();
+    let result = match Testbed::new(sandbox) {
+        Err(why) => Err(Invalid(why)),
+        Ok(testbed) => {
+            let mut series =
+                Series { options, testbed, admin_token: String::new(), workloads: Vec::new() };
+            let result = series.run_all(seed, goal, &mut runs).await;
+            result.inspect_err(|_verdict| match series.save_evidence(seed) {
+                Ok(folder) => say(&format!("logs and histories are in {}", folder.display())),
+                Err(error) => say(&format!("the logs cannot be saved: {error}")),
+            })
+        }
+    };
+    if let Err(verdict) = result {
+        let last = runs.pop().unwrap_or_else(|| {
+            goal.count(&RunRecord::new(&[]));
+            RunRecord::new(&[])
+        });
+        let last = RunRecord { verdict, ..last };
+        say(&format!("run {}: {last}", runs.len() + 1));
+        runs.push(last);
+    }
+    let command = options.repeating_command(seed, runs.len());
+    SeriesRecord { commit: options.commit.clone(), command, runs }
+}
+
+impl Series<'_> {
+    async fn run_all(
+        &mut self,
+        seed: u64,
+        goal: &mut Goal,
+        runs: &mut Vec<RunRecord>,
+    ) -> Result<(), RunVerdict> {
+        let options = self.options;
+        self.testbed.form().await.map_err(Invalid)?;
+        let client = &self.testbed.hosts[0].client;
+        self.admin_token = workload::prepare_series(client).await.map_err(Invalid)?;
+        for (number, plan) in (1..=options.series_runs()).zip(plan::runs(seed, &options.fault)) {
+            let is_full = self.testbed.hosts.len() == NODES_MAX;
+            if goal.is_reached() || (is_full && plan.faults.contains(&FaultKind::Join)) {
+                break;
+            }
+            let (began, mut record) = (Instant::now(), RunRecord::new(&plan.faults));
+            let result = self.run_one(&plan, &mut record).await;
+            goal.count(&record);
+            if result.is_ok() {
+                record.verdict = Passed;
+                say(&format!("run {number}: {record} in {:.1?}", began.elapsed()));
+            }
+            runs.push(record);
+            result?;
+        }
+        let began = Instant::now();
+        for workload in &self.workloads {
+            verdict::clients_saw_one_order(workload, &self.testbed.clients()[..1]).await?;
+        }
+        verdict::no_garbage_remains(&self.testbed).await.map_err(Failed)?;
+        say(&format!("all files were intact, and left no garbage ({:.1?})", began.elapsed()));
+        Ok(())
+    }
+
+    async fn run_one(&mut self, plan: &RunPlan, record: &mut RunRecord) -> Result<(), RunVerdict> {
+        let mut random = StdRng::seed_from_u64(plan.seed);
+        let clients = self.testbed.clients();
+        let workload = Workload::prepare(&clients[0], &self.admin_token, self.workloads.len() + 1);
+        let workload = Arc::new(workload.await.map_err(Failed)?);
+        self.workloads.push(Arc::clone(&workload));
+        let tasks = workload.start(&clients, &mut random);
+        let disturbed = self.disturb(plan, &workload, &mut random).await;
+        workload.stop(tasks).await;
+        (record.operations, record.unknown) = (workload.answered(), workload.unknown());
+        // Even a run that is invalid may have shown a fault of Skep.
+        let faults =
+            disturbed.or_else(|stop| verdict::is_linearizable(&workload).and(Err(stop)))?;
+        record.bit_flips = faults.iter().map(|fault| fault.bit_flips).sum();
+        verdict::clients_saw_one_order(&workload, &self.testbed.clients()).await?;
+        workload.abort_uploads(&clients[0]).await.map_err(Failed)?;
+        if record.bit_flips > 0 {
+            // Clients do not read parity shards, so only a scrub finds all damage.
+            self.testbed.wait_until_settled().await.map_err(Failed)?;
+            self.testbed.operate("scrub --wait").await.map_err(Failed)?;
+        }
+        verdict::cluster_is_whole(&self.testbed).await.map_err(Failed)?;
+        for fault in
+            faults.iter().filter(|fault| fault.bites_late() && fault.kind != FaultKind::Drain)
+        {
+            fault.wait_for_bite(&self.testbed, &workload).await.map_err(Invalid)?;
+        }
+        Ok(())
+    }
+
+    /// Begins, holds and ends the faults, with work before and after them.
+    async fn disturb(
+        &mut self,
+        plan: &RunPlan,
+        workload: &Workload,
+        random: &mut StdRng,
+    ) -> Result<Vec<InjectedFault>, RunVerdict> {
+        let work = async |count| {
+            eventually("enough work", async || workload.has_done(count)).await.map_err(Invalid)
+        };
+        let operations = self.options.operations;
+        work(operations / 3).await?;
+        let before = self.testbed.status().await.map_err(Failed)?;
+        let hold = Duration::from_millis(random.random_range(HOLD_MILLISECONDS));
+        let mut faults = Vec::new();
+        for (kind, victim) in plan.faults.iter().zip(self.victims(plan, &before, random)) {
+            let fault = InjectedFault::begin(*kind, victim, &mut self.testbed, &before, random);
+            let fault = fault.await.map_err(Invalid)?;
+            if !fault.bites_late() {
+                fault.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
+            }
+            faults.push(fault);
+        }
+        // Nothing happens while all nodes are without power.
+        if !plan.faults.contains(&FaultKind::PowerCutAll) {
+            tokio::time::sleep(hold).await;
+        }
+        for fault in faults.iter().rev() {
+            fault.end(&mut self.testbed).await.map_err(Invalid)?;
+        }
+        self.testbed.wait_until_ready().await.map_err(Failed)?;
+        if let Some(drain) = faults.iter().find(|fault| fault.kind == FaultKind::Drain) {
+            drain.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
+            let line = format!("node undrain {}", self.testbed.hosts[drain.victim].name);
+            self.testbed.operate(&line).await.map_err(Failed)?;
+        }
+        work(operations.max(workload.answered() + operations / 10)).await?;
+        Ok(faults)
+    }
+
+    /// Chooses another node for each fault, so that none hides another. Leaders are preferred.
+    fn victims(&self, plan: &RunPlan, status: &Value, random: &mut StdRng) -> Vec<usize> {
+        let mut victims: Vec<usize> = (0..self.testbed.hosts.len()).collect();
+        victims.shuffle(random);
+        let group = [Some(DATASOURCE), Some("system"), None].choose(random).copied().flatten();
+        let leader = group.and_then(|group| self.testbed.leader(status, group));
+        victims.sort_by_key(|victim| Some(*victim) != leader);
+        victims[..plan.faults.len()].shuffle(random);
+        victims
+    }
+
+    fn save_evidence(&self, seed: u64) -> std::io::Result<PathBuf> {
+        let prefix = format!("skep-chaos-seed-{seed}-");
+        let folder = tempfile::Builder::new().prefix(&prefix).tempdir()?.keep();
+        for host in &self.testbed.hosts {
+            fs::write(folder.join(format!("{}.log", host.name)), host.log())?;
+        }
+        let mut lines = String::new();
+        for workload in &self.workloads {
+            for key in &workload.keys {
+                for operation in key.history().iter() {
+                    lines += &format!("{}/{} {operation:?}\n", workload.folder, key.name);
+                }
+            }
+        }
+        fs::write(folder.join("history.txt"), lines).map(|()| folder)
+    }
+}

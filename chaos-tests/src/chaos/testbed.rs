@@ -1,0 +1,137 @@
+//! The cluster of one series, set up with the commands that an operator would use.
+
+mod host;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::network::Bridge;
+use super::sandbox::Sandbox;
+use super::{eventually, require, text};
+use crate::client::Client;
+use crate::cluster::PASSWORD;
+pub(super) use host::Host;
+
+/// With four nodes, data has somewhere to move, and one gateway is no member of the datasource.
+const NODES: usize = 4;
+/// The size beyond which a cluster does not grow. The profile `auto` becomes 4+2 here.
+pub(super) const NODES_MAX: usize = 6;
+/// The datasource that the workloads use.
+pub(super) const DATASOURCE: &str = "pydiods1";
+
+/// A cluster. The fields must drop in order: processes and mounts, the bridge, the images.
+#[derive(Debug)]
+pub(super) struct Testbed {
+    pub(super) hosts: Vec<Host>,
+    bridge: Option<Bridge>,
+    sandbox: Sandbox,
+    _folder: TempDir,
+}
+
+impl Testbed {
+    /// Creates a testbed without nodes.
+    pub(super) fn new(mut sandbox: Sandbox) -> Result<Self, String> {
+        let folder = TempDir::new_in(&sandbox.folder).map_err(text)?;
+        folder.path().clone_into(&mut sandbox.folder);
+        let bridge = sandbox.has_network.then(Bridge::create).transpose()?;
+        Ok(Self { hosts: Vec::new(), bridge, sandbox, _folder: folder })
+    }
+
+    /// Starts the nodes, and makes the cluster forget deleted files at once.
+    pub(super) async fn form(&mut self) -> Result<(), String> {
+        for _ in 0..NODES {
+            self.add_node().await?;
+        }
+        self.wait_until_settled().await?;
+        self.operate(&format!("datasource set {DATASOURCE} --history 1s --policy none")).await?;
+        self.operate("workspace set common-files --skip-recycle true").await?;
+        self.operate("workspace create guarded").await?;
+        self.operate("workspace grant guarded --user admin --permission rw").await.map(drop)
+    }
+
+    pub(super) async fn add_node(&mut self) -> Result<(), String> {
+        let mut host = Host::create(&self.sandbox, self.bridge.as_ref(), self.hosts.len() + 1)?;
+        if self.hosts.is_empty() {
+            host.write("password", PASSWORD)?;
+            host.skep("init --admin-password-file password").await?;
+        } else {
+            host.write("token", &self.operate("join-token").await?)?;
+            eventually("a join", async || host.skep("join --token-file token").await).await?;
+        }
+        host.start()?;
+        self.hosts.push(host);
+        self.wait_until_ready().await
+    }
+
+    /// Repeats an operator's command until it succeeds.
+    pub(super) async fn operate(&self, line: &str) -> Result<String, String> {
+        eventually("a command", async || self.hosts[0].skep(line).await).await
+    }
+
+    pub(super) async fn status(&self) -> Result<Value, String> {
+        eventually("the status", async || self.hosts[0].status().await).await
+    }
+
+    pub(super) fn clients(&self) -> Vec<Client> {
+        self.hosts.iter().map(|host| host.client.clone()).collect()
+    }
+
+    /// Waits until every node is ready. Fails at once if one has exited.
+    pub(super) async fn wait_until_ready(&mut self) -> Result<(), String> {
+        for host in &mut self.hosts {
+            eventually(&format!("{} to be ready", host.name), async || {
+                if !host.is_running() {
+                    return Ok(());
+                }
+                let (status, reasons) = host.client.open("/readyz").await?;
+                require(status.is_success(), reasons)
+            })
+            .await?;
+            if !host.is_running() {
+                let log = host.log();
+                return Err(format!("{} exited: {}", host.name, log.lines().last().unwrap_or("")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for full redundancy of data and metadata, with nothing left to move.
+    pub(super) async fn wait_until_settled(&self) -> Result<(), String> {
+        eventually("full redundancy", async || {
+            let status = self.hosts[0].status().await?;
+            for group in rows(&status, "groups") {
+                let (voters, learners) =
+                    (rows(group, "voters").len(), rows(group, "learners").len());
+                let members = if group["name"] == "system" { self.hosts.len() } else { 3 };
+                require(voters >= 3 && voters % 2 == 1 && voters + learners == members, group)?;
+            }
+            for device in rows(&status, "devices") {
+                require(device["state"] == "active", device)?;
+            }
+            require(status["settled"] == true, &status["warnings"])
+        })
+        .await
+    }
+
+    /// Returns the index of the host that leads a group.
+    pub(super) fn leader(&self, status: &Value, group: &str) -> Option<usize> {
+        let leader = &named(status, "groups", group)["leader"];
+        self.hosts.iter().position(|host| named(status, "nodes", &host.name)["id"] == *leader)
+    }
+}
+
+/// Returns one of the lists of a status.
+pub(super) fn rows<'a>(status: &'a Value, list: &str) -> &'a [Value] {
+    status[list].as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Returns the row with this name from a list of a status, or `Null`.
+pub(super) fn named<'a>(status: &'a Value, list: &str, name: &str) -> &'a Value {
+    rows(status, list).iter().find(|row| row["name"] == name).unwrap_or(&Value::Null)
+}
+
+/// Returns the row of a host's device from a status, or `Null`.
+pub(super) fn device_of<'a>(status: &'a Value, host: &Host) -> &'a Value {
+    let node = &named(status, "nodes", &host.name)["id"];
+    rows(status, "devices").iter().rfind(|row| row["node"] == *node).unwrap_or(&Value::Null)
+}

@@ -1,0 +1,199 @@
+//! The machine of one node: its process, its two disks, its network and its clock.
+//!
+//! The configuration and the log are on neither disk, so that they survive every fault.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+
+use rustix::process::Signal;
+
+use crate::chaos::network::{Bridge, NodeNetwork};
+use crate::chaos::sandbox::Sandbox;
+use crate::chaos::{WAIT_LIMIT, require, text};
+use crate::client::Client;
+use crate::cluster::PASSWORD;
+use crate::power::Disk;
+use crate::processes::{free_ports, signal, skep_binary};
+
+const DISK_MIB: u64 = 2_048;
+/// Short times and small logs, so that snapshots and collection happen in every run.
+const SETTINGS: &str = "\
+[raft]
+prune_seconds = 1
+segment_mib = 4
+log_mib_max = 16
+snapshot_commands = 1000
+[collection]
+grace_seconds = 2
+orphan_seconds = 10
+[memory]
+budget_mib = 96
+block_cache_mib = 32
+write_buffer_mib = 32
+[log]
+level = 'info,skep_api::server=warn'
+[limits]
+device_reserve_mib = 512
+";
+
+/// A node's machine. Dropping it kills the node.
+#[derive(Debug)]
+pub(crate) struct Host {
+    pub(crate) name: String,
+    pub(crate) client: Client,
+    pub(crate) rpc_port: u16,
+    /// The disks of the metadata and of the device, or none if the node uses plain folders.
+    pub(crate) disks: Vec<Disk>,
+    folder: PathBuf,
+    network: Option<NodeNetwork>,
+    faketime_library: Option<PathBuf>,
+    process: Option<Child>,
+}
+
+impl Host {
+    pub(super) fn create(
+        sandbox: &Sandbox,
+        bridge: Option<&Bridge>,
+        number: usize,
+    ) -> Result<Self, String> {
+        let name = format!("n{number}");
+        let folder = sandbox.folder.join(&name);
+        fs::create_dir_all(&folder).map_err(text)?;
+        let disks = ["system", "storage"].into_iter().filter(|_name| sandbox.has_disks);
+        let disks = disks.map(|name| Disk::create(&folder, name, DISK_MIB));
+        let disks = disks.collect::<Result<_, _>>()?;
+        let network = bridge.map(|bridge| bridge.connect(&folder, number)).transpose()?;
+        let (address, port) = match &network {
+            Some(network) => (network.address.as_str(), 7_000),
+            None => ("127.0.0.1", free_ports(2)),
+        };
+        let rpc_port = port + 1;
+        let config = format!(
+            "[node]\nname = \"{name}\"\ndata_dir = \"system/node\"\n\
+             master_key_file = \"master.key\"\n[[device]]\npath = \"storage/device\"\n\
+             [api]\nlisten = \"{address}:{port}\"\ninsecure_http = true\n\
+             [rpc]\nlisten = \"{address}:{rpc_port}\"\n{SETTINGS}"
+        );
+        fs::write(folder.join("skep.toml"), config).map_err(text)?;
+        let client = Client::new(&format!("http://{address}:{port}"), "admin", PASSWORD);
+        let faketime_library = sandbox.faketime_library.clone();
+        let host = Self {
+            name,
+            client,
+            rpc_port,
+            disks,
+            folder,
+            network,
+            faketime_library,
+            process: None,
+        };
+        host.set_clock_offset(0)?;
+        Ok(host)
+    }
+
+    /// Starts the node unless it is running. It does not wait until the node is ready.
+    pub(crate) fn start(&mut self) -> Result<(), String> {
+        if self.is_running() {
+            return Ok(());
+        }
+        let log = fs::File::options().append(true).create(true).open(self.folder.join("log.txt"));
+        let log = log.map_err(text)?;
+        let mut command = self.command(&format!("node --end-with {}", std::process::id()));
+        if let Some(library) = &self.faketime_library {
+            command.env("LD_PRELOAD", library);
+            command.env("FAKETIME_TIMESTAMP_FILE", self.folder.join("clock"));
+            command.env("FAKETIME_CACHE_DURATION", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+            command.env("FAKETIME_FORCE_MONOTONIC_FIX", "0");
+        }
+        command.stdout(log.try_clone().map_err(text)?).stderr(log);
+        self.process = Some(command.spawn().map_err(text)?);
+        Ok(())
+    }
+
+    pub(crate) fn is_running(&mut self) -> bool {
+        self.process.as_mut().is_some_and(|child| matches!(child.try_wait(), Ok(None)))
+    }
+
+    pub(crate) fn signal(&mut self, sent: Signal) {
+        if self.is_running()
+            && let Some(child) = &self.process
+        {
+            signal(child.id().cast_signed(), sent);
+        }
+    }
+
+    pub(crate) fn kill(&mut self) {
+        if let Some(mut child) = self.process.take() {
+            let _already_dead = child.kill();
+            let _status = child.wait();
+        }
+    }
+
+    /// Kills the node, remounts its disks and starts it.
+    pub(crate) async fn reboot(&mut self) -> Result<(), String> {
+        self.kill();
+        for disk in &mut self.disks {
+            disk.remount().await?;
+        }
+        self.start()
+    }
+
+    pub(crate) fn set_clock_offset(&self, seconds: i64) -> Result<(), String> {
+        let next = self.write("clock.next", &format!("{seconds:+}\n"))?;
+        fs::rename(next, self.folder.join("clock")).map_err(text)
+    }
+
+    /// Writes a file into the folder in which this host's commands run.
+    pub(super) fn write(&self, name: &str, content: &str) -> Result<PathBuf, String> {
+        let path = self.folder.join(name);
+        fs::write(&path, content).map(|()| path).map_err(text)
+    }
+
+    /// Runs a `skep` command on this host and returns its output.
+    pub(crate) async fn skep(&self, line: &str) -> Result<String, String> {
+        let mut command = tokio::process::Command::from(self.command(line));
+        let output = tokio::time::timeout(WAIT_LIMIT, command.kill_on_drop(true).output()).await;
+        let output = output.map_err(|_elapsed| format!("`skep {line}` hangs"))?.map_err(text)?;
+        let [out, err] =
+            [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        require(output.status.success(), format!("`skep {line}` on {}: {out}{err}", self.name))?;
+        Ok(out.into_owned())
+    }
+
+    pub(crate) async fn status(&self) -> Result<serde_json::Value, String> {
+        serde_json::from_str(&self.skep("status --json").await?).map_err(text)
+    }
+
+    pub(crate) fn network(&self) -> Result<&NodeNetwork, String> {
+        self.network.as_ref().ok_or_else(|| "the node has no network of its own".to_owned())
+    }
+
+    pub(crate) fn log(&self) -> String {
+        let bytes = fs::read(self.folder.join("log.txt")).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    pub(crate) fn metadata_folder(&self) -> PathBuf {
+        self.folder.join("system/node/metadata")
+    }
+
+    pub(crate) fn device_folder(&self) -> PathBuf {
+        self.folder.join("storage/device")
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command =
+            self.network.as_ref().map_or_else(|| Command::new("env"), NodeNetwork::enter);
+        command.arg(std::path::absolute(skep_binary()).expect("the binary has a path"));
+        command.args(line.split(' ')).arg("--config").arg(self.folder.join("skep.toml"));
+        command.current_dir(&self.folder).stdin(Stdio::null());
+        command
+    }
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}

@@ -1,0 +1,81 @@
+//! The oracle: everything that must be true once the faults have ended.
+
+use super::results::RunVerdict;
+use super::testbed::{DATASOURCE, Testbed, named, rows};
+use super::workload::{ROOT, Workload};
+use super::{eventually, history, require};
+use crate::client::{Client, Outcome};
+
+/// Words that no node may ever log. A diverged replica is rebuilt, so only its log would tell.
+const ALARMS: [&str; 2] = ["panicked", "DIFFER"];
+
+/// Reads everything back and checks the histories. A lost write shows as a stale read.
+pub(super) async fn clients_saw_one_order(
+    workload: &Workload,
+    clients: &[Client],
+) -> Result<(), RunVerdict> {
+    workload.read_back(clients).await.map_err(RunVerdict::Failed)?;
+    is_linearizable(workload)
+}
+
+pub(super) fn is_linearizable(workload: &Workload) -> Result<(), RunVerdict> {
+    for key in &workload.keys {
+        let name = format!("the history of {}/{}", workload.folder, key.name);
+        match history::is_linearizable(&key.history()) {
+            Some(true) => {}
+            Some(false) => return Err(RunVerdict::Failed(format!("{name} is not linearizable"))),
+            None => return Err(RunVerdict::Invalid(format!("{name} is too hard to check"))),
+        }
+    }
+    Ok(())
+}
+
+/// Checks for full redundancy, equal replicas, and reference counts that match a recount.
+///
+/// The status only says what the cluster believes, so a scrub then reads every shard and every row.
+pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
+    let status = eventually("a scrub that reaches every shard and replica", async || {
+        testbed.wait_until_settled().await?;
+        testbed.operate("scrub --wait").await?;
+        let status = testbed.status().await?;
+        for group in rows(&status, "groups") {
+            let scrub = rows(&status, "scrubs").iter().find(|scrub| scrub["group"] == group["id"]);
+            let scrub = scrub.ok_or("a group has no scrub")?;
+            if scrub["damaged_shards"] != 0 || scrub["absent_shards"] != 0 {
+                return Ok(Err(format!("the status showed full redundancy, but: {scrub}")));
+            }
+            let members = rows(group, "voters").len() + rows(group, "learners").len();
+            require(scrub["unread_shards"] == 0 && scrub["equal_replicas"] == members, scrub)?;
+        }
+        Ok(Ok(status))
+    })
+    .await??;
+    // The replicas are equal, so one recount stands for all.
+    testbed.hosts[testbed.leader(&status, DATASOURCE).unwrap_or(0)].skep("debug check").await?;
+    for host in &testbed.hosts {
+        let log = host.log();
+        if let Some(line) = log.lines().find(|line| ALARMS.iter().any(|word| line.contains(word))) {
+            return Err(format!("{} logged: {line}", host.name));
+        }
+    }
+    Ok(())
+}
+
+/// Deletes all files. Whatever chunk or shard then remains is garbage.
+pub(super) async fn no_garbage_remains(testbed: &Testbed) -> Result<(), String> {
+    eventually("all files to be deleted", async || {
+        match testbed.hosts[0].client.delete(&format!("/{ROOT}")).await {
+            Outcome::Acknowledged | Outcome::Refused(reqwest::StatusCode::NOT_FOUND, _) => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await?;
+    eventually("all garbage to be collected", async || {
+        let status = testbed.status().await?;
+        let datasource = named(&status, "datasources", DATASOURCE);
+        require(datasource["available"] == true && datasource["chunks"] == 0, datasource)?;
+        let mut devices = rows(&status, "devices").iter();
+        devices.try_for_each(|row| require(row["state"] == "active" && row["shards"] == 0, row))
+    })
+    .await
+}

@@ -1,0 +1,135 @@
+//! A short fixed set of chaos runs, and tests of the runner's own judgement.
+
+use std::collections::BTreeSet;
+
+use clap::{Parser, ValueEnum};
+use skep_chaos_tests::chaos::history::KeyAction::{
+    self, Append, Clear, Insert, Lacks, Read, Remove, Replace, Write,
+};
+use skep_chaos_tests::chaos::history::{KeyOperation, is_linearizable};
+use skep_chaos_tests::chaos::options::ChaosOptions;
+use skep_chaos_tests::chaos::plan::{self, FaultKind};
+use skep_chaos_tests::chaos::results::{self, RunRecord, RunVerdict, SeriesRecord};
+use skep_chaos_tests::cluster::ONE_AT_A_TIME;
+use skep_chaos_tests::power::is_skipped;
+use skep_chaos_tests::processes::skep_binary;
+use skep_chaos_tests::skipped::{is_long_run, is_short_run, skip};
+
+/// Starts the runner. Returns whether all runs have passed, and its output.
+async fn run_chaos(line: &str, environment: &[(&str, &str)]) -> (bool, String) {
+    let _turn = ONE_AT_A_TIME.lock().await;
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_skep-chaos"));
+    command.args(line.split(' ')).args(["--operations", "300"]).env("SKEP_BIN", skep_binary());
+    let output = command.envs(environment.iter().copied()).output().await.unwrap();
+    let report = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    for reason in report.lines().filter_map(|line| line.strip_prefix("SKIPPED: ")) {
+        skip("chaos", reason);
+    }
+    (output.status.success(), report)
+}
+
+#[tokio::test]
+async fn a_fixed_set_of_runs_passes() {
+    let short = "--seed 1 --fault kill,partition,one-way-partition";
+    let (has_passed, report) = run_chaos(if is_long_run() { "--seed 1" } else { short }, &[]).await;
+    assert!(has_passed, "{report}");
+}
+
+#[tokio::test]
+async fn a_run_fails_if_nodes_skip_their_syncs() {
+    let name = "a_run_fails_if_nodes_skip_their_syncs";
+    if is_short_run(name) || is_skipped(name) {
+        return;
+    }
+    let environment = [("SKEP_FAILPOINTS", "device-skip-sync:on")];
+    let (has_passed, report) = run_chaos("--seed 1 --fault power-cut-all", &environment).await;
+    assert!(!has_passed && report.contains("FAILED"), "{report}");
+    assert!(report.contains("cargo xtask chaos --seed 1 --runs 1"), "{report}");
+}
+
+/// Returns a history in which each action is answered before the next is called.
+fn in_sequence(actions: &[KeyAction]) -> Vec<KeyOperation> {
+    let operation =
+        |(action, called)| KeyOperation { node: 0, called, returned: Some(called + 5), action };
+    actions.iter().cloned().zip((0_i64..).step_by(10)).map(operation).collect()
+}
+
+#[test]
+fn histories_that_are_known_to_be_bad_are_rejected() {
+    for (fault, actions) in [
+        ("a lost write", vec![Write(1), Read(vec![])]),
+        ("a stale read", vec![Write(1), Write(2), Read(vec![1])]),
+        ("a refused write with an effect", vec![Write(1), Read(vec![2])]),
+        ("two winners", vec![Write(1), Replace(1, 2), Replace(1, 3)]),
+        ("a groundless refusal", vec![Write(1), Lacks(1)]),
+        ("half a rename", vec![Insert(1), Replace(1, 2), Read(vec![1, 2])]),
+        ("a revived member", vec![Insert(2), Insert(1), Remove(2), Read(vec![1, 2])]),
+        ("a reordered list", vec![Append(2), Append(1), Read(vec![1, 2])]),
+        ("a repeated append", vec![Append(1), Read(vec![1, 1])]),
+        ("a read after a revocation", vec![Write(1), Clear, Read(vec![1])]),
+    ] {
+        let mut history = in_sequence(&actions);
+        assert_eq!(is_linearizable(&history), Some(false), "{fault}");
+        history.pop();
+        assert_eq!(is_linearizable(&history), Some(true), "before {fault}");
+    }
+}
+
+#[test]
+fn histories_may_apply_an_unanswered_write_once_or_never() {
+    for (reads, is_legal) in [([1, 1], true), ([1, 2], true), ([2, 2], true), ([2, 1], false)] {
+        let [first, second] = reads.map(|number| Read(vec![number]));
+        let mut history = in_sequence(&[Write(1), Replace(1, 2), first, second]);
+        history[1].returned = None;
+        assert_eq!(is_linearizable(&history), Some(is_legal), "{reads:?}");
+    }
+    let mut early = in_sequence(&[Read(vec![1]), Write(1)]);
+    early[1].returned = None;
+    assert_eq!(is_linearizable(&early), Some(false), "a write has no effect before its call");
+    early[0].returned = Some(11);
+    assert_eq!(is_linearizable(&early), Some(true), "overlapping operations have any order");
+}
+
+#[test]
+fn plans_cover_every_fault_and_overlap_only_different_layers() {
+    let all = FaultKind::value_variants();
+    for seed in 0..20 {
+        let runs: Vec<_> = plan::runs(seed, all).take(all.len()).collect();
+        let covered: BTreeSet<_> = runs.iter().flat_map(|run| &run.faults).collect();
+        assert_eq!(covered.len(), all.len());
+        assert!(runs.iter().any(|run| run.faults.len() > 1));
+        assert!(runs.iter().all(|run| run.faults.is_sorted_by(|a, b| a.layer() < b.layer())));
+    }
+}
+
+#[test]
+fn the_printed_command_repeats_the_plan() {
+    let first = ChaosOptions::parse_from(["chaos", "--fault", "pause,lossy-link,kill"]);
+    let again = ChaosOptions::parse_from(first.repeating_command(7, 30).split(' ').skip(2));
+    assert_eq!((again.runs, again.series), (Some(30), 30));
+    let repeated = plan::runs(again.seed.unwrap(), &again.fault);
+    assert!(plan::runs(7, &first.fault).take(30).eq(repeated.take(30)));
+}
+
+#[test]
+fn results_accumulate_and_keep_the_seeded_bugs() {
+    let folder = tempfile::tempdir().unwrap();
+    let page = folder.path().join("RESULTS.md");
+    std::fs::write(&page, "## Seeded bugs\n\na table\n").unwrap();
+    for (commit, verdict, count) in
+        [("aaa", RunVerdict::Passed, 2), ("bbb", RunVerdict::Invalid("no bite".into()), 3)]
+    {
+        let run =
+            RunRecord { operations: 10, verdict, ..RunRecord::new(&[FaultKind::PowerCutAll]) };
+        let series =
+            SeriesRecord { commit: commit.into(), command: "again".into(), runs: vec![run; count] };
+        results::add(folder.path(), &series).unwrap();
+    }
+    let page = std::fs::read_to_string(page).unwrap();
+    for part in
+        ["| power-cut-all | 5 | 50 | 0 | 2 | 3 | 0 |", "| aaa | 2 |", "loss: **2**", "no bite"]
+    {
+        assert!(page.contains(part), "{part} is not in {page}");
+    }
+    assert!(page.ends_with("\n\n## Seeded bugs\n\na table\n"), "{page}");
+}

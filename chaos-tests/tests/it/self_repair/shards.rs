@@ -1,0 +1,76 @@
+//! The scrub finds damaged and absent shards that no client reads.
+
+use std::fs;
+
+use serde_json::Value;
+use skep_chaos_tests::oracle::Oracle;
+
+use super::{
+    FILES, LIMIT, find, flip, node_folder, run, scrub, scrubbed, start, store, wait_for_status,
+};
+
+const COUNT: usize = 8;
+const LENGTH: usize = 300_000;
+/// An offset inside the payload of a device's first large shard.
+const IN_FIRST_SHARD: u64 = 100_000;
+
+/// Returns the numbers of damaged, absent and unread shards.
+fn findings(status: &Value) -> [u64; 3] {
+    ["damaged_shards", "absent_shards", "unread_shards"]
+        .map(|name| status["scrubs"][FILES][name].as_u64().unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_scrub_repairs_damaged_and_absent_shards() {
+    let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
+    store(&cluster, 0, &mut oracle, COUNT, LENGTH).await;
+    cluster.wait_repaired(0, LIMIT).await;
+    assert!(crate::refusals::flip_bits(&cluster.file.nodes[1].data) > 0);
+    let found = findings(&scrub(&cluster).await);
+    assert!(matches!(found, [(1..), 0, 0]), "{found:?}");
+    cluster.wait_repaired(0, LIMIT).await;
+
+    cluster.kill(2);
+    for segment in find(&node_folder(&cluster, 2), &["/segments/"]) {
+        fs::remove_file(segment).unwrap();
+    }
+    cluster.start_again(2).await;
+    let found = findings(&scrub(&cluster).await);
+    assert!(matches!(found, [0, (1..), 0]), "{found:?}");
+    cluster.wait_repaired(0, LIMIT).await;
+    assert!(run(&cluster, &["scrub", "--wait"]).await.contains("EQUAL REPLICAS"));
+    assert_eq!(findings(&scrubbed(&cluster).await), [0, 0, 0]);
+    cluster.kill(0);
+    oracle.check(&cluster.client(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pass_resumes_after_a_restart_and_repeats_by_itself() {
+    let (mut cluster, mut oracle) = (start(1, &[]).await, Oracle::default());
+    store(&cluster, 0, &mut oracle, 4 * COUNT, LENGTH).await;
+    run(&cluster, &["worker", "throttle", "scrub", "128KiB"]).await;
+    run(&cluster, &["scrub"]).await;
+    wait_for_status(&cluster, 0, "a first step", |status| {
+        status["scrubs"][FILES]["done_bytes"] != 0
+    })
+    .await;
+    cluster.stop(0).await;
+    flip(&cluster, 0, &["/index/", ".sst"], 12);
+    cluster.start_again(0).await;
+    run(&cluster, &["worker", "throttle", "scrub", "none"]).await;
+    let status = scrubbed(&cluster).await;
+    assert_eq!(status["scrubs"][FILES]["done_bytes"], 4 * COUNT * LENGTH);
+    assert_eq!(findings(&status), [0, 0, 0], "the device has rebuilt its index");
+    let read = cluster.client(0).counter("skep_scrub_shards_total").await.unwrap();
+    assert!((1..4 * COUNT as u64).contains(&read), "{read} shards were read after the restart");
+
+    cluster.stop(0).await;
+    cluster.set_environment(&[("SKEP_SCRUB_PERIOD_SECONDS", "2")]);
+    cluster.start_again(0).await;
+    flip(&cluster, 0, &["/segments/"], IN_FIRST_SHARD);
+    wait_for_status(&cluster, 0, "a check that nobody asked for", |now| {
+        let compared = |status: &Value| status["scrubs"][FILES]["compared_index"].as_u64();
+        now["repair_queue"] == 1 && compared(now) > compared(&status)
+    })
+    .await;
+}

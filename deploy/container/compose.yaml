@@ -1,0 +1,66 @@
+# Three nodes on one machine, at http://127.0.0.1:7000, 7001 and 7002:
+#   docker compose build n1
+#   SKEP_ADMIN_PASSWORD='a long password' docker compose up --detach
+name: skep
+
+x-node: &node
+  image: skep:0.1.0
+  pull_policy: never
+  restart: unless-stopped
+  stop_grace_period: 60s
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  secrets: [admin-password]
+  healthcheck:
+    test: [CMD, curl, --fail, --silent, "http://127.0.0.1:7000/readyz"]
+    interval: 5s
+    start_period: 60s
+
+x-cluster: &cluster
+  SKEP_FOUNDER: n1
+  SKEP_SEEDS: http://n1:7000 http://n2:7000 http://n3:7000
+  SKEP_ADMIN_PASSWORD_FILE: /run/secrets/admin-password
+
+services:
+  n1:
+    <<: *node
+    build:
+      context: ../..
+      dockerfile: deploy/container/Containerfile
+    environment:
+      <<: *cluster
+      SKEP_NODE_NAME: n1
+      SKEP_API_ADVERTISE: 127.0.0.1:7000
+      SKEP_RPC_ADVERTISE: n1:7100
+    ports: ["127.0.0.1:7000:7000"]
+    volumes: ["n1-state:/var/lib/skep", "n1-disk:/srv/skep"]
+  n2:
+    <<: *node
+    environment:
+      <<: *cluster
+      SKEP_NODE_NAME: n2
+      SKEP_API_ADVERTISE: 127.0.0.1:7001
+      SKEP_RPC_ADVERTISE: n2:7100
+    ports: ["127.0.0.1:7001:7000"]
+    volumes: ["n2-state:/var/lib/skep", "n2-disk:/srv/skep"]
+  n3:
+    <<: *node
+    environment:
+      <<: *cluster
+      SKEP_NODE_NAME: n3
+      SKEP_API_ADVERTISE: 127.0.0.1:7002
+      SKEP_RPC_ADVERTISE: n3:7100
+    ports: ["127.0.0.1:7002:7000"]
+    volumes: ["n3-state:/var/lib/skep", "n3-disk:/srv/skep"]
+
+secrets:
+  admin-password:
+    environment: SKEP_ADMIN_PASSWORD
+
+volumes:
+  n1-state:
+  n1-disk:
+  n2-state:
+  n2-disk:
+  n3-state:
+  n3-disk:

@@ -1,0 +1,74 @@
+#!/bin/sh
+# Runs a node. On its first start, the node joins the cluster or creates it.
+# With arguments, this runs `skep ARGUMENTS` instead.
+#
+#   SKEP_SEEDS                the URLs of the cluster's nodes, separated by spaces
+#   SKEP_FOUNDER              the name of the node that creates the cluster if no seed answers
+#   SKEP_ADMIN_PASSWORD_FILE  the password of the user admin; to join, an access token works too
+set -eu
+[ $# -eq 0 ] || exec skep "$@"
+trap 'exit 143' TERM INT
+umask 077
+
+# The token is kept, because an interrupted join can only be continued with the same token.
+token_file=$SKEP_NODE_DATA_DIR.join-token
+
+is_member() {
+    grep -Eqs '"membership": "(joined|member)"' "$SKEP_NODE_DATA_DIR/skep-node.json"
+}
+
+request() {
+    curl --silent --noproxy '*' --connect-timeout 3 --max-time 30 "$@"
+}
+
+# Sets `seed` to the first seed that answers the given path with success.
+find_seed() {
+    for seed in ${SKEP_SEEDS:-}; do
+        if request --fail --output /dev/null "$seed$1"; then return 0; fi
+    done
+    return 1
+}
+
+fetch_token() {
+    password=$(head -n 1 "$SKEP_ADMIN_PASSWORD_FILE")
+    # The header goes through a pipe, which keeps the password out of the process list.
+    answer=$(printf 'Authorization: Basic %s\n' "$(printf 'admin:%s' "$password" | base64 -w 0)" |
+        request --header @- --header 'Content-Type: application/json' \
+            --data '{"action":"create_join_token"}' "$seed/a/skep/cluster/actions") || true
+    printf '%s\n' "$answer" | sed -n 's/.*"join_token":"\([^"]*\)".*/\1/p' >"$token_file"
+    [ -s "$token_file" ] && return
+    echo "$seed gave no join token: $answer" >&2
+    return 1
+}
+
+join_cluster() {
+    if [ -s "$token_file" ]; then
+        skep join --token-file "$token_file" && return
+        # Status 3 means that no node answered, so the token may still be good.
+        [ $? -ne 3 ] || return 1
+    fi
+    fetch_token && skep join --token-file "$token_file"
+}
+
+skep config check >/dev/null
+# Kubernetes may make the files of a volume readable by their group, which a node refuses.
+[ ! -e "$SKEP_NODE_MASTER_KEY_FILE" ] || chmod 600 "$SKEP_NODE_MASTER_KEY_FILE"
+
+failures=0
+is_member || echo "looking for the cluster at: ${SKEP_SEEDS:-}" >&2
+until is_member; do
+    if find_seed /readyz; then
+        join_cluster && break
+        # Endless attempts with a wrong password would lock the administrator out.
+        failures=$((failures + 1))
+        [ "$failures" -lt 3 ] || exit 1
+    elif [ "$SKEP_NODE_NAME" = "${SKEP_FOUNDER:-}" ] && ! find_seed /healthz; then
+        # The output contains the master key, which must not reach the container's log.
+        skep init --admin-password-file "$SKEP_ADMIN_PASSWORD_FILE" >/dev/null
+        echo "created a cluster; print its recovery sheet with: skep key export" >&2
+        break
+    fi
+    sleep 1
+done
+rm -f "$token_file"
+exec skep node

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: skep
+description: A clustered file store with workspaces, sharing and versions
+type: application
+version: 0.1.0
+appVersion: "0.1.0"

@@ -1,0 +1,216 @@
+//! `cargo xtask mutants`: proves that the tests catch deliberate bugs.
+//!
+//! The bugs are source replacements, each behind a switch in the environment. All are applied to a
+//! copy of the workspace, so one build serves them all and no production source contains one.
+//!
+//! Invariant: a bug counts as caught only if its test passes with every bug off, and fails with
+//! only this bug on.
+
+mod bug;
+mod copy;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, Stdio};
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use clap::Args;
+use serde_json::Value;
+
+use self::bug::{Bug, SWITCH, TestTarget};
+use crate::fault::Fault;
+use crate::{output, packages, rocksdb, target};
+
+const RESULTS: &str = "chaos-tests/RESULTS.md";
+/// The heading of the last section of the results. The chaos runner writes everything above it.
+const HEADING: &str = "## Seeded bugs";
+const TEST_TIME_MAX: Duration = Duration::from_secs(180);
+
+/// Options of `cargo xtask mutants`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct MutantsOptions {
+    /// Try only the bugs whose name contains this, and leave the table of results as it is
+    #[arg(value_name = "FILTER")]
+    filter: Option<String>,
+}
+
+/// The way in which one run of a test ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TestEnd {
+    Passed,
+    Failed,
+    /// The test does not exist, crashed its process or ran out of time.
+    Inconclusive,
+}
+
+/// Runs the command.
+pub(crate) fn run(options: &MutantsOptions) -> Result<ExitCode, Fault> {
+    let root = target::workspace_root();
+    let bugs = bug::load(&root)?;
+    let filter = options.filter.as_deref().unwrap_or_default();
+    let chosen: Vec<&Bug> = bugs.iter().filter(|bug| bug.name.contains(filter)).collect();
+    if chosen.is_empty() {
+        return Err(Fault::new(format!("no bug has {filter:?} in its name")));
+    }
+    output::heading(&format!("Building the tests with {} bugs", bugs.len()));
+    packages::ensure(&packages::TO_BUILD)?;
+    rocksdb::ensure()?;
+    let folder = target::cache_dir()?.join("mutants");
+    copy::write(&root, &folder, &bugs)?;
+    let tests = MutatedTests::build(&folder)?;
+
+    output::heading("Running the tests with every bug switched off");
+    let mut checked = BTreeSet::new();
+    for bug in chosen.iter().filter(|bug| checked.insert((&bug.target, &bug.test))) {
+        if tests.run(bug, "")? != TestEnd::Passed {
+            let (test, log) = (&bug.test, tests.log(bug));
+            return Err(Fault::new(format!("{test} does not pass; see {}", log.display())));
+        }
+        output::good(&bug.test);
+    }
+
+    output::heading("Switching on one bug at a time");
+    let mut results = Vec::new();
+    for bug in chosen {
+        let end = tests.run(bug, &bug.name)?;
+        if end == TestEnd::Failed {
+            output::good(&format!("{}: caught by {}", bug.name, bug.test));
+        } else {
+            let log = tests.log(bug);
+            output::bad(&format!("{}: {}; see {}", bug.name, verdict(end), log.display()));
+        }
+        results.push((bug, end));
+    }
+    if options.filter.is_none() {
+        let path = root.join(RESULTS);
+        write_table(&path, &results).map_err(|cause| Fault::at("update", &path, cause))?;
+    }
+    let caught = results.iter().filter(|(_, end)| *end == TestEnd::Failed).count();
+    output::line(&format!("\n{caught} of {} bugs were caught", results.len()));
+    Ok(if caught == results.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The test binaries of the copy.
+struct MutatedTests {
+    folder: PathBuf,
+    binaries: BTreeMap<TestTarget, PathBuf>,
+}
+
+impl MutatedTests {
+    fn build(folder: &Path) -> Result<Self, Fault> {
+        let folder = folder.canonicalize().map_err(|cause| Fault::at("find", folder, cause))?;
+        // The same packages and features as in `cargo xtask test` give the same dependency builds.
+        let built = target::cargo()?
+            .current_dir(&folder)
+            .args(["test", "--no-run", "--tests", "--workspace", "--features", "skep/failpoints"])
+            .arg("--message-format=json-render-diagnostics")
+            .stdin(Stdio::null())
+            .stderr(Stdio::inherit())
+            .output()
+            .map_err(|cause| Fault::new(format!("cannot run cargo: {cause}")))?;
+        if !built.status.success() {
+            return Err(Fault::at("build", &folder, "see cargo's output above"));
+        }
+        let binary_in = |line: &str| {
+            let message: Value = serde_json::from_str(line).ok()?;
+            let manifest = Path::new(message["manifest_path"].as_str()?);
+            let member = manifest.parent()?.strip_prefix(&folder).ok()?.to_str()?;
+            let target = &message["target"];
+            let name = if target["kind"][0] == "lib" { "lib" } else { target["name"].as_str()? };
+            let binary = PathBuf::from(message["executable"].as_str()?);
+            Some(((member.to_owned(), name.to_owned()), binary))
+        };
+        let messages = String::from_utf8_lossy(&built.stdout);
+        let binaries = messages.lines().filter_map(binary_in).collect();
+        Ok(Self { folder, binaries })
+    }
+
+    fn log(&self, bug: &Bug) -> PathBuf {
+        self.folder.join(format!("{}.log", bug.name))
+    }
+
+    /// Runs the test of `bug`, with the bug named `switched_on` active.
+    fn run(&self, bug: &Bug, switched_on: &str) -> Result<TestEnd, Fault> {
+        let missing = || Fault::new(format!("cargo built no test target {:?}", bug.target));
+        let binary = self.binaries.get(&bug.target).ok_or_else(missing)?;
+        let member = self.folder.join(&bug.target.0);
+        let mut command = Command::new(binary);
+        command.args(["--exact", &bug.test]).env(SWITCH, switched_on);
+        command.current_dir(&member).env("CARGO_MANIFEST_DIR", &member);
+        run_test(command, &self.log(bug)).map_err(|cause| Fault::at("run", binary, cause))
+    }
+}
+
+fn run_test(mut command: Command, log: &Path) -> io::Result<TestEnd> {
+    let file = File::create(log)?;
+    let mut child = command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).spawn()?;
+    let started = Instant::now();
+    while child.try_wait()?.is_none() {
+        if started.elapsed() > TEST_TIME_MAX {
+            child.kill()?;
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+    Ok(end_in(&String::from_utf8_lossy(&fs::read(log)?)))
+}
+
+fn end_in(log: &str) -> TestEnd {
+    if log.contains("test result: ok. 1 passed;") {
+        TestEnd::Passed
+    } else if log.contains("test result: FAILED. 0 passed; 1 failed;") {
+        TestEnd::Failed
+    } else {
+        TestEnd::Inconclusive
+    }
+}
+
+fn verdict(end: TestEnd) -> &'static str {
+    match end {
+        TestEnd::Failed => "caught",
+        TestEnd::Passed => "SURVIVED",
+        TestEnd::Inconclusive => "INCONCLUSIVE",
+    }
+}
+
+fn write_table(path: &Path, results: &[(&Bug, TestEnd)]) -> io::Result<()> {
+    let mut text = if path.exists() { fs::read_to_string(path)? } else { "# Results".to_owned() };
+    text.truncate(text.find(HEADING).unwrap_or(text.len()));
+    let mut text = format!(
+        "{}\n\n{HEADING}\n\n`cargo xtask mutants` wrote this table from \
+         [mutants.toml](mutants.toml).\nEvery test passed while no bug was switched on.\n\n\
+         | Bug | Crate | Test | Verdict |\n|---|---|---|---|\n",
+        text.trim_end()
+    );
+    for (Bug { description, target: (member, _), test, .. }, end) in results {
+        text += &format!("| {description} | {member} | `{test}` | {} |\n", verdict(*end));
+    }
+    fs::write(path, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_test_that_did_not_run_neither_passes_nor_fails() {
+        assert_eq!(end_in("test result: ok. 1 passed; 0 failed;"), TestEnd::Passed);
+        assert_eq!(end_in("test result: FAILED. 0 passed; 1 failed;"), TestEnd::Failed);
+        assert_eq!(end_in("test result: ok. 0 passed; 0 failed;"), TestEnd::Inconclusive);
+        assert_eq!(end_in("running 1 test"), TestEnd::Inconclusive);
+    }
+
+    #[test]
+    fn the_table_replaces_only_its_own_section() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(file.path(), "# Faults\n").unwrap();
+        let bugs = bug::load(&target::workspace_root()).unwrap();
+        for end in [TestEnd::Passed, TestEnd::Failed] {
+            write_table(file.path(), &[(&bugs[0], end)]).unwrap();
+        }
+        let text = fs::read_to_string(file.path()).unwrap();
+        assert!(text.starts_with("# Faults\n\n## Seeded bugs\n"), "{text}");
+        assert!(text.ends_with("| caught |\n") && !text.contains("SURVIVED"), "{text}");
+    }
+}

@@ -1,0 +1,125 @@
+//! The node's side of `skep backup`: says where the groups are, and streams a snapshot of each.
+//!
+//! Groups have separate logs, so their snapshots are taken moments apart. Only changes of rights,
+//! new datasources and jobs span several groups. Invariant: if the fingerprint is the same before
+//! and after all snapshots, none of those took a step in between, and the snapshots fit together.
+
+use std::ops::Bound;
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::{self, BoxStream};
+use skep_metadata::store::{Direction, Family, ReadState, StateError};
+use skep_metadata::system_view::{JobFilter, SystemView};
+use skep_metadata::wire::meta::v1::JobState;
+use skep_placement::ids::{DatasourceId, GroupId, NodeId};
+use skep_raft::handle::Metadata;
+use tokio::task::spawn_blocking;
+use tokio::time::{Duration, Instant};
+use tonic::{Request, Status};
+
+use super::wire::{
+    BackupPage, BackupRow, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
+};
+use super::{AdminCall, AdminParts, admit};
+
+/// The size at which a page of rows is full.
+const PAGE_BYTES: usize = 256 << 10;
+const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(4);
+
+pub(super) type Pages = BoxStream<'static, Result<BackupPage, Status>>;
+
+impl AdminParts {
+    pub(super) async fn plan_backup(
+        &self,
+        call: AdminCall,
+        _request: PlanBackupRequest,
+    ) -> Result<PlanBackupReply, Status> {
+        let (node, cluster) = (self.node, self.actions.cluster.to_string());
+        let plan = move || -> Result<_, StateError> {
+            let (groups, fingerprint) = (sources(&call.view, node)?, fingerprint(&call.view)?);
+            Ok(PlanBackupReply { cluster, groups, fingerprint })
+        };
+        spawn_blocking(plan).await.map_err(internal)?.map_err(internal)
+    }
+}
+
+fn sources(view: &SystemView, own: NodeId) -> Result<Vec<BackupSource>, StateError> {
+    let mut sources = Vec::new();
+    for group in view.groups()? {
+        let datasource = view.datasource(DatasourceId(group.id))?;
+        let name = datasource.map_or_else(|| "system".to_owned(), |datasource| datasource.name);
+        let mut addresses = Vec::new();
+        for member in group.members.iter().filter(|member| member.node != own.0) {
+            addresses.extend(view.node(NodeId(member.node))?.map(|node| node.rpc_address));
+        }
+        sources.push(BackupSource { group: group.id, name, addresses });
+    }
+    Ok(sources)
+}
+
+/// Returns `None` while a move between datasources reveals its copy and removes its source, because
+/// it saves no position between those two steps.
+fn fingerprint(view: &SystemView) -> Result<Option<Bytes>, StateError> {
+    let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
+    digest.update(&view.rights_revision()?.to_be_bytes());
+    for group in view.groups()? {
+        digest.update(&group.generation.to_be_bytes());
+    }
+    for job in view.jobs(&JobFilter::default())? {
+        if job.state() == JobState::Running && skep_api::service::jobs::is_switching_over(&job) {
+            return Ok(None);
+        }
+        digest.update(&job.id);
+        digest.update(&job.state.to_be_bytes());
+        digest.update(job.position_json.as_bytes());
+    }
+    Ok(Some(Bytes::copy_from_slice(digest.finish().as_ref())))
+}
+
+/// Takes a linearizable snapshot before it answers. Pages are read as the caller asks for them.
+pub(super) async fn export_group(
+    metadata: &Metadata,
+    request: Request<ExportGroupRequest>,
+) -> Result<Pages, Status> {
+    admit(&request, "export_group")?;
+    let group = GroupId(request.get_ref().group);
+    let state = metadata.snapshot(group, Instant::now() + SNAPSHOT_DEADLINE).await;
+    let state = state.map_err(|error| Status::unavailable(error.to_string()))?;
+    let pages = stream::try_unfold(RowCursor { state, family: 0, after: None }, |cursor| async {
+        spawn_blocking(move || cursor.next_page()).await.map_err(internal)?.map_err(internal)
+    });
+    Ok(pages.boxed())
+}
+
+/// A position among all rows of a snapshot.
+struct RowCursor {
+    state: Box<dyn ReadState>,
+    family: u32,
+    after: Option<Bytes>,
+}
+
+impl RowCursor {
+    fn next_page(mut self) -> Result<Option<(BackupPage, Self)>, StateError> {
+        let Some(family) = Family::ALL.get(self.family as usize).copied() else { return Ok(None) };
+        let mut page = BackupPage { family: self.family, rows: Vec::new(), last: false };
+        let (after, mut bytes) = (self.after.take(), 0);
+        let start = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+        for row in self.state.scan(family, start, Bound::Unbounded, Direction::Forward) {
+            let (key, value) = row?;
+            bytes += key.len() + value.len();
+            page.rows.push(BackupRow { key: key.clone(), value });
+            if bytes >= PAGE_BYTES {
+                self.after = Some(key);
+                break;
+            }
+        }
+        self.family += u32::from(self.after.is_none());
+        page.last = self.family as usize == Family::ALL.len();
+        Ok(Some((page, self)))
+    }
+}
+
+fn internal(error: impl std::error::Error) -> Status {
+    Status::internal(error.to_string())
+}

@@ -1,0 +1,80 @@
+//! Backups of the metadata, and the restoration of a cluster from one.
+//!
+//! A backup holds the rows of every group, but no shards and no master key. To restore it, each
+//! node first lists the shards on its devices (`prepare`). One node then matches the rows with all
+//! those inventories and becomes the first replica of every group (`restore`). No node runs
+//! meanwhile, so no worker can ever act on a record that is out of date.
+
+pub(crate) mod folder;
+mod inventory;
+pub(crate) mod message_file;
+pub(crate) mod prepare;
+pub(crate) mod restore;
+
+use std::path::PathBuf;
+
+use skep_metadata::store::StateError;
+use skep_placement::ids::{ClusterId, NodeId};
+
+use crate::device_folders::DeviceFoldersError;
+use crate::device_store::{ChangeError, DeviceIdentity, IndexError, OpenError};
+use crate::durable_file::FileError;
+use crate::identity::IdentityError;
+use crate::join::service::AuthorityError;
+use crate::master_key::MasterKeyError;
+use crate::node::NodeStartError;
+use crate::tls::TlsError;
+
+/// A failure to write or restore a backup.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BackupError {
+    #[error("{} is not empty; each backup needs a folder of its own", .0.display())]
+    NotEmpty(PathBuf),
+    #[error("{} holds no complete backup", .0.display())]
+    Incomplete(PathBuf),
+    #[error("{} is damaged, or belongs to another backup or version of skep", .0.display())]
+    Damaged(PathBuf),
+    #[error("the backup is of cluster {backup}, but the master key belongs to cluster {key}")]
+    OtherKey { backup: String, key: ClusterId },
+    #[error(
+        "no configured folder holds a device; mount the disks, or join this machine as a new node \
+         after the restore"
+    )]
+    NoDevice,
+    #[error(
+        "{} holds {found}; configure each device once, and only devices of one node of the \
+         backup's cluster",
+        folder.display()
+    )]
+    OtherDevice { folder: PathBuf, found: DeviceIdentity },
+    #[error("node {0} had been removed before the backup; leave it out")]
+    RemovedNode(NodeId),
+    #[error("two inventories are of a node {0}; remove one, or change node.name and prepare again")]
+    TwoInventories(String),
+    #[error("this node is not prepared, or its inventory is missing; run with --prepare first")]
+    NotPrepared,
+    #[error("the clock of node {0} was behind when it was prepared; set it and prepare again")]
+    ClockBehind(NodeId),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    State(#[from] StateError),
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    #[error(transparent)]
+    MasterKey(#[from] MasterKeyError),
+    #[error(transparent)]
+    Authority(#[from] AuthorityError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error(transparent)]
+    DeviceList(#[from] DeviceFoldersError),
+    #[error(transparent)]
+    OpenDevice(#[from] OpenError),
+    #[error(transparent)]
+    ListDevice(#[from] IndexError),
+    #[error(transparent)]
+    CloseDevice(#[from] ChangeError),
+    #[error(transparent)]
+    Start(#[from] NodeStartError),
+}

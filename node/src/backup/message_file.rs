@@ -1,0 +1,101 @@
+//! A file of protobuf messages, as used for the rows of a group and for an inventory.
+//!
+//! Each message follows its length and the CRC32C of all messages up to it, both as little-endian
+//! 32-bit numbers. An empty message ends the file. Invariant: a file that was changed, reordered or
+//! cut short cannot be read to its end.
+
+use std::fs::File;
+use std::io::{ErrorKind, Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use prost::Message;
+
+use super::BackupError;
+use crate::durable_file::{FileError, MODE_SECRET};
+
+const MESSAGE_BYTES_MAX: u32 = 64 << 20;
+
+/// The writer of a new file.
+pub(crate) struct MessageWriter {
+    path: PathBuf,
+    file: File,
+    checksum: u32,
+}
+
+impl MessageWriter {
+    pub(super) fn create(path: PathBuf) -> Result<Self, FileError> {
+        let file = File::options().write(true).create_new(true).mode(MODE_SECRET).open(&path);
+        let file = file.map_err(FileError::at("create", &path))?;
+        Ok(Self { path, file, checksum: 0 })
+    }
+
+    /// Appends a message, unless it is empty.
+    pub(crate) fn write(&mut self, message: &impl Message) -> Result<(), FileError> {
+        let bytes = message.encode_to_vec();
+        if bytes.is_empty() { Ok(()) } else { self.append(&bytes) }
+    }
+
+    /// Ends and syncs the file, and returns its checksum.
+    pub(crate) fn finish(mut self) -> Result<u32, FileError> {
+        self.append(&[])?;
+        self.file.sync_all().map_err(FileError::at("sync", &self.path))?;
+        Ok(self.checksum)
+    }
+
+    fn append(&mut self, bytes: &[u8]) -> Result<(), FileError> {
+        let length = u32::try_from(bytes.len()).expect("a message is one page");
+        self.checksum = crc32c::crc32c_append(self.checksum, bytes);
+        let framed = [&length.to_le_bytes()[..], &self.checksum.to_le_bytes(), bytes].concat();
+        self.file.write_all(&framed).map_err(FileError::at("write", &self.path))
+    }
+}
+
+/// The reader of such a file.
+pub(super) struct MessageReader {
+    path: PathBuf,
+    file: File,
+    /// The checksum of the messages so far.
+    pub(super) checksum: u32,
+}
+
+impl MessageReader {
+    pub(super) fn open(path: PathBuf) -> Result<Self, FileError> {
+        let file = File::open(&path).map_err(FileError::at("open", &path))?;
+        Ok(Self { path, file, checksum: 0 })
+    }
+
+    /// Returns the next message, or `None` at the end.
+    pub(super) fn read<M: Message + Default>(&mut self) -> Result<Option<M>, BackupError> {
+        let (length, checksum) = (self.number()?, self.number()?);
+        if length > MESSAGE_BYTES_MAX {
+            return Err(self.damaged());
+        }
+        let mut bytes = vec![0; length as usize];
+        self.fill(&mut bytes)?;
+        self.checksum = crc32c::crc32c_append(self.checksum, &bytes);
+        if self.checksum != checksum {
+            return Err(self.damaged());
+        }
+        let message = (length > 0).then(|| M::decode(Bytes::from(bytes)));
+        message.transpose().map_err(|_malformed| self.damaged())
+    }
+
+    pub(super) fn damaged(&self) -> BackupError {
+        BackupError::Damaged(self.path.clone())
+    }
+
+    fn number(&mut self) -> Result<u32, BackupError> {
+        let mut bytes = [0; 4];
+        self.fill(&mut bytes)?;
+        Ok(u32::from_le_bytes(bytes))
+    }
+
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), BackupError> {
+        self.file.read_exact(bytes).map_err(|error| match error.kind() {
+            ErrorKind::UnexpectedEof => self.damaged(),
+            _ => FileError::at("read", &self.path)(error).into(),
+        })
+    }
+}

@@ -1,0 +1,206 @@
+//! The first step of a restore, on every node: rebuilds the node's identity from its devices, the
+//! backup and the master key, and writes its inventory.
+//!
+//! Invariants: no shard changes, and no data folder that a node has used is overwritten. The
+//! inventory comes last, so the step can be repeated after an interruption.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use rocksdb::Cache;
+use skep_metadata::keys::KeyKind;
+use skep_metadata::store::{Changes, MemoryStore, StateStore};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{DeviceRecord, DeviceState, NodeRecord, NodeState};
+use skep_placement::ids::{BootNumber, ClusterId, Generation, GroupId, RaftId};
+use skep_raft::consensus::recovery::from_backup::await_adoption;
+use time::OffsetDateTime;
+
+use super::BackupError;
+use super::folder::Backup;
+use super::inventory::{EXTENSION, InventoryHead, InventoryPage};
+use super::message_file::MessageWriter;
+use super::restore::remove_folder;
+use crate::chunk_rpc::messages::header_to_wire;
+use crate::clock::System;
+use crate::config::{Config, DeviceConfig};
+use crate::device_folders::{DeviceFolders, weigh};
+use crate::device_store::{DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of};
+use crate::durable_file::{self, FileError, MODE_PLAIN};
+use crate::form::device_record;
+use crate::identity::{DataFolder, MembershipStage, StoredIdentity};
+use crate::join::client::advertised;
+use crate::join::service::open_authority;
+use crate::master_key::MasterKey;
+use crate::node::metadata::METADATA_FOLDER;
+use crate::tls::authority::PublicKeyInfo;
+use crate::tls::credentials::load_or_create_key;
+use crate::tls::{Authority, NodeCredentials, PeerName};
+
+/// The file that marks a data folder as made by this step.
+const MARK: &str = "prepared-for-restore";
+const INDEX_CACHE_BYTES: usize = 16 << 20;
+
+/// A configured folder and the device in it.
+type FoundDevice<'a> = (&'a DeviceConfig, DeviceIdentity);
+
+/// Prepares the configured node, and returns the path of its inventory.
+pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf, BackupError> {
+    let folder = DataFolder::lock(&config.node.data_dir)?;
+    let has_run =
+        folder.identity()?.is_some_and(|found| found.membership != MembershipStage::Joined);
+    if has_run || !folder.path().join(MARK).exists() {
+        folder.check_vacant()?;
+    }
+    let master = MasterKey::load(&config.node.master_key_file)?;
+    let cluster = master.cluster();
+    if cluster.to_string() != backup.cluster {
+        return Err(BackupError::OtherKey { backup: backup.cluster.clone(), key: cluster });
+    }
+    let view = cluster_map(backup)?;
+    let authority = open_authority(&view, &master)?;
+    let devices = find_devices(config, cluster)?;
+    let node = devices.first().ok_or(BackupError::NoDevice)?.1.node;
+    let known = view.node(node)?;
+    if known.as_ref().is_some_and(|known| known.state() == NodeState::Removed) {
+        return Err(BackupError::RemovedNode(node));
+    }
+    let made_at = System.now_micros();
+    let mut head = InventoryHead {
+        backup: backup.made_at,
+        made_at,
+        node: NodeRecord { id: node.0, ..node_record(config, known, made_at) },
+        devices: Vec::new(),
+    };
+    for (device, identity) in &devices {
+        let (id, state) = (identity.device.0, DeviceState::Active.into());
+        let new = device_record(node, weigh(device)?, device);
+        head.devices.push(match view.device(identity.device)? {
+            Some(known) => DeviceRecord { label: new.label, out: false, ..known },
+            None => DeviceRecord { id, state, added_at: made_at, ..new },
+        });
+    }
+    let inventories = backup.inventories();
+    durable_file::create_folder(&inventories)?;
+    let unfinished = inventories.join(format!("node-{node}-{made_at}.unfinished"));
+    write_inventory(MessageWriter::create(unfinished.clone())?, &head, &devices).await?;
+    // The clock makes both ids newer than those of the lost cluster, whose calls are then refused.
+    let identity = StoredIdentity {
+        cluster,
+        node,
+        system_raft_id: RaftId(made_at),
+        system_generation: Generation(made_at),
+        membership: MembershipStage::Joined,
+        boot: BootNumber(head.node.boot),
+    };
+    write_data_folder(&folder, identity, &authority, &devices)?;
+    let path = inventories.join(format!("node-{node}.{EXTENSION}"));
+    fs::rename(&unfinished, &path)
+        .and_then(|()| durable_file::sync_folder(&inventories))
+        .map_err(FileError::at("write", &path))?;
+    Ok(path)
+}
+
+/// Reads the backup's records of the cluster, its nodes and its devices.
+fn cluster_map(backup: &Backup) -> Result<SystemView, BackupError> {
+    let kinds = [KeyKind::Cluster, KeyKind::Node, KeyKind::Device].map(KeyKind::number);
+    let store = MemoryStore::new();
+    backup.read_rows(GroupId::SYSTEM, |page| {
+        let mut kept = Changes::new();
+        for (family, key, value) in page.iter() {
+            if key.first().is_some_and(|kind| kinds.contains(kind)) {
+                kept.put(family, key.clone(), value.cloned().unwrap_or_default());
+            }
+        }
+        store.commit(kept)
+    })?;
+    Ok(SystemView::new(store.snapshot()))
+}
+
+/// Returns the configured folders that hold devices. An empty one becomes a new device later.
+fn find_devices(config: &Config, cluster: ClusterId) -> Result<Vec<FoundDevice<'_>>, BackupError> {
+    let mut devices: Vec<FoundDevice<'_>> = Vec::new();
+    for device in &config.devices {
+        let Some(found) = identity_of(&device.path)? else { continue };
+        let clashes = devices.iter().any(|(_, other)| other.node != found.node || *other == found);
+        if clashes || found.cluster != cluster {
+            return Err(BackupError::OtherDevice { folder: device.path.clone(), found });
+        }
+        devices.push((device, found));
+    }
+    Ok(devices)
+}
+
+fn node_record(config: &Config, known: Option<NodeRecord>, now_micros: u64) -> NodeRecord {
+    let known = known.unwrap_or_else(|| NodeRecord {
+        zone: config.node.zone.clone(),
+        state: NodeState::Active.into(),
+        joined_at: now_micros,
+        ..NodeRecord::default()
+    });
+    NodeRecord {
+        name: config.node.name.clone(),
+        api_address: advertised(config.api.advertise.as_ref(), config.api.listen),
+        api_scheme: config.api_scheme().to_owned(),
+        rpc_address: advertised(config.rpc.advertise.as_ref(), config.rpc.listen),
+        // The node may have started any number of times since the backup, but not once a second.
+        // The second step checks this number against the name of every shard.
+        boot: known.boot.max(now_micros / 1_000_000),
+        ..known
+    }
+}
+
+async fn write_inventory(
+    mut file: MessageWriter,
+    head: &InventoryHead,
+    devices: &[FoundDevice<'_>],
+) -> Result<(), BackupError> {
+    file.write(head)?;
+    let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
+    for ((device, identity), record) in devices.iter().zip(&head.devices) {
+        if record.state() == DeviceState::Lost {
+            continue;
+        }
+        let options = DeviceOptions::new(device.path.clone(), *identity, indexes.clone());
+        let store = DeviceStore::open(options)?;
+        let mut page = store.list_all(None)?;
+        while let Some(last) = page.last() {
+            let shards = page.iter().map(header_to_wire).collect();
+            file.write(&InventoryPage { device: record.id, shards })?;
+            page = store.list_all(Some(last.key()))?;
+        }
+        store.close().await?;
+    }
+    file.finish()?;
+    Ok(())
+}
+
+fn write_data_folder(
+    folder: &DataFolder,
+    identity: StoredIdentity,
+    authority: &Authority,
+    devices: &[FoundDevice<'_>],
+) -> Result<(), BackupError> {
+    durable_file::write(&folder.path().join(MARK), &[], MODE_PLAIN)?;
+    let key = load_or_create_key(folder.path())?;
+    let name = PeerName { cluster: identity.cluster, node: identity.node };
+    let credentials = NodeCredentials {
+        authority: authority.certificate().clone(),
+        certificate: authority.issue(name, &PublicKeyInfo::of(&key)?, OffsetDateTime::now_utc())?,
+        key: key.serialize_der().into(),
+    };
+    credentials.store(folder.path())?;
+    let mut list = DeviceFolders::load(folder.path())?;
+    for (device, found) in devices {
+        list.of(std::slice::from_ref(*device))?;
+        list.set_device(&device.path, found.device)?;
+        list.set_initialised(&device.path, None)?;
+    }
+    let metadata = folder.path().join(METADATA_FOLDER);
+    remove_folder(&metadata)?;
+    durable_file::create_folder(&metadata)?;
+    await_adoption(&metadata, identity.system_generation, identity.system_raft_id)
+        .map_err(FileError::at("write to", &metadata))?;
+    Ok(folder.write(identity)?)
+}

@@ -1,0 +1,124 @@
+//! `skep backup`: writes a consistent copy of all metadata while the cluster runs.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use futures_util::future::try_join_all;
+use skep_placement::ids::GroupId;
+use tonic::{Response, Streaming};
+
+use super::client::Admin;
+use super::errors::CliError;
+use super::{ConfigSource, block_on, output};
+use crate::admin_rpc::wire::{
+    BackupPage, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
+};
+use crate::backup::folder::{BackedUpGroup, Backup};
+use crate::clock::System;
+use crate::config::Config;
+
+/// The time for which the command tries to get snapshots that fit together.
+const SNAPSHOTS_WAIT_MAX: Duration = Duration::from_secs(600);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+const AFTER_HELP: &str = "\
+The backup holds users, rights, folders, versions and the files of up to 4 KiB, unencrypted. It
+holds neither larger files nor the master key: `skep restore-cluster` also needs the cluster's disks
+and the recovery sheet.
+
+Examples:
+  skep backup /var/backups/skep/$(date +%F) --config /etc/skep/skep.toml";
+
+/// Writes all metadata of the running cluster into a folder.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct BackupArguments {
+    /// A new or empty folder on this machine.
+    #[arg(value_name = "DIR")]
+    folder: PathBuf,
+    #[command(flatten)]
+    source: ConfigSource,
+}
+
+/// A snapshot that a node holds for this command. Each has its own connection, so that the unread
+/// pages of one cannot block another.
+struct HeldSnapshot {
+    node: Admin,
+    pages: Streaming<BackupPage>,
+}
+
+pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
+    let config = arguments.source.load()?;
+    let mut backup = Backup::begin(&arguments.folder)?;
+    block_on(async {
+        let (plan, snapshots) = take_snapshots(&config).await?;
+        (backup.cluster, backup.made_at) = (plan.cluster, System.now_micros());
+        for (source, snapshot) in plan.groups.into_iter().zip(snapshots) {
+            let group = download(&backup, source, snapshot).await?;
+            output::line(format!("{}: {} rows", group.name, group.rows));
+            backup.groups.push(group);
+        }
+        Ok(())
+    })?;
+    backup.finish()?;
+    output::line(format!("the backup in {} is complete", arguments.folder.display()));
+    Ok(())
+}
+
+/// Takes a snapshot of every group, and repeats that until they fit together.
+async fn take_snapshots(config: &Config) -> Result<(PlanBackupReply, Vec<HeldSnapshot>), CliError> {
+    let admin = Admin::of(config, None)?;
+    let plan =
+        async || admin.ask(async |calls| calls.plan_backup(PlanBackupRequest {}).await).await;
+    let started = Instant::now();
+    while started.elapsed() < SNAPSHOTS_WAIT_MAX {
+        let before = plan().await?;
+        if before.fingerprint.is_some() {
+            let taken = try_join_all(before.groups.iter().map(|group| hold(config, group))).await?;
+            if plan().await?.fingerprint == before.fingerprint {
+                return Ok((before, taken));
+            }
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+    Err(CliError::failed(
+        "jobs or changes of rights left no quiet moment for a consistent backup; try again when \
+         the jobs in `skep status` have finished",
+    ))
+}
+
+/// Asks the configured node for a snapshot, and then the other nodes with a replica.
+async fn hold(config: &Config, source: &BackupSource) -> Result<HeldSnapshot, CliError> {
+    let mut failure = CliError::failed(format!("no node can read the group {}", source.name));
+    for address in std::iter::once(None).chain(source.addresses.iter().cloned().map(Some)) {
+        let node = Admin::of(config, address)?;
+        let request = ExportGroupRequest { group: source.group };
+        let answer = node.ask(async |calls| calls.export_group(request).await).await;
+        match answer {
+            Ok(pages) => return Ok(HeldSnapshot { node, pages }),
+            Err(error) => failure = failure.with_detail(&error.to_string()),
+        }
+    }
+    Err(failure)
+}
+
+async fn download(
+    backup: &Backup,
+    BackupSource { group: id, name, .. }: BackupSource,
+    HeldSnapshot { node, mut pages }: HeldSnapshot,
+) -> Result<BackedUpGroup, CliError> {
+    let (mut file, mut rows) = (backup.create_rows(GroupId(id))?, 0);
+    while let Some(page) = node.ask(async |_calls| pages.message().await.map(Response::new)).await?
+    {
+        file.write(&page)?;
+        rows += page.rows.len();
+        if page.last {
+            // A long sync on this thread would let the other connections time out.
+            let synced = tokio::task::spawn_blocking(move || file.finish()).await;
+            let crc32c = synced.expect("syncing a file does not panic")?;
+            return Ok(BackedUpGroup { id, name, rows, crc32c });
+        }
+    }
+    Err(CliError::failed(format!("the node stopped before it had sent all rows of {name}")))
+}

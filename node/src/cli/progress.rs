@@ -1,0 +1,111 @@
+//! `skep progress`: follows moves, repairs and removals until none is left.
+
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use indicatif::HumanDuration;
+use serde::Deserialize;
+use skep_api::ports::{ProgressStatus, WorkerStatus};
+
+use super::client::{Admin, TargetNode};
+use super::errors::CliError;
+use super::output;
+use crate::admin_rpc::wire::StatusRequest;
+use crate::rpc_server::REMOVED;
+
+const INTERVAL: Duration = Duration::from_millis(500);
+/// The interval between lines where no bar can be drawn.
+const LINE_INTERVAL: Duration = Duration::from_secs(5);
+
+const AFTER_HELP: &str = "\
+The command only watches, so Ctrl-C does not stop the work. Use `skep worker pause` for that.
+
+Examples:
+  skep progress --config /etc/skep/skep.toml";
+
+/// Shows a progress bar until all data is in its place and has its full redundancy.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct ProgressArguments {
+    #[command(flatten)]
+    target: TargetNode,
+}
+
+/// The part of the cluster status that describes background work.
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct BackgroundWork {
+    pub(super) workers: Vec<WorkerStatus>,
+    pub(super) answered_by: u64,
+    progress: Option<ProgressStatus>,
+    full_redundancy: bool,
+    settled: bool,
+    warnings: Vec<String>,
+}
+
+impl BackgroundWork {
+    pub(super) async fn fetch(admin: &Admin) -> Result<Self, CliError> {
+        let reply = admin.ask(async |calls| calls.status(StatusRequest {}).await).await?;
+        serde_json::from_str(&reply.json)
+            .map_err(|error| CliError::failed(format!("cannot parse the node's status: {error}")))
+    }
+
+    /// Describes the progress and the redundancy in one line.
+    pub(super) fn summary(&self) -> String {
+        match (self.progress, self.full_redundancy) {
+            _ if self.settled => {
+                "all data is in its place, with the full redundancy of its profile".to_owned()
+            }
+            (Some(progress), true) => format!("{}; redundancy is full", describe(progress)),
+            (Some(progress), false) => describe(progress),
+            (None, true) => "waiting for moves or removals; redundancy is full".to_owned(),
+            (None, false) => match self.warnings.first() {
+                Some(warning) => format!("waiting: {}", warning.replace(char::is_control, "?")),
+                None => "finding out which data has to move".to_owned(),
+            },
+        }
+    }
+}
+
+pub(super) fn run(arguments: &ProgressArguments) -> Result<(), CliError> {
+    arguments.target.with_admin(async |admin| follow(&admin).await)
+}
+
+/// Shows the progress until the cluster has settled.
+pub(super) async fn follow(admin: &Admin) -> Result<(), CliError> {
+    let (bar, mut next_line) = (output::short_bar(), Instant::now());
+    let result = loop {
+        let work = match BackgroundWork::fetch(admin).await {
+            Ok(work) if work.settled => break Ok(work.summary()),
+            Ok(work) => work,
+            // This command has the certificate of the node that was leaving.
+            Err(error) if error.to_string().contains(REMOVED) => {
+                break Ok(format!("this node {REMOVED} and can be shut down"));
+            }
+            Err(error) => break Err(error),
+        };
+        if let Some(progress) = work.progress {
+            bar.set_length(progress.total_bytes);
+            bar.set_position(progress.done_bytes);
+        }
+        bar.set_message(work.summary());
+        if bar.is_hidden() && Instant::now() >= next_line {
+            output::line(work.summary());
+            next_line = Instant::now() + LINE_INTERVAL;
+        }
+        tokio::time::sleep(INTERVAL).await;
+    };
+    bar.finish_and_clear();
+    result.map(output::line)
+}
+
+/// Formats the bytes done, the total, the rate and the time left.
+pub(super) fn describe(progress: ProgressStatus) -> String {
+    let [done, total, rate] =
+        [progress.done_bytes, progress.total_bytes, progress.bytes_per_second].map(output::bytes);
+    let pace = match progress.seconds_left.map(Duration::from_secs) {
+        Some(left) => format!("{rate}/s, {:#} left", HumanDuration(left)),
+        None if progress.paused => "paused".to_owned(),
+        None => "waiting".to_owned(),
+    };
+    format!("{done} of {total}, {pace}")
+}

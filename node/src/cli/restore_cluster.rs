@@ -1,0 +1,118 @@
+//! `skep restore-cluster`: starts a cluster again from a backup, beside its surviving devices.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use skep_metadata::state::restored::{ChunkCounts, LostVersion};
+
+use super::errors::CliError;
+use super::{ConfigSource, block_on, output};
+use crate::backup::folder::Backup;
+use crate::backup::prepare::prepare;
+use crate::backup::restore::StagedRestore;
+use crate::config::Config;
+
+const AFTER_HELP: &str = "\
+Use this only if `skep recover` finds no replica. All changes since the backup are lost.
+
+Steps:
+  1. Stop every node, and move away what is left of its data folder (node.data_dir).
+  2. On every machine, list all its disks in the configuration, put the master key in place
+     (`skep key import`), and run this command with --prepare.
+  3. Collect the files of DIR/inventories on one machine, unless DIR is a shared folder.
+  4. On that machine only, run the command without a flag to see the result, and then with --yes.
+  5. Start every node. Check the files, and then run `skep worker resume sweep`.
+
+Examples:
+  skep restore-cluster /mnt/backup --prepare --config /etc/skep/skep.toml
+  skep restore-cluster /mnt/backup --config /etc/skep/skep.toml
+  skep restore-cluster /mnt/backup --yes --config /etc/skep/skep.toml";
+
+/// Rebuilds a stopped cluster's metadata from a backup and the shards on its disks.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct RestoreClusterArguments {
+    /// The folder that `skep backup` wrote.
+    #[arg(value_name = "DIR")]
+    folder: PathBuf,
+    #[command(flatten)]
+    source: ConfigSource,
+    /// Restores this node's identity, and lists its shards in DIR/inventories.
+    #[arg(long, conflicts_with_all = ["yes", "force"])]
+    prepare: bool,
+    /// Performs the restore; without this flag, the command is a dry run.
+    #[arg(long)]
+    yes: bool,
+    /// Accepts that the listed devices and file versions are lost.
+    #[arg(long)]
+    force: bool,
+}
+
+pub(super) fn run(arguments: &RestoreClusterArguments) -> Result<(), CliError> {
+    let config = arguments.source.load()?;
+    let backup = Backup::open(&arguments.folder)?;
+    let made_at = output::moment(backup.made_at);
+    output::line(format!("backup of cluster {}, made at {made_at}", backup.cluster));
+    if !arguments.prepare {
+        return block_on(restore(arguments, &config, &backup));
+    }
+    let inventory = block_on(async { Ok(prepare(&config, &backup).await?) })?;
+    output::line(format!(
+        "wrote {}\nnext: prepare the other nodes, collect their inventories in that folder on one \
+         machine, and run the command there without --prepare",
+        inventory.display()
+    ));
+    Ok(())
+}
+
+async fn restore(
+    arguments: &RestoreClusterArguments,
+    config: &Config,
+    backup: &Backup,
+) -> Result<(), CliError> {
+    let mut lost = 0_u64;
+    let report = |datasource: &str, LostVersion { path, number, is_current }: LostVersion| {
+        let kind = if is_current { "current" } else { "old" };
+        output::line(format!("unreadable: {datasource} {path:?}, {kind} version {number}"));
+        lost += 1;
+    };
+    let staged = StagedRestore::build(config, backup, report).await?;
+    show(&staged);
+    if !arguments.yes {
+        output::note("nothing was changed; to proceed, run the command again with --yes");
+        return Ok(());
+    }
+    let missing = staged.missing_devices.len();
+    if (lost > 0 || missing > 0) && !arguments.force {
+        return Err(CliError::failed(format!(
+            "nothing was changed (missing devices: {missing}, unreadable versions: {lost}); add \
+             the inventories of all surviving disks, or accept the loss with --force"
+        )));
+    }
+    staged.commit(backup)?;
+    output::line(
+        "\nthe cluster is restored; start every node\nwhen you have checked the files, \
+         `skep worker resume sweep` frees what was written after the backup",
+    );
+    Ok(())
+}
+
+fn show(staged: &StagedRestore) {
+    output::heading("devices");
+    let mut rows = Vec::new();
+    for head in &staged.nodes {
+        let found = format!("on {} at {}", head.node.name, output::moment(head.made_at));
+        rows.extend(head.devices.iter().map(|device| (device, found.clone())));
+    }
+    rows.extend(staged.missing_devices.iter().map(|device| (device, "MISSING".to_owned())));
+    let rows = rows.into_iter().map(|(device, found)| {
+        vec![device.id.to_string(), device.node.to_string(), device.label.clone(), found]
+    });
+    output::table(&["device", "node", "folder", "found"], rows.collect(), "none");
+    output::heading("chunks");
+    for (name, ChunkCounts { in_place, moved, reencoded, lost }) in &staged.datasources {
+        output::line(format!(
+            " {name}: {in_place} in place, {moved} moved, {reencoded} re-encoded, {lost} lost"
+        ));
+    }
+}

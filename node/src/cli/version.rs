@@ -1,0 +1,18 @@
+//! `skep version`: describes this binary.
+
+use clap::Args;
+
+use super::errors::CliError;
+use super::output;
+
+/// Prints the version, and says whether this binary contains the web page.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  skep version")]
+pub(super) struct VersionArguments {}
+
+pub(super) fn run(_arguments: &VersionArguments) -> Result<(), CliError> {
+    output::line(concat!("skep ", env!("CARGO_PKG_VERSION")));
+    output::line(if cfg!(debug_assertions) { "build: debug" } else { "build: release" });
+    output::line(if skep_api::page::is_built() { "web: included" } else { "web: none" });
+    Ok(())
+}

@@ -1,0 +1,204 @@
+//! The checks of an action that the system group cannot make, because they need chunk records or
+//! the free space of devices.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use skep_api::error_code::{ErrorCode, Failure};
+use skep_metadata::wire::meta::v1::{self as meta, answer, query};
+use skep_placement::cluster_view::DeviceState;
+use skep_placement::ids::{DatasourceId, DeviceId};
+use tokio::time::{Instant, timeout_at};
+
+use super::{ActionRequest, ClusterActions, DEADLINE, conflict, size};
+use crate::cluster_map::ClusterMap;
+
+/// The number of chunk records per query.
+const PAGE: u32 = 1_000;
+/// The time in which the chunks of all datasources must be checked.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The chunks of a datasource that a search covers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ChunkScope {
+    /// Only the chunks in the repair queue.
+    Queued,
+    All,
+}
+
+impl ActionRequest<'_> {
+    pub(super) fn begin_removal(&self, id: u64) -> meta::Removal {
+        let step = meta::RemovalStep::Begin.into();
+        meta::Removal { id, step, force: self.force, ..meta::Removal::default() }
+    }
+
+    /// Returns the removal of a dead node or device, if no data depends on its `devices`.
+    pub(super) async fn abandon(
+        &self,
+        id: u64,
+        devices: &[DeviceId],
+    ) -> Result<meta::Removal, Failure> {
+        let map = self.map()?;
+        let is_lost = |id: &DeviceId| map.view.state(*id) == DeviceState::Lost;
+        if !self.force && !devices.iter().all(is_lost) {
+            self.check_survival(&map, devices).await?;
+        }
+        let lost = map.view.devices().filter(|device| is_lost(&device.id)).count();
+        let step = meta::RemovalStep::Abandon.into();
+        Ok(meta::Removal { step, lost_devices_was: lost as u64, ..self.begin_removal(id) })
+    }
+
+    /// Checks that each chunk on the `abandoned` devices has enough shards on responding ones.
+    async fn check_survival(
+        &self,
+        map: &ClusterMap,
+        abandoned: &[DeviceId],
+    ) -> Result<(), Failure> {
+        let ClusterActions { health, maps, transport, .. } = self.actions;
+        health.ping_all(maps, &**transport).await;
+        let known = map.view.devices().filter(|device| device.state != DeviceState::Lost);
+        let (usable, gone): (BTreeSet<_>, BTreeSet<_>) = known
+            .map(|device| device.id)
+            .partition(|id| health.answers(*id) && !abandoned.contains(id));
+        let deadline = Instant::now() + CHECK_TIMEOUT;
+        for (id, datasource) in &map.datasources {
+            let search = async {
+                let scope = endangered(map, *id, &self.actions.totals(*id).await?, &gone);
+                let is_doomed = |chunk: &meta::ChunkRecord| is_doomed(chunk, abandoned, &usable);
+                self.actions.has_chunk(*id, scope, is_doomed).await
+            };
+            let (name, found) = (&datasource.name, timeout_at(deadline, search).await);
+            let why = match found {
+                Ok(Ok(false)) => continue,
+                Ok(Ok(true)) => format!(
+                    "files of datasource {name} would be lost, because too few of their shards \
+                     are on devices that answer; bring back a missing node or disk and wait for \
+                     the repair, or use --force to accept the loss"
+                ),
+                Ok(Err(failure)) => format!(
+                    "the files of datasource {name} cannot be checked ({}); if it has lost its \
+                     quorum for good, first run `skep recover --group {name}`",
+                    failure.detail
+                ),
+                Err(_elapsed) => format!(
+                    "datasource {name} has too many endangered chunks to check; wait for the \
+                     repair, or use --force to skip the check"
+                ),
+            };
+            return Err(conflict(why));
+        }
+        Ok(())
+    }
+
+    /// Checks that the data of `leaving` and of all draining devices fits on the others. Returns
+    /// the bytes on `leaving`.
+    pub(super) fn check_room_without(&self, leaving: &[DeviceId]) -> Result<u64, Failure> {
+        let (map, usage) = (self.map()?, self.actions.health.usage());
+        let stored = |id: &DeviceId| usage.get(id).map_or(0, |usage| usage.live_bytes);
+        let emptied = map
+            .view
+            .devices()
+            .filter(|device| device.state == DeviceState::Draining || leaving.contains(&device.id));
+        self.check_room(emptied.map(|device| stored(&device.id)).sum(), leaving)?;
+        Ok(leaving.iter().map(stored).sum())
+    }
+
+    /// Checks that the devices in service, except for `leaving`, have this much space together.
+    pub(super) fn check_room(&self, bytes: u64, leaving: &[DeviceId]) -> Result<(), Failure> {
+        let (map, mut usage) = (self.map()?, self.actions.health.usage());
+        usage.retain(|id, _| map.view.state(*id).keeps_places() && !leaving.contains(id));
+        let free = usage.values().map(|usage| usage.free_bytes).sum();
+        if bytes <= free {
+            return Ok(());
+        }
+        let (bytes, free) = (size(bytes), size(free));
+        Err(conflict(format!(
+            "this needs {bytes}, but the devices that stay in service have only {free} free; \
+             first add a device or delete files"
+        )))
+    }
+
+    fn map(&self) -> Result<ClusterMap, Failure> {
+        let map = ClusterMap::build(self.view);
+        map.map_err(|error| Failure::new(ErrorCode::Internal, error.to_string()))
+    }
+}
+
+impl ClusterActions {
+    /// Returns the counters of a datasource.
+    pub(crate) async fn totals(&self, of: DatasourceId) -> Result<meta::GroupTotals, Failure> {
+        match self.ask(of, query::What::Totals(meta::TotalsQuery {})).await? {
+            Some(answer::What::Totals(totals)) => Ok(totals),
+            _ => Err(unexpected_answer()),
+        }
+    }
+
+    /// Returns true if a datasource has a chunk whose record `matches`.
+    pub(crate) async fn has_chunk(
+        &self,
+        datasource: DatasourceId,
+        scope: ChunkScope,
+        matches: impl Fn(&meta::ChunkRecord) -> bool,
+    ) -> Result<bool, Failure> {
+        let mut after = None;
+        loop {
+            let what = match scope {
+                ChunkScope::Queued => query::What::Repair(meta::RepairQuery { after, limit: PAGE }),
+                ChunkScope::All => query::What::Placed(meta::PlacedQuery { after, limit: PAGE }),
+            };
+            let answer = self.ask(datasource, what).await?;
+            let Some(answer::What::Repair(page) | answer::What::Placed(page)) = answer else {
+                return Err(unexpected_answer());
+            };
+            if page.chunks.iter().filter_map(|placed| placed.record.as_ref()).any(&matches) {
+                return Ok(true);
+            }
+            after = page.chunks.last().and_then(|placed| placed.chunk);
+            if !page.more || after.is_none() {
+                return Ok(false);
+            }
+        }
+    }
+
+    async fn ask(
+        &self,
+        datasource: DatasourceId,
+        what: query::What,
+    ) -> Result<Option<answer::What>, Failure> {
+        let query = meta::Query { what: Some(what), reach: None };
+        Ok(self.metadata.query(datasource.into(), query, Instant::now() + DEADLINE).await?.what)
+    }
+}
+
+/// Returns the chunks that the loss of devices may destroy. After a scan, every chunk outside the
+/// repair queue survives the loss of as many failure domains as the profile has parity shards.
+fn endangered(
+    map: &ClusterMap,
+    datasource: DatasourceId,
+    totals: &meta::GroupTotals,
+    gone: &BTreeSet<DeviceId>,
+) -> ChunkScope {
+    let pool = map.datasources.get(&datasource).and_then(|found| map.pools.get(&found.pool));
+    let is_covered = pool.is_some_and(|pool| {
+        let domains = gone.iter().map(|device| map.view.domain_of(*device, pool.profile.domain));
+        domains.collect::<BTreeSet<_>>().len() <= usize::from(pool.profile.code.parity())
+    });
+    if is_covered && map.is_scanned(totals) { ChunkScope::Queued } else { ChunkScope::All }
+}
+
+/// Returns true if a chunk has a shard on an abandoned device and too few on usable ones.
+fn is_doomed(
+    chunk: &meta::ChunkRecord,
+    abandoned: &[DeviceId],
+    usable: &BTreeSet<DeviceId>,
+) -> bool {
+    let devices = chunk.device_ids();
+    let stored = (0..u32::BITS).zip(&devices).filter(|(shard, _)| chunk.missing >> shard & 1 == 0);
+    let left = stored.filter(|(_, device)| usable.contains(*device)).count();
+    let needed = chunk.code.unwrap_or_default().data as usize;
+    left < needed && devices.iter().any(|device| abandoned.contains(device))
+}
+
+fn unexpected_answer() -> Failure {
+    Failure::new(ErrorCode::Internal, "the group returned an unexpected reply type")
+}

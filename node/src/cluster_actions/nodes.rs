@@ -1,0 +1,123 @@
+//! Drains and removes nodes.
+
+use skep_api::error_code::{ErrorCode, Failure};
+use skep_api::ports::PreparedAction;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{self as meta, NodeState, operator_command::What};
+use skep_placement::ids::{DeviceId, NodeId};
+
+use super::{ActionRequest, conflict, prepared, size};
+
+/// The number of responding nodes with which every group has a quorum, whichever nodes vote.
+const QUORUM_MAX: usize = 3;
+
+impl ActionRequest<'_> {
+    pub(super) fn drain_node(&self, name: &str) -> Result<PreparedAction, Failure> {
+        let node = find(self.view, name)?;
+        let set = meta::SetNodeState { node: node.id, state: NodeState::Draining.into() };
+        let bytes = self.check_departure(&node, What::SetNodeState(set))?;
+        let message = format!("{} is draining: {} will move away", title(&node), size(bytes));
+        Ok(prepared(What::SetNodeState(set), message))
+    }
+
+    pub(super) fn undrain_node(&self, name: &str) -> Result<PreparedAction, Failure> {
+        let node = find(self.view, name)?;
+        let set = meta::SetNodeState { node: node.id, state: NodeState::Active.into() };
+        Ok(prepared(What::SetNodeState(set), format!("{} is in service", title(&node))))
+    }
+
+    pub(super) fn set_zone(&self, name: &str, zone: String) -> Result<PreparedAction, Failure> {
+        let node = find(self.view, name)?;
+        let message = format!("{} is in zone {zone}", title(&node));
+        Ok(prepared(What::SetZone(meta::SetZone { node: node.id, zone }), message))
+    }
+
+    pub(super) async fn remove_node(&self, name: &str) -> Result<PreparedAction, Failure> {
+        let node = find(self.view, name)?;
+        if !self.node_responds(&node).await {
+            return self.abandon_node(&node).await;
+        }
+        let what = What::RemoveNode(self.begin_removal(node.id));
+        let bytes = size(self.check_departure(&node, what.clone())?);
+        let node = title(&node);
+        let message = format!(
+            "{node} is leaving: {bytes} will move away; keep it running until the cluster has \
+             removed it"
+        );
+        Ok(prepared(what, message))
+    }
+
+    pub(super) async fn declare_node_lost(&self, name: &str) -> Result<PreparedAction, Failure> {
+        let node = find(self.view, name)?;
+        if self.node_responds(&node).await {
+            return Err(conflict(format!(
+                "node {} still answers, so it is not lost; `skep node remove` empties it first",
+                node.name
+            )));
+        }
+        self.abandon_node(&node).await
+    }
+
+    async fn abandon_node(&self, node: &meta::NodeRecord) -> Result<PreparedAction, Failure> {
+        let removal = self.abandon(node.id, &self.devices_on(node)?).await?;
+        let outcome = match node.state() {
+            NodeState::Removed => "has been removed already",
+            _ => "does not answer and is declared lost; its data is rebuilt on the other nodes",
+        };
+        Ok(prepared(What::RemoveNode(removal), format!("{} {outcome}", title(node))))
+    }
+
+    async fn node_responds(&self, node: &meta::NodeRecord) -> bool {
+        node.state() != NodeState::Removed
+            && self.actions.devices_of(NodeId(node.id)).await.is_some()
+    }
+
+    /// Checks that the other nodes can take over a node's votes and data. Returns its bytes.
+    fn check_departure(&self, node: &meta::NodeRecord, what: What) -> Result<u64, Failure> {
+        self.check_command(what.into())?;
+        let alive = self.actions.health.alive();
+        let is_silent = |node: &meta::NodeRecord| alive.get(&NodeId(node.id)) == Some(&false);
+        let mut staying = self.view.nodes()?;
+        staying.retain(|other| other.id != node.id && other.state() == NodeState::Active);
+        let (silent, responding): (Vec<_>, Vec<_>) = staying.into_iter().partition(is_silent);
+        if let Some(silent) = silent.first()
+            && responding.len() < QUORUM_MAX
+        {
+            return Err(conflict(format!(
+                "{} does not answer, so the others could lose their quorum without {}; first \
+                 start that node, or remove it if it is gone for good",
+                title(silent),
+                title(node)
+            )));
+        }
+        self.check_room_without(&self.devices_on(node)?)
+    }
+
+    fn devices_on(&self, node: &meta::NodeRecord) -> Result<Vec<DeviceId>, Failure> {
+        let mut devices = self.view.devices()?;
+        devices
+            .retain(|device| device.node == node.id && device.state() != meta::DeviceState::Lost);
+        Ok(devices.iter().map(|device| DeviceId(device.id)).collect())
+    }
+}
+
+/// Looks up a node by id, or else by name. A current node hides removed ones of the same name.
+pub(super) fn find(view: &SystemView, name: &str) -> Result<meta::NodeRecord, Failure> {
+    let mut nodes = view.nodes()?;
+    if let Some(node) = nodes.iter().find(|node| node.id.to_string() == name) {
+        return Ok(node.clone());
+    }
+    nodes.retain(|node| node.name == name);
+    let is_current = |node: &meta::NodeRecord| node.state() != NodeState::Removed;
+    if nodes.iter().filter(|node| is_current(node)).count() > 1 {
+        return Err(conflict(format!("several nodes are named {name}; use the id instead")));
+    }
+    nodes.into_iter().max_by_key(is_current).ok_or_else(|| {
+        let why = format!("there is no node {name}; `skep status` lists all nodes");
+        Failure::new(ErrorCode::NotFound, why)
+    })
+}
+
+pub(super) fn title(node: &meta::NodeRecord) -> String {
+    format!("node {} ({})", node.id, node.name)
+}

@@ -1,0 +1,58 @@
+//! Changes the profiles of datasources and the settings of workers.
+
+use skep_api::error_code::{ErrorCode, Failure};
+use skep_api::ports::PreparedAction;
+use skep_metadata::wire::meta::v1::{self as meta, operator_command::What};
+use skep_placement::ids::DatasourceId;
+use skep_raft::workers::{WorkUnit, WorkerName};
+
+use super::{ActionRequest, prepared, size};
+
+impl ActionRequest<'_> {
+    pub(super) async fn set_profile(
+        &self,
+        name: &str,
+        text: &str,
+    ) -> Result<PreparedAction, Failure> {
+        let datasource = self.view.datasource_by_name(name)?.ok_or_else(|| {
+            let why = format!("there is no datasource {name}; `skep datasource list` lists them");
+            Failure::new(ErrorCode::NotFound, why)
+        })?;
+        let profile = self.actions.parse_profile(text)?;
+        let set = meta::SetProfile { datasource: datasource.id, profile: Some(profile) };
+        self.check_command(What::SetProfile(set).into())?;
+        let totals = self.actions.totals(DatasourceId(datasource.id)).await?;
+        let meta::Code { data, parity } = profile.code.unwrap_or_default();
+        let needed = (totals.chunk_bytes / u64::from(data)).saturating_mul((data + parity).into());
+        self.check_room(needed.saturating_sub(totals.stored_bytes), &[])?;
+        let bytes = size(totals.chunk_bytes);
+        let message =
+            format!("datasource {name} has the profile {text}; up to {bytes} will be re-encoded");
+        Ok(prepared(What::SetProfile(set), message))
+    }
+}
+
+pub(super) fn pause(pause: meta::PauseWorker) -> Result<PreparedAction, Failure> {
+    let state = if pause.paused { "is paused" } else { "may run" };
+    let message = format!("the worker {} {state} on all nodes", parse(&pause.worker)?);
+    Ok(prepared(What::PauseWorker(pause), message))
+}
+
+pub(super) fn throttle(
+    worker: String,
+    limit_per_second: Option<u64>,
+) -> Result<PreparedAction, Failure> {
+    let limit = match (limit_per_second, parse(&worker)?.unit()) {
+        (None, _) => "its default limit".to_owned(),
+        (Some(0), _) => "no limit".to_owned(),
+        (Some(bytes), WorkUnit::Bytes) => format!("a limit of {} per second", size(bytes)),
+        (Some(items), WorkUnit::Items) => format!("a limit of {items} items per second"),
+    };
+    let message = format!("the worker {worker} has {limit} on each node");
+    Ok(prepared(What::ThrottleWorker(meta::ThrottleWorker { worker, limit_per_second }), message))
+}
+
+fn parse(worker: &str) -> Result<WorkerName, Failure> {
+    let parsed = worker.parse::<WorkerName>();
+    parsed.map_err(|unknown| Failure::new(ErrorCode::NotFound, unknown.to_string()))
+}

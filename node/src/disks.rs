@@ -1,0 +1,173 @@
+//! This node's device folders: opens them, and takes new ones while the node runs.
+//!
+//! A folder becomes a device in three steps, and the process may die after any of them:
+//!
+//! 1. The node checks the folder and stores an *offer* with a nonce.
+//! 2. The system group assigns an id to that nonce.
+//! 3. The node finds the id in its replica, and initialises the folder (`watch`).
+//!
+//! Invariant: **an id is given to one empty folder only**. A replaced disk gets a new id, so no
+//! record can count on a shard that vanished with the old one.
+//!
+//! The functions here block on the file system.
+
+pub(crate) mod folder;
+pub(crate) mod watch;
+
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rocksdb::Cache;
+use skep_metadata::wire::meta::v1::DeviceState;
+use skep_placement::ids::DeviceId;
+use skep_raft::handle::Metadata;
+use skep_raft::options::{FREE_SPACE_FLOOR_BYTES_MAX, FREE_SPACE_FLOOR_PERCENT};
+use skep_raft::workers::WorkerName;
+use tokio::sync::mpsc;
+
+use crate::admin_rpc::wire::{OfferFolderReply, OfferFolderRequest};
+use crate::config::{Config, DeviceConfig};
+use crate::device_folders::{DeviceFolder, DeviceFolders, DeviceFoldersError, weigh};
+use crate::device_store::{DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes};
+use crate::identity::StoredIdentity;
+use crate::node::NodeStartError;
+use folder::FolderRefusal;
+
+/// The size of the block cache that the devices' indexes share.
+const INDEX_CACHE_BYTES: usize = 64 << 20;
+
+/// The device folders of this node.
+pub(crate) struct Disks {
+    config: Config,
+    identity: StoredIdentity,
+    metadata: Metadata,
+    list: Mutex<DeviceFolders>,
+    indexes: Arc<RocksIndexes>,
+    events: mpsc::Sender<DeviceEvent>,
+}
+
+impl Disks {
+    /// Loads the list of folders, and enters those that are new in the configuration.
+    pub(crate) fn load(
+        config: Config,
+        identity: StoredIdentity,
+        metadata: Metadata,
+        events: mpsc::Sender<DeviceEvent>,
+    ) -> Result<Self, DeviceFoldersError> {
+        let mut list = DeviceFolders::load(&config.node.data_dir)?;
+        list.of(&config.devices)?;
+        let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
+        Ok(Self { config, identity, metadata, list: Mutex::new(list), indexes, events })
+    }
+
+    /// Runs `work` on a thread that may block.
+    pub(crate) async fn run<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let disks = Arc::clone(self);
+        let done = tokio::task::spawn_blocking(move || work(&disks)).await;
+        done.expect("work on folders returns its errors instead of panicking")
+    }
+
+    pub(crate) fn list(&self) -> MutexGuard<'_, DeviceFolders> {
+        self.list.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the folders that are configured or were added by a command.
+    pub(crate) fn folders(&self) -> Vec<DeviceFolder> {
+        self.list().in_use(&self.config.devices)
+    }
+
+    /// Returns a folder's section of the configuration, or the defaults.
+    pub(crate) fn settings(&self, path: &Path) -> DeviceConfig {
+        let found = self.config.devices.iter().find(|device| device.path == path);
+        found.cloned().unwrap_or_else(|| DeviceConfig { path: path.to_owned(), weight: None })
+    }
+
+    /// Opens a registered folder, and initialises it if it is new.
+    pub(crate) fn open(
+        &self,
+        entry: &DeviceFolder,
+        device: DeviceId,
+    ) -> Result<DeviceStore, NodeStartError> {
+        let identity = self.identity_of(device);
+        let mut options = DeviceOptions::new(entry.path.clone(), identity, self.indexes.clone());
+        options.initialize = !entry.made;
+        options.events = Some(self.events.clone());
+        options.compaction = self.metadata.worker(WorkerName::Compaction);
+        options.reserve_bytes = self.config.limits.device_reserve_bytes;
+        if shares_file_system(&entry.path, &self.config.node.data_dir) {
+            options.reserve_bytes = options.reserve_bytes.max(2 * FREE_SPACE_FLOOR_BYTES_MAX);
+            options.reserve_thousandths = 2 * 10 * FREE_SPACE_FLOOR_PERCENT;
+        }
+        if !entry.made {
+            folder::check_mounted(entry)?;
+            crate::durable_file::create_folder(&entry.path)?;
+        }
+        let store = DeviceStore::open(options)?;
+        let mount_point = folder::mount_point(&entry.path);
+        if !entry.made || entry.mount_point != mount_point {
+            self.list().set_initialised(&entry.path, mount_point)?;
+        }
+        tracing::info!(%device, folder = %entry.path.display(), "the device is open");
+        Ok(store)
+    }
+
+    /// Checks that a folder can become a device, and stores the offer unless this is a dry run.
+    pub(crate) fn offer(
+        &self,
+        request: &OfferFolderRequest,
+    ) -> Result<OfferFolderReply, FolderRefusal> {
+        // The lock keeps an earlier offer of the folder from being accepted during the checks.
+        let mut list = self.list();
+        let (old, others): (Vec<_>, Vec<_>) = list
+            .in_use(&self.config.devices)
+            .into_iter()
+            .partition(|entry| entry.device() == Some(DeviceId(request.replaces)));
+        let path = match old.first() {
+            Some(old) if request.path.is_empty() => {
+                folder::check_mounted(old)?;
+                old.path.clone()
+            }
+            _ => PathBuf::from(&request.path),
+        };
+        let others = others.into_iter().filter(|entry| !self.is_lost(entry));
+        let mut taken: Vec<_> = others.map(|entry| entry.path).collect();
+        taken.extend(old.into_iter().map(|old| old.path).filter(|old| *old != path));
+        taken.push(self.config.node.data_dir.clone());
+        folder::check_place(&path, &taken)?;
+        folder::check_unused(&path)?;
+        let (weight, nonce) = if request.dry_run {
+            (1, [0; 16])
+        } else {
+            let (weight, mount_point) = (weigh(&self.settings(&path))?, folder::mount_point(&path));
+            (weight, list.offer(&path, mount_point)?)
+        };
+        let path = path.display().to_string();
+        Ok(OfferFolderReply { path, weight, nonce: nonce.to_vec().into() })
+    }
+
+    /// Returns true if the cluster has retired the id of a folder.
+    pub(crate) fn is_lost(&self, entry: &DeviceFolder) -> bool {
+        let record = entry.device().and_then(|id| self.metadata.system_stale().device(id).ok()?);
+        record.is_some_and(|record| record.state() == DeviceState::Lost)
+    }
+
+    fn identity_of(&self, device: DeviceId) -> DeviceIdentity {
+        DeviceIdentity { cluster: self.identity.cluster, node: self.identity.node, device }
+    }
+}
+
+/// Returns true if a device shares its file system with the metadata.
+///
+/// Such a device reserves twice the free space below which the metadata accepts only commands that
+/// free space. Otherwise file data alone could block the creation of small files, folders and
+/// users.
+fn shares_file_system(device: &Path, data_folder: &Path) -> bool {
+    let number = |path: &Path| {
+        path.ancestors().find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())
+    };
+    number(device) == number(data_folder)
+}

@@ -1,0 +1,105 @@
+//! Decides whether a folder may become a device. Nothing here writes to it.
+
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Component, Path, PathBuf};
+
+use crate::device_folders::{DeviceFolder, DeviceFoldersError};
+use crate::device_store::{DeviceIdentity, OpenError, identity_of, is_vacant};
+use crate::durable_file::FileError;
+use crate::node::NodeStartError;
+
+/// The reason why a folder cannot become a device.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FolderRefusal {
+    #[error("name the new folder by an absolute path without `..`")]
+    NotAbsolute,
+    #[error(
+        "{} overlaps {}, which this node uses already; choose a folder on another disk",
+        .folder.display(), .taken.display()
+    )]
+    Overlaps { folder: PathBuf, taken: PathBuf },
+    #[error(
+        "the folder {} holds {found} or a copy of it, and a disk cannot serve twice; empty the \
+         folder or choose another, and the cluster will fill it",
+        .folder.display()
+    )]
+    Copied { folder: PathBuf, found: DeviceIdentity },
+    #[error(
+        "the disk of {} is not mounted at {}; mount it or its replacement there, or name a folder \
+         with `skep device replace ID --path FOLDER`",
+        .folder.display(), .mount_point.display()
+    )]
+    NotMounted { folder: PathBuf, mount_point: PathBuf },
+    #[error(transparent)]
+    Device(#[from] OpenError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    List(#[from] DeviceFoldersError),
+}
+
+impl From<FolderRefusal> for NodeStartError {
+    fn from(refusal: FolderRefusal) -> Self {
+        Self::Refused(refusal.to_string())
+    }
+}
+
+/// Checks that a folder is empty or does not exist.
+pub(crate) fn check_unused(folder: &Path) -> Result<(), FolderRefusal> {
+    if let Some(found) = identity_of(folder)? {
+        return Err(FolderRefusal::Copied { folder: folder.to_owned(), found });
+    }
+    match is_vacant(folder) {
+        Ok(false) => Err(OpenError::NotEmpty { folder: folder.to_owned() }.into()),
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            Err(FileError::at("read", folder)(error).into())
+        }
+        Ok(true) | Err(_) => Ok(()),
+    }
+}
+
+/// Checks that a folder is writable or can be created, and is apart from those in `taken`.
+pub(super) fn check_place(folder: &Path, taken: &[PathBuf]) -> Result<(), FolderRefusal> {
+    if !folder.is_absolute() || folder.components().any(|part| part == Component::ParentDir) {
+        return Err(FolderRefusal::NotAbsolute);
+    }
+    let existing = folder.parent().filter(|_parent| !folder.exists()).unwrap_or(folder);
+    rustix::fs::access(existing, rustix::fs::Access::WRITE_OK)
+        .map_err(|error| FileError::at("write to", existing)(error.into()))?;
+    let real = resolved(folder);
+    let overlaps = |other: &PathBuf| other.starts_with(&real) || real.starts_with(other);
+    match taken.iter().map(|other| resolved(other)).find(overlaps) {
+        Some(taken) => Err(FolderRefusal::Overlaps { folder: folder.to_owned(), taken }),
+        None => Ok(()),
+    }
+}
+
+/// Checks that a folder is below the same mount point as before.
+///
+/// A new disk and an unmounted one both leave an empty folder. But the folder of an unmounted disk
+/// belongs to the file system above it.
+pub(super) fn check_mounted(entry: &DeviceFolder) -> Result<(), FolderRefusal> {
+    match &entry.mount_point {
+        Some(was) if !mount_point(&entry.path).is_some_and(|is| is.starts_with(was)) => {
+            Err(FolderRefusal::NotMounted { folder: entry.path.clone(), mount_point: was.clone() })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the top folder of the file system that holds a folder, or would hold it.
+pub(super) fn mount_point(folder: &Path) -> Option<PathBuf> {
+    let real = folder.ancestors().find_map(|path| path.canonicalize().ok())?;
+    let number = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
+    let own = number(&real)?;
+    real.ancestors().take_while(|path| number(path) == Some(own)).last().map(Path::to_owned)
+}
+
+/// Resolves the symbolic links in the part of a path that exists.
+fn resolved(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_missing| match (path.parent(), path.file_name()) {
+        (Some(parent), Some(name)) => resolved(parent).join(name),
+        _ => path.to_owned(),
+    })
+}

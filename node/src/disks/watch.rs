@@ -1,0 +1,227 @@
+//! Keeps the open devices in step with the cluster map and with the disks.
+//!
+//! It opens added devices, closes removed and vanished ones, reopens a disk that is mounted late,
+//! and replaces one that has come back empty.
+//!
+//! Invariant: a device is replaced without an operator only if its folder exists, is empty and is
+//! on its old mount point, and all its data can be rebuilt from devices that respond.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use skep_api::error_code::Failure;
+use skep_api::ports::{ActionMode, ClusterAction};
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::cluster_view::DeviceState;
+use skep_placement::ids::DeviceId;
+use skep_raft::workers::{WorkerHandle, WorkerName};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::{Disks, folder};
+use crate::chunk_rpc::server::LocalDevices;
+use crate::cluster_actions::{ClusterActions, DEADLINE};
+use crate::device_folders::DeviceFolder;
+use crate::device_store::{IDENTITY_FILE, identity_of, is_vacant, needs_rebuild};
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The first pause before a replacement. Meanwhile other nodes notice their own empty disks.
+const PAUSE_MIN: Duration = Duration::from_secs(3);
+/// The longest pause between attempts.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// The pause between attempts to rebuild the index of a device.
+const REINDEX_PAUSE: Duration = Duration::from_secs(15);
+/// The time for which a device that is closing may delay the others.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The task that watches this node's device folders.
+pub(crate) struct DiskWatcher {
+    actions: ClusterActions,
+    local: LocalDevices,
+    worker: WorkerHandle,
+    /// The devices whose folders were last seen without them.
+    absent: BTreeMap<DeviceId, AbsentDisk>,
+    /// The time of the last attempt to rebuild each device's index.
+    reindexed: BTreeMap<DeviceId, Instant>,
+}
+
+struct AbsentDisk {
+    next_attempt: Instant,
+    pause: Duration,
+}
+
+/// The contents of the folder of a device that is not open.
+enum FolderSight {
+    Device,
+    Empty,
+    Unmounted(String),
+    Other,
+}
+
+impl DiskWatcher {
+    pub(crate) fn new(actions: ClusterActions, local: LocalDevices) -> Self {
+        let worker = actions.metadata.worker(WorkerName::Replacement);
+        Self { actions, local, worker, absent: BTreeMap::new(), reindexed: BTreeMap::new() }
+    }
+
+    /// Runs until `stop` is cancelled.
+    pub(crate) async fn run(mut self, stop: CancellationToken) {
+        let mut maps = self.actions.maps.watch();
+        let watching = async {
+            loop {
+                let devices = maps.borrow_and_update().view.devices().count();
+                self.round().await;
+                // A new device is opened at once, because writers may already choose it.
+                tokio::select! {
+                    () = sleep(INTERVAL) => {}
+                    _added = maps.wait_for(|map| map.view.devices().count() != devices) => {}
+                }
+            }
+        };
+        stop.run_until_cancelled(watching).await;
+    }
+
+    async fn round(&mut self) {
+        let map = self.actions.maps.current();
+        for device in map.view.devices().filter(|device| device.node == self.actions.node) {
+            if device.state == DeviceState::Lost {
+                self.absent.remove(&device.id);
+                self.close(device.id, None).await;
+            }
+        }
+        for (entry, has_vanished) in self.actions.disks.run(survey).await {
+            let Some(id) = entry.device() else { continue };
+            if !has_vanished && map.view.state(id) != DeviceState::Lost {
+                self.rebuild_index(&entry, id).await;
+            }
+            if self.local.get(id).is_none() {
+                if map.view.state(id) != DeviceState::Lost {
+                    self.revive(entry, id).await;
+                }
+            } else if has_vanished {
+                let reason = format!("{} was emptied or unmounted", entry.path.display());
+                tracing::error!(device = %id, reason, "the device has failed");
+                self.note_absent(id);
+                self.close(id, Some(reason)).await;
+            }
+        }
+        self.worker.set_queue(self.absent.len() as u64);
+    }
+
+    /// Opens a device again if its index has failed, which rebuilds the index from the segments.
+    async fn rebuild_index(&mut self, entry: &DeviceFolder, id: DeviceId) {
+        let path = entry.path.clone();
+        if self.reindexed.get(&id).is_none_or(|at| at.elapsed() >= REINDEX_PAUSE)
+            && self.actions.disks.run(move |_disks| needs_rebuild(&path)).await
+        {
+            self.close(id, Some("its index is being rebuilt".to_owned())).await;
+            self.open(entry.clone(), id).await;
+            self.reindexed.insert(id, Instant::now());
+        }
+    }
+
+    async fn revive(&mut self, entry: DeviceFolder, id: DeviceId) {
+        if !entry.made {
+            if !self.absent.contains_key(&id) || self.is_due(id) {
+                self.note_absent(id);
+                if self.open(entry, id).await {
+                    self.absent.remove(&id);
+                }
+            }
+            return;
+        }
+        let seen = entry.clone();
+        let sight = self.actions.disks.run(move |disks| look(disks, &seen, id)).await;
+        match sight {
+            FolderSight::Device => {
+                // A device that was there all the time has failed for another reason.
+                if self.absent.remove(&id).is_some() {
+                    self.open(entry, id).await;
+                }
+                return;
+            }
+            FolderSight::Empty if self.is_due(id) && self.worker.try_admit(1) => {
+                if let Err(failure) = self.replace(id).await {
+                    let (folder, why) = (entry.path.display(), failure.detail);
+                    self.fail(id, format!("{folder} is empty, but was not replaced: {why}"));
+                }
+            }
+            FolderSight::Unmounted(reason) => drop(self.local.take(id, Some(reason))),
+            FolderSight::Empty | FolderSight::Other => {}
+        }
+        self.note_absent(id);
+    }
+
+    async fn replace(&self, id: DeviceId) -> Result<(), Failure> {
+        let view = self.actions.metadata.system(Instant::now() + DEADLINE).await?;
+        // A disk that an operator has taken out of service must not be filled again.
+        if view.device(id)?.is_none_or(|record| record.state() != meta::DeviceState::Active) {
+            return Ok(());
+        }
+        let action = ClusterAction::ReplaceDevice { device: id.0, path: None, force: false };
+        let prepared = self.actions.prepare(&view, action, ActionMode::Apply).await?;
+        self.actions.propose(prepared.command).await?;
+        tracing::warn!(device = %id, "the disk is empty, and is refilled as a new device");
+        self.worker.done(1);
+        Ok(())
+    }
+
+    /// Opens a device. Returns false if that failed.
+    async fn open(&self, entry: DeviceFolder, id: DeviceId) -> bool {
+        let opened = self.actions.disks.run(move |disks| disks.open(&entry, id)).await;
+        let served = opened.map(|store| self.local.insert(Arc::new(store)));
+        served.inspect_err(|error| self.fail(id, error.to_string())).is_ok()
+    }
+
+    async fn close(&self, id: DeviceId, failure: Option<String>) {
+        if let Some(store) = self.local.take(id, failure) {
+            let result = timeout(CLOSE_TIMEOUT, store.close()).await;
+            tracing::info!(device = %id, ?result, "the device is closed");
+        }
+    }
+
+    fn fail(&self, id: DeviceId, reason: String) {
+        tracing::warn!(device = %id, reason, "the device stays out of service");
+        self.worker.failed(&reason);
+        self.local.take(id, Some(reason));
+    }
+
+    fn note_absent(&mut self, id: DeviceId) {
+        let first = AbsentDisk { next_attempt: Instant::now() + PAUSE_MIN, pause: PAUSE_MIN };
+        self.absent.entry(id).or_insert(first);
+    }
+
+    /// Returns true if an attempt is due, and then schedules the next one.
+    fn is_due(&mut self, id: DeviceId) -> bool {
+        let now = Instant::now();
+        let due = self.absent.get_mut(&id).filter(|disk| disk.next_attempt <= now);
+        let Some(disk) = due else { return false };
+        (disk.next_attempt, disk.pause) = (now + disk.pause, PAUSE_MAX.min(disk.pause * 3 / 2));
+        true
+    }
+}
+
+/// Takes over the accepted offers. Returns each folder, and whether it lacks an identity file.
+fn survey(disks: &Disks) -> Vec<(DeviceFolder, bool)> {
+    let id_of = |nonce| disks.metadata.system_stale().device_by_nonce(nonce).ok().flatten();
+    if let Err(error) = disks.list().accept_offers(id_of) {
+        tracing::error!(%error, "cannot record a new device");
+    }
+    let inspect = |entry: DeviceFolder| {
+        let has_vanished = matches!(std::fs::exists(entry.path.join(IDENTITY_FILE)), Ok(false));
+        (entry, has_vanished)
+    };
+    disks.folders().into_iter().map(inspect).collect()
+}
+
+fn look(disks: &Disks, entry: &DeviceFolder, id: DeviceId) -> FolderSight {
+    if identity_of(&entry.path).is_ok_and(|found| found == Some(disks.identity_of(id))) {
+        return FolderSight::Device;
+    }
+    match folder::check_mounted(entry) {
+        Err(refusal) => FolderSight::Unmounted(refusal.to_string()),
+        Ok(()) if is_vacant(&entry.path).unwrap_or(false) => FolderSight::Empty,
+        Ok(()) => FolderSight::Other,
+    }
+}

@@ -1,0 +1,155 @@
+//! Retires leaving nodes and devices once they are empty. It runs on the system group's leader.
+//!
+//! Invariant: **nothing is retired while a chunk record or a quorum depends on it.** The worker
+//! has no durable state of its own, so the next leader simply checks again.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use skep_api::error_code::Failure;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{self as meta, operator_command::What};
+use skep_placement::ids::{DeviceId, GroupId, NodeId};
+use skep_raft::workers::{WorkerHandle, WorkerName};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
+use crate::cluster_actions::{ChunkScope, ClusterActions};
+use crate::cluster_map::ClusterMap;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The time after which shards that no record names count as orphans rather than as uploads.
+const ORPHANED_AFTER: Duration = Duration::from_secs(120);
+
+/// The worker that completes removals.
+pub(crate) struct RemovalWorker {
+    actions: ClusterActions,
+    worker: WorkerHandle,
+    /// The time since which no record has named a leaver, by the stamp of its removal.
+    unused_since: BTreeMap<u64, Instant>,
+}
+
+/// A node or device that is leaving.
+struct Leaver {
+    node: NodeId,
+    devices: Vec<DeviceId>,
+    since: u64,
+    /// The command that retires it.
+    finish: What,
+}
+
+impl RemovalWorker {
+    pub(crate) fn new(actions: ClusterActions) -> Self {
+        let worker = actions.metadata.worker(WorkerName::Removal);
+        Self { actions, worker, unused_since: BTreeMap::new() }
+    }
+
+    /// Runs until `stop` is cancelled.
+    pub(crate) async fn run(mut self, stop: CancellationToken) {
+        while stop.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
+            if let Some(Err(failure)) = stop.run_until_cancelled(self.round()).await {
+                tracing::info!(%failure, "a removal was not completed; will retry");
+                self.worker.failed(failure);
+            }
+        }
+    }
+
+    async fn round(&mut self) -> Result<(), Failure> {
+        let earlier = std::mem::take(&mut self.unused_since);
+        if !self.actions.metadata.watch_leader(GroupId::SYSTEM).borrow().leads {
+            self.worker.set_queue(0);
+            return Ok(());
+        }
+        let view = self.actions.metadata.system_stale();
+        let leavers = leavers(&view)?;
+        self.worker.set_queue(leavers.len() as u64);
+        for leaver in leavers {
+            let is_node = matches!(leaver.finish, What::RemoveNode(_));
+            if self.worker.is_paused()
+                || (is_node && self.has_duties(&view, leaver.node).await?)
+                || self.is_named(&view, &leaver.devices).await?
+            {
+                continue;
+            }
+            let since = earlier.get(&leaver.since).copied().unwrap_or_else(Instant::now);
+            self.unused_since.insert(leaver.since, since);
+            let is_empty = since.elapsed() >= ORPHANED_AFTER || self.has_no_shards(&leaver).await;
+            if is_empty && self.worker.try_admit(1) {
+                self.actions.propose(leaver.finish.into()).await?;
+                tracing::info!(node = %leaver.node, devices = ?leaver.devices, "a removal is done");
+                self.worker.done(1);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true if a node is more than a learner of the system group.
+    async fn has_duties(&self, view: &SystemView, node: NodeId) -> Result<bool, Failure> {
+        // A record only holds the intended role, so the actual membership is checked too.
+        let replicas = self.actions.metadata.replicas().await;
+        let system = replicas.iter().find(|replica| replica.group == GroupId::SYSTEM.0);
+        let Some(system) = system.filter(|it| !it.joint && !it.unsettled) else { return Ok(true) };
+        Ok(view.groups()?.iter().any(|group| {
+            group.members.iter().filter(|member| member.node == node.0).any(|member| {
+                group.id != GroupId::SYSTEM.0
+                    || member.role() == meta::MemberRole::Voter
+                    || system.voters.contains(&member.raft_id)
+            })
+        }))
+    }
+
+    /// Returns true if a chunk record may still name one of these draining devices.
+    async fn is_named(&self, view: &SystemView, devices: &[DeviceId]) -> Result<bool, Failure> {
+        let Ok(map) = ClusterMap::build(view) else { return Ok(true) };
+        let names = |chunk: &meta::ChunkRecord| {
+            chunk.device_ids().iter().any(|device| devices.contains(device))
+        };
+        for pool in map.datasources.values().filter_map(|source| map.pools.get(&source.pool)) {
+            // A set keeps a device for which there is no substitute, and new chunks still go there.
+            if pool.groups.iter().flat_map(|set| &set.acting).any(|id| devices.contains(id)) {
+                return Ok(true);
+            }
+        }
+        for datasource in map.datasources.keys() {
+            if !map.is_scanned(&self.actions.totals(*datasource).await?)
+                || self.actions.has_chunk(*datasource, ChunkScope::Queued, names).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn has_no_shards(&self, leaver: &Leaver) -> bool {
+        let Ok(report) = self.actions.transport.ping(leaver.node).await else { return false };
+        let is_empty = |usage: &DeviceUsage| {
+            usage.records == 0 && usage.condition() != DeviceCondition::Failed
+        };
+        let usage_of = |id: &DeviceId| report.devices.iter().find(|usage| usage.device == id.0);
+        leaver.devices.iter().all(|id| usage_of(id).is_some_and(is_empty))
+    }
+}
+
+fn leavers(view: &SystemView) -> Result<Vec<Leaver>, Failure> {
+    let finish = |id, leaving_since_was| {
+        let step = meta::RemovalStep::Finish.into();
+        meta::Removal { id, step, leaving_since_was, ..meta::Removal::default() }
+    };
+    let (mut nodes, mut devices) = (view.nodes()?, view.devices()?);
+    nodes.retain(|node| node.leaving_since != 0 && node.state() != meta::NodeState::Removed);
+    devices.retain(|device| device.state() != meta::DeviceState::Lost);
+    let nodes = nodes.iter().map(|node| Leaver {
+        node: NodeId(node.id),
+        devices: devices.iter().filter(|it| it.node == node.id).map(|it| DeviceId(it.id)).collect(),
+        since: node.leaving_since,
+        finish: What::RemoveNode(finish(node.id, node.leaving_since)),
+    });
+    let single = devices.iter().filter(|device| device.leaving_since != 0).map(|device| Leaver {
+        node: NodeId(device.node),
+        devices: vec![DeviceId(device.id)],
+        since: device.leaving_since,
+        finish: What::RemoveDevice(finish(device.id, device.leaving_since)),
+    });
+    Ok(nodes.chain(single).collect())
+}

@@ -1,0 +1,91 @@
+//! Decides when the scrub works. A pass begins once per period and is spread over the first half of
+//! it, which leaves the second half for pauses and outages. All times are in microseconds.
+
+use skep_metadata::wire::meta::v1::{ScrubPass, ScrubRecord};
+
+/// The longest interval between two comparisons of a group's replicas.
+const COMPARISON_INTERVAL_MAX: u64 = 24 * 3_600 * 1_000_000;
+
+/// The facts from which the next step follows.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ScrubSchedule {
+    pub(super) now: u64,
+    pub(super) period: u64,
+    /// The creation of the cluster.
+    pub(super) created_at: u64,
+    /// The stamp of the last request for a scrub.
+    pub(super) request: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ScrubStep {
+    Begin,
+    Continue,
+}
+
+impl ScrubSchedule {
+    /// Returns the step that is due after the recorded one.
+    pub(super) fn next_step(&self, pass: &ScrubPass) -> Option<ScrubStep> {
+        let half = self.period / 2;
+        let (step, since, wait) = if self.request > pass.request {
+            return Some(ScrubStep::Begin);
+        } else if pass.number == 0 {
+            (ScrubStep::Begin, self.created_at, half)
+        } else if pass.finished_at != 0 {
+            let wait = if pass.unread_shards > 0 { half } else { self.period };
+            (ScrubStep::Begin, pass.started_at, wait)
+        } else if pass.hurried {
+            return Some(ScrubStep::Continue);
+        } else {
+            let share = u128::from(half) * u128::from(pass.done_bytes)
+                / u128::from(pass.total_bytes.max(1));
+            (ScrubStep::Continue, pass.started_at, u64::try_from(share).unwrap_or(half))
+        };
+        // The distance counts in both directions, so a clock that was far ahead blocks nothing.
+        (self.now.abs_diff(since) >= wait).then_some(step)
+    }
+
+    /// Returns the start of the pass after `last`.
+    pub(super) fn begin(&self, last: &ScrubPass, total_bytes: u64) -> ScrubPass {
+        ScrubPass {
+            number: last.number + 1,
+            request: self.request.max(last.request),
+            hurried: self.request > last.request,
+            started_at: self.now,
+            total_bytes,
+            ..ScrubPass::default()
+        }
+    }
+
+    pub(super) fn is_comparison_due(&self, record: &ScrubRecord) -> bool {
+        let last = if record.compared_at == 0 { self.created_at } else { record.compared_at };
+        self.request > record.compared_request
+            || self.now.abs_diff(last) >= self.period.min(COMPARISON_INTERVAL_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(now: u64) -> ScrubSchedule {
+        ScrubSchedule { now, period: 1_000, created_at: 0, request: 0 }
+    }
+
+    #[test]
+    fn passes_are_paced_unless_they_were_requested() {
+        let due = |pass: ScrubPass| {
+            (pass.started_at..).find_map(|now| Some((now, at(now).next_step(&pass)?)))
+        };
+        assert_eq!(due(ScrubPass::default()), Some((500, ScrubStep::Begin)));
+        let begun = ScrubPass { done_bytes: 2, ..at(500).begin(&ScrubPass::default(), 10) };
+        assert_eq!(due(begun), Some((600, ScrubStep::Continue)));
+        assert_eq!(due(ScrubPass { hurried: true, ..begun }), Some((500, ScrubStep::Continue)));
+        let done = ScrubPass { finished_at: 900, ..begun };
+        assert_eq!(due(done), Some((1_500, ScrubStep::Begin)));
+        assert_eq!(due(ScrubPass { unread_shards: 1, ..done }), Some((1_000, ScrubStep::Begin)));
+        let requested = ScrubSchedule { request: 7, ..at(501) };
+        assert_eq!(requested.next_step(&begun), Some(ScrubStep::Begin));
+        assert!(requested.begin(&begun, 10).hurried);
+    }
+}

@@ -1,0 +1,90 @@
+//! Frees the copies of live instances that their records no longer name.
+//!
+//! Invariants:
+//! - A copy is deleted only after every voter has the command that listed it, so a recovery from
+//!   any voter finds its shards.
+//! - A deletion names that command's index, and the device keeps a copy that was written for a
+//!   higher revision. So a deletion may arrive at any time, even after the shard has moved back.
+
+use futures_util::{StreamExt, stream};
+use skep_metadata::wire::meta::v1 as meta;
+use skep_metadata::wire::meta::v1::content_command::What;
+use skep_placement::ids::{DeviceId, Revision};
+use skep_raft::errors::ProposeError;
+
+use super::calls::{GroupCallError, GroupCalls};
+use super::collect::{CONCURRENCY, CollectWorker, PAGE};
+use crate::chunk_rpc::{ShardTransport, TransportError};
+use crate::device_store::{ShardHeader, ShardKey};
+
+impl CollectWorker {
+    /// Deletes the copies listed up to the index `replicated`, and returns their number.
+    pub(super) async fn free_surplus(
+        &self,
+        group: GroupCalls<'_>,
+        replicated: u64,
+    ) -> Result<usize, GroupCallError> {
+        let (mut after, mut deleted) = (None, 0);
+        loop {
+            let query = meta::query::What::Surplus(meta::SurplusQuery { after, limit: PAGE });
+            let meta::answer::What::Surplus(mut page) = group.ask(query).await? else {
+                return Err(GroupCallError::Answer);
+            };
+            after = page.copies.last().filter(|_| page.more).and_then(|record| record.copy);
+            page.copies.retain(|record| record.index <= replicated);
+            let deletions = stream::iter(page.copies).map(|record| self.free(record));
+            let copies: Vec<_> = deletions
+                .buffer_unordered(CONCURRENCY)
+                .filter_map(std::future::ready)
+                .collect()
+                .await;
+            if !copies.is_empty() {
+                fail::fail_point!("move-freed");
+                deleted += copies.len();
+                group.propose(What::SurplusDeleted(meta::SurplusDeleted { copies })).await?;
+            }
+            if after.is_none() {
+                return Ok(deleted);
+            }
+        }
+    }
+
+    async fn free(&self, record: meta::SurplusRecord) -> Option<meta::SurplusRecord> {
+        let copy = record.copy?;
+        let key = ShardKey { instance: copy.instance?.into(), shard: copy.shard.try_into().ok()? };
+        fail::fail_point!("move-before-free");
+        let up_to = Revision(record.index);
+        self.delete_shard(DeviceId(copy.device), key, up_to, record.since).await.then_some(record)
+    }
+}
+
+/// Lists a stray copy as surplus, such as one on a device that returned after it was rebuilt.
+///
+/// If the recorded device lacks the shard, the stray copy may be the only one. It is then kept, and
+/// the chunk is queued for repair.
+pub(super) async fn release_stray(
+    group: GroupCalls<'_>,
+    transport: &dyn ShardTransport,
+    device: DeviceId,
+    header: &ShardHeader,
+    stray: meta::StrayCopy,
+) -> Result<(), ProposeError> {
+    let (chunk, instance) = (Some(header.chunk.0.into()), Some(header.instance.into()));
+    let (shard, revision) = (u32::from(header.shard), stray.revision);
+    let what = match transport.stat(DeviceId(stray.recorded_device), header.key()).await {
+        Ok(_stored) => {
+            let copy = Some(meta::ShardCopy { instance, shard, device: device.0 });
+            What::ReleaseCopy(meta::ReleaseCopy { chunk, copy, revision })
+        }
+        Err(TransportError::NotFound(_)) => {
+            let (missing, revision) = (1 << shard, Some(revision));
+            What::ReportDamage(meta::ReportDamage { chunk, instance, missing, revision })
+        }
+        Err(_unreachable) => return Ok(()),
+    };
+    match group.propose(what).await {
+        // The record has changed. The next sweep looks at the copy again.
+        Err(ProposeError::Rejected(_)) => Ok(()),
+        other => other,
+    }
+}

@@ -1,0 +1,163 @@
+//! An operator's changes to nodes, devices, profiles and workers.
+//!
+//! The checks that depend on the cluster map run here, so that two changes which are each safe
+//! cannot add up to an unsafe one.
+
+pub(super) mod capacity;
+mod removal;
+
+use skep_placement::ids::{DatasourceId, NodeId};
+
+use super::{AuditDescription, device, node, placement, scrub};
+use crate::keys::{ClusterKey, DatasourceKey, NodeKey, PoolKey};
+use crate::state::rejection::{Stop, invalid, refuse, required, text};
+use crate::state::transaction::Transaction;
+use crate::state::{ApplyPosition, GroupKind, cluster, limits, read};
+use crate::store::StateError;
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::operator_command::What;
+use crate::wire::meta::v1::{
+    ClusterCommand, Done, NodeState, OperatorCommand, Rejection, RejectionCode, Removal,
+    SetNodeState, SetProfile, SetWeight, SetZone, WorkerSettings, cluster_command,
+};
+use capacity::Redundancy;
+
+impl From<What> for cluster_command::What {
+    fn from(what: What) -> Self {
+        Self::Operator(OperatorCommand { what: Some(what) })
+    }
+}
+
+/// Runs a cluster command on a view and discards its changes. Returns its rejection, if any.
+///
+/// # Errors
+/// The store has failed or is corrupt.
+pub fn dry_run(
+    view: &SystemView,
+    what: cluster_command::What,
+) -> Result<Option<Rejection>, StateError> {
+    let position = ApplyPosition { index: view.index()? + 1, term: 0 };
+    let mut transaction = Transaction::begin(view.state(), GroupKind::System, position)?;
+    match super::cluster(&mut transaction, &ClusterCommand { what: Some(what) }) {
+        Ok(_done) => Ok(None),
+        Err(Stop::Refused(rejection)) => Ok(Some(rejection)),
+        Err(Stop::Failed(error)) => Err(error),
+    }
+}
+
+pub(super) fn apply(
+    transaction: &mut Transaction<'_>,
+    command: &OperatorCommand,
+) -> Result<Done, Stop> {
+    match required(command.what.as_ref(), "operation")? {
+        What::SetNodeState(command) => set_node_state(transaction, command),
+        What::SetZone(command) => set_zone(transaction, command),
+        What::SetWeight(command) => set_weight(transaction, command),
+        What::RemoveNode(command) => removal::remove_node(transaction, command),
+        What::RemoveDevice(command) => removal::remove_device(transaction, command),
+        What::ReplaceDevice(command) => return removal::replace_device(transaction, command),
+        What::SetProfile(command) => set_profile(transaction, command),
+        What::Scrub(_) => scrub::request(transaction),
+        What::PauseWorker(command) => {
+            change_worker(transaction, &command.worker, |worker| worker.paused = command.paused)
+        }
+        What::ThrottleWorker(command) => change_worker(transaction, &command.worker, |worker| {
+            worker.limit_per_second = command.limit_per_second;
+        }),
+    }?;
+    Ok(Done::default())
+}
+
+/// Describes a command for the audit log.
+pub(super) fn about(command: &OperatorCommand) -> Option<AuditDescription<'static>> {
+    let removed = |removal: &Removal| {
+        let forced = if removal.force { ", forced" } else { "" };
+        format!("{} ({:?}{forced})", removal.id, removal.step()).to_lowercase()
+    };
+    let (name, object) = match command.what.as_ref()? {
+        What::SetNodeState(set) if set.state() == NodeState::Active => {
+            ("undrain-node", set.node.to_string())
+        }
+        What::SetNodeState(set) => ("drain-node", set.node.to_string()),
+        What::SetZone(set) => ("set-zone", format!("{} to {}", set.node, set.zone)),
+        What::SetWeight(set) => ("set-weight", format!("{} to {}", set.device, set.weight)),
+        What::RemoveNode(removal) => ("remove-node", removed(removal)),
+        What::RemoveDevice(removal) => ("remove-device", removed(removal)),
+        What::ReplaceDevice(replace) => {
+            ("replace-device", removed(&replace.old.unwrap_or_default()))
+        }
+        What::SetProfile(set) => ("set-profile", set.datasource.to_string()),
+        What::Scrub(_) => ("scrub", String::new()),
+        What::PauseWorker(pause) if pause.paused => ("pause-worker", pause.worker.clone()),
+        What::PauseWorker(pause) => ("resume-worker", pause.worker.clone()),
+        What::ThrottleWorker(throttle) => ("throttle-worker", throttle.worker.clone()),
+    };
+    Some(AuditDescription::other(name, object))
+}
+
+fn set_node_state(transaction: &mut Transaction<'_>, command: &SetNodeState) -> Result<(), Stop> {
+    let key = NodeKey { node: NodeId(command.node) };
+    let mut record = node::existing(transaction, key.node)?;
+    match command.state() {
+        NodeState::Active => record.leaving_since = 0,
+        NodeState::Draining => {}
+        NodeState::Unspecified | NodeState::Removed => {
+            return Err(invalid("a node can only be made active or draining"));
+        }
+    }
+    record.state = command.state;
+    capacity::put(transaction, &key, &record, Redundancy::Keep)
+}
+
+fn set_zone(transaction: &mut Transaction<'_>, command: &SetZone) -> Result<(), Stop> {
+    text(&command.zone, "zone", limits::NAME_BYTES_MAX)?;
+    if command.zone.is_empty() || command.zone.contains(char::is_control) {
+        return Err(invalid("a zone needs a name without control characters"));
+    }
+    let key = NodeKey { node: NodeId(command.node) };
+    let mut record = node::existing(transaction, key.node)?;
+    record.zone.clone_from(&command.zone);
+    capacity::put(transaction, &key, &record, Redundancy::Keep)
+}
+
+fn set_weight(transaction: &mut Transaction<'_>, command: &SetWeight) -> Result<(), Stop> {
+    device::check_weight(command.weight)?;
+    let (key, mut record) = device::find(transaction, command.device)?;
+    device::check_not_lost(&record)?;
+    record.weight = command.weight;
+    transaction.put(&key, &record);
+    Ok(())
+}
+
+fn set_profile(transaction: &mut Transaction<'_>, command: &SetProfile) -> Result<(), Stop> {
+    let key = DatasourceKey { datasource: DatasourceId(command.datasource) };
+    let mut record = transaction.get(&key)?.ok_or_else(|| {
+        refuse(RejectionCode::NotFound, format!("there is no datasource {}", command.datasource))
+    })?;
+    let profile = required(command.profile.as_ref(), "profile")?;
+    capacity::check_profile(transaction, profile)?;
+    let pools = read::count::<PoolKey>(transaction.state(), &[])?;
+    record.pool = placement::pool_of(transaction, profile)?.0;
+    if read::count::<PoolKey>(transaction.state(), &[])? > pools.max(limits::POOLS_MAX) {
+        let detail = format!("the cluster has used {pools} profiles already; choose one of them");
+        return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    transaction.put(&key, &record);
+    Ok(())
+}
+
+fn change_worker(
+    transaction: &mut Transaction<'_>,
+    worker: &str,
+    change: impl FnOnce(&mut WorkerSettings),
+) -> Result<(), Stop> {
+    text(worker, "name of the worker", limits::NAME_BYTES_MAX)?;
+    let mut record = cluster::require(transaction)?;
+    change(record.workers.entry(worker.to_owned()).or_default());
+    record.workers.retain(|_, settings| *settings != WorkerSettings::default());
+    if record.workers.len() > limits::WORKERS_MAX {
+        return Err(refuse(RejectionCode::LimitReached, "too many workers have settings"));
+    }
+    transaction.put(&ClusterKey {}, &record);
+    Ok(())
+}

@@ -1,0 +1,68 @@
+//! Keeps the resumable uploads into one folder from exceeding its quota together.
+//!
+//! Invariant: an upload stores a part only if its whole file fits beside the folder's files and the
+//! parts that other uploads have stored. An upload without parts therefore holds no room, and of
+//! two that do not fit together, one can finish.
+
+use skep_placement::ids::ContentId;
+
+use crate::keys::{ContentKey, UploadExpiryKey};
+use crate::state::quota::folder_usage;
+use crate::state::read;
+use crate::state::rejection::{Stop, refuse, required};
+use crate::state::transaction::Transaction;
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{EntryPath, RejectionCode, UploadClaim, UploadRecord};
+
+/// Names a claim's folders by id, because a share and its parent reach them by different paths.
+pub(super) fn by_id(
+    transaction: &Transaction<'_>,
+    claim: &UploadClaim,
+) -> Result<UploadClaim, Stop> {
+    let mut claim = claim.clone();
+    for quota in &mut claim.quotas {
+        let path = required(quota.folder.as_ref(), "folder of the quota")?;
+        if let Some((folder, _)) = folder_usage(transaction, path)? {
+            quota.folder = Some(EntryPath { base: folder.0.to_vec().into(), names: Vec::new() });
+        }
+    }
+    Ok(claim)
+}
+
+/// Refuses an upload for which the others leave no room. An upload that is alone is left to the
+/// commit, which knows the current quota.
+pub(super) fn check(
+    transaction: &Transaction<'_>,
+    content: ContentId,
+    upload: &UploadRecord,
+) -> Result<(), Stop> {
+    let Some(claim) = &upload.claim else { return Ok(()) };
+    for quota in &claim.quotas {
+        let Some(folder) = &quota.folder else { continue };
+        let others = stored_by_others(transaction, content, folder)?;
+        let used = folder_usage(transaction, folder)?.map_or(0, |(_, sums)| sums.bytes);
+        let own = used.saturating_sub(claim.replaced_bytes).saturating_add(claim.bytes);
+        if others > 0 && own.saturating_add(others) > quota.bytes_max {
+            let detail = "other unfinished uploads take the room; finish or abort them";
+            return Err(refuse(RejectionCode::QuotaExceeded, detail));
+        }
+    }
+    Ok(())
+}
+
+fn stored_by_others(
+    transaction: &Transaction<'_>,
+    own: ContentId,
+    folder: &EntryPath,
+) -> Result<u64, StateError> {
+    let mut bytes = 0_u64;
+    for row in read::rows::<UploadExpiryKey>(transaction.state(), &[], Direction::Forward) {
+        let content = row?.0.content;
+        let record = read::expect(transaction.state(), &ContentKey { content })?;
+        let quotas = record.upload.and_then(|upload| upload.claim).unwrap_or_default().quotas;
+        if content != own && quotas.iter().any(|quota| quota.folder.as_ref() == Some(folder)) {
+            bytes = bytes.saturating_add(record.size);
+        }
+    }
+    Ok(bytes)
+}

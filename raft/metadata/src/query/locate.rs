@@ -1,0 +1,49 @@
+//! Finds the paths and the ancestors of entries.
+
+use skep_placement::ids::EntryId;
+
+use super::{Found, absent, look_up};
+use crate::keys::ByIdKey;
+use crate::state::path::{self, Located};
+use crate::state::reach::Sight;
+use crate::state::rights::bits;
+use crate::state::{entry, limits, read};
+use crate::store::StateError;
+use crate::wire::meta::v1::{LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery};
+
+pub(super) fn one(sight: &Sight<'_>, query: &LocateQuery) -> Result<Found, StateError> {
+    let Ok(entry) = EntryId::try_from(query.entry.as_ref()) else { return Ok(absent(0)) };
+    let shown = show(sight, path::locate(sight.state, entry)?)?;
+    Ok(shown.map_or_else(|| absent(0), Found::Locate))
+}
+
+pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, StateError> {
+    // The rights are checked once, when the entry is shown.
+    let unrestricted = Sight { reach: None, ..*sight };
+    let mut found = Vec::new();
+    for path in query.paths.iter().take(limits::PAGE_MAX) {
+        found.push(show(sight, look_up(&unrestricted, Some(path))?.ok())?.unwrap_or_default());
+    }
+    Ok(Found::LocateMany(LocateManyAnswer { found }))
+}
+
+/// Describes an entry, unless it is outside the tree or hidden from the caller.
+fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnswer>, StateError> {
+    let Some(located) = located else { return Ok(None) };
+    let trail = sight.trail(&located)?;
+    if !located.is_within(EntryId::ROOT) || !trail.allows(bits::READ) {
+        return Ok(None);
+    }
+    let mut names = Vec::with_capacity(located.chain.len());
+    for folder in located.chain.iter().skip(1) {
+        names.push(read::expect(sight.state, &ByIdKey { entry: *folder })?.name);
+    }
+    names.extend(located.place.as_ref().map(|(_, name)| name.clone()));
+    let record = read::get(sight.state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
+    Ok(Some(LocateAnswer {
+        recycled_from: record.recycled_from,
+        names,
+        ancestors: located.chain.iter().map(|folder| folder.0.to_vec().into()).collect(),
+        entry: Some(sight.present(entry::show(sight.state, &located, false)?, &trail)),
+    }))
+}

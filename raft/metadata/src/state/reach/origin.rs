@@ -1,0 +1,115 @@
+//! Records the folders whose protection an entry keeps in a recycle bin.
+//!
+//! Invariant: it makes no difference whether the entry was deleted into the bin, moved or renamed
+//! there, or recreated there by a restore.
+
+use bytes::Bytes;
+use skep_placement::ids::{EntryId, Stamp};
+
+use super::BIN;
+use crate::keys::{ByIdKey, RecycledKey};
+use crate::state::path::Located;
+use crate::state::rejection::{Stop, refuse};
+use crate::state::transaction::Transaction;
+use crate::state::{limits, lineage, tree};
+use crate::store::StateError;
+use crate::wire::meta::v1::{FolderSums, RejectionCode};
+
+/// The place and time from which an entry came into a bin.
+#[derive(Default)]
+pub(crate) struct BinOrigin {
+    folders: Vec<Bytes>,
+    /// The stamp of its deletion, or 0 if it was not deleted.
+    pub(crate) recycled_at: u64,
+}
+
+impl BinOrigin {
+    /// Reads the origin of an entry that is about to enter `bin`. If it comes from a bin, this
+    /// includes the folders that it was first deleted from.
+    pub(crate) fn of(
+        transaction: &Transaction<'_>,
+        entry: EntryId,
+        bin: &Located,
+    ) -> Result<Self, Stop> {
+        let (mut origin, mut next) = (Self::default(), Some(entry));
+        while let Some(here) = next.filter(|here| !bin.is_within(*here)) {
+            let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();
+            origin.folders.extend((here != entry).then(|| tree::bytes_of(here)));
+            origin.folders.extend(record.recycled_from.into_iter().rev());
+            origin.recycled_at = origin.recycled_at.max(record.recycled_at);
+            next = EntryId::try_from(record.parent.as_ref()).ok();
+        }
+        origin.folders.reverse();
+        if u32::try_from(origin.folders.len())
+            .is_ok_and(|count| count <= 2 * limits::FOLDER_DEPTH_MAX)
+        {
+            return Ok(origin);
+        }
+        Err(refuse(RejectionCode::LimitReached, "it was in too many bins; delete it permanently"))
+    }
+
+    /// Stores the origin with an entry that has just entered its bin.
+    pub(crate) fn store(
+        self,
+        transaction: &mut Transaction<'_>,
+        member: &Located,
+    ) -> Result<(), StateError> {
+        if !self.folders.is_empty() {
+            mark(transaction, &member.chain)?;
+        }
+        if self.recycled_at != 0 {
+            transaction
+                .put(&RecycledKey { since: Stamp(self.recycled_at), entry: member.entry }, &());
+        }
+        let (key, mut record) = tree::by_id(transaction, member.entry)?;
+        (record.recycled_from, record.recycled_at) = (self.folders, self.recycled_at);
+        transaction.put(&key, &record);
+        Ok(())
+    }
+}
+
+/// Returns true if a folder is named like a bin. One that is itself recycled may have a number.
+pub(crate) fn may_be_bin(folder: &Located) -> bool {
+    let name = folder.place.as_ref().and_then(|(_, name)| name.strip_prefix(BIN));
+    name.is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
+}
+
+/// Gives a new member of a bin the origin of its latest predecessor, if it has one.
+pub(crate) fn inherit(
+    transaction: &mut Transaction<'_>,
+    folder: &Located,
+    member: &Located,
+) -> Result<(), Stop> {
+    if !may_be_bin(folder) {
+        return Ok(());
+    }
+    let mut latest = None;
+    for row in lineage::relatives(transaction.state(), member.entry) {
+        let (ByIdKey { entry }, record) = row?;
+        if entry != member.entry {
+            latest = latest.max(Some((record.created_at, entry, record.recycled_from)));
+        }
+    }
+    let Some((_, entry, mut folders)) = latest else { return Ok(()) };
+    if folders.is_empty() {
+        folders = BinOrigin::of(transaction, entry, folder)?.folders;
+    }
+    Ok(BinOrigin { folders, recycled_at: 0 }.store(transaction, member)?)
+}
+
+/// Returns false if no entry below `folder` has an origin.
+pub(crate) fn may_be_below(
+    transaction: &Transaction<'_>,
+    folder: EntryId,
+) -> Result<bool, StateError> {
+    Ok(transaction.sums(folder)?.is_some_and(|sums| sums.may_hold_recycled))
+}
+
+/// Marks the folders above an entry that has an origin.
+pub(crate) fn mark(transaction: &mut Transaction<'_>, chain: &[EntryId]) -> Result<(), StateError> {
+    for folder in chain {
+        let sums = transaction.sums(*folder)?.unwrap_or_default();
+        transaction.set_sums(*folder, FolderSums { may_hold_recycled: true, ..sums });
+    }
+    Ok(())
+}

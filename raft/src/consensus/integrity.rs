@@ -1,0 +1,34 @@
+//! Finds replicas whose stored data is wrong, and rebuilds them from their peers.
+//!
+//! A failed read or write, or the [`comparison`] of all [`rows`] with those of the other replicas,
+//! records [`damage`]. [`rebuild`] then replaces the state with a [`state_copy`]. The replica keeps
+//! its log, its vote and its Raft id, so this needs no quorum.
+//!
+//! A log that cannot be opened may have lost votes and acknowledged entries. Its Raft ids are
+//! therefore never used again: the node must [`rejoin`] its groups under new ones.
+
+pub(crate) mod comparison;
+pub(crate) mod damage;
+pub(crate) mod log_alignment;
+pub(crate) mod rebuild;
+pub(crate) mod rejoin;
+mod rows;
+pub(crate) mod state_copy;
+
+use std::path::Path;
+use std::{fs, io};
+
+/// Runs file operations on a blocking thread.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
+}
+
+/// Removes a folder if it exists. Blocks.
+fn remove_folder(folder: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}

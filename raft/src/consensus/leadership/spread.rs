@@ -1,0 +1,143 @@
+//! Spreads the leaders of the groups over the nodes, in the reconciler's idle rounds.
+//!
+//! A group moves only to a node that leads at least two groups fewer. Every move therefore makes
+//! the distribution more even, and moves cannot form a cycle. The system group counts, but stays.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use skep_metadata::wire::meta::v1::NodeState;
+use skep_placement::ids::{GroupId, NodeId, RaftId};
+use tokio::time::{Instant, timeout};
+
+use super::hand_over::{HandOver, Successor, hand_over};
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::wire::raft::v1::metadata_client::MetadataClient;
+use crate::wire::raft::v1::{HandOverRequest, MemberLag, ReplicaStatus};
+use crate::workers::WorkerName;
+
+/// A possible transfer of a group's leadership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct LeaderMove {
+    group: GroupId,
+    from: NodeId,
+    to: NodeId,
+}
+
+/// The memory that keeps leadership away from unsteady nodes.
+#[derive(Debug, Default)]
+pub(crate) struct LeaderSpread {
+    /// The time since which each move has been possible in every idle round.
+    possible_since: BTreeMap<LeaderMove, Instant>,
+    /// The time of each group's last attempted move.
+    moved_at: BTreeMap<GroupId, Instant>,
+}
+
+impl LeaderSpread {
+    /// Makes at most one move, given the status of every group's leader.
+    pub(crate) async fn step(&mut self, context: &Arc<Context>, leaders: &[ReplicaStatus]) {
+        let worker = context.workers.get(WorkerName::Leaders);
+        let now = Instant::now();
+        self.moved_at.retain(|_, at| at.elapsed() < limits::LEADER_MOVE_PAUSE);
+        self.possible_since = possible_moves(context, leaders)
+            .into_iter()
+            .map(|one| (one, self.possible_since.get(&one).copied().unwrap_or(now)))
+            .collect();
+        let steady = self.possible_since.iter().filter(|(one, since)| {
+            since.elapsed() >= context.options.spread_leaders_after
+                && !self.moved_at.contains_key(&one.group)
+        });
+        let leading: Vec<NodeId> = leaders.iter().map(|leader| NodeId(leader.node)).collect();
+        let Some(chosen) = best(steady.map(|(one, _)| *one), &leading) else { return };
+        if !worker.try_admit(1) {
+            return;
+        }
+        self.moved_at.insert(chosen.group, now);
+        let LeaderMove { group, from, to } = chosen;
+        if request(context, chosen).await == Some(true) {
+            tracing::info!(%group, %from, %to, "moved a leader to a node that leads fewer groups");
+            worker.done(1);
+        } else {
+            worker.failed(format!("node {to} did not take group {group} over from node {from}"));
+        }
+    }
+}
+
+/// Lists the moves to voters that are active, responsive and up to date.
+fn possible_moves(context: &Context, leaders: &[ReplicaStatus]) -> Vec<LeaderMove> {
+    let (directory, offsets) = (context.directory(), context.clocks.offsets());
+    let may_lead = |node: NodeId| {
+        directory.nodes.get(&node).is_some_and(|node| node.state == NodeState::Active)
+            && (node == context.options.node || offsets.may_lead(node))
+    };
+    let keeps_up = |lag: &&MemberLag| {
+        lag.heard
+            && u128::from(lag.silent_ms) <= context.options.election_timeout_min.as_millis()
+            && lag.entries <= limits::SUCCESSOR_LAG_MAX
+    };
+    let mut moves = Vec::new();
+    for leader in leaders.iter().filter(|leader| leader.group != GroupId::SYSTEM.0) {
+        let (group, from) = (GroupId(leader.group), NodeId(leader.node));
+        let fit = leader.nodes.iter().filter(|member| {
+            leader.voters.contains(&member.raft_id)
+                && leader.lags.iter().filter(keeps_up).any(|lag| lag.raft_id == member.raft_id)
+                && may_lead(NodeId(member.node))
+        });
+        moves.extend(fit.map(|member| LeaderMove { group, from, to: NodeId(member.node) }));
+    }
+    moves
+}
+
+/// Returns the move that evens the load most. `leading` names a node once per group that it leads.
+fn best(moves: impl Iterator<Item = LeaderMove>, leading: &[NodeId]) -> Option<LeaderMove> {
+    let load = |node: NodeId| leading.iter().filter(|leader| **leader == node).count();
+    let gain = |one: &LeaderMove| load(one.from).saturating_sub(load(one.to));
+    moves.filter(|one| gain(one) >= 2).max_by_key(gain)
+}
+
+/// Asks the leader to hand over. Returns `None` if it does not answer.
+async fn request(context: &Context, LeaderMove { group, from, to }: LeaderMove) -> Option<bool> {
+    if from == context.options.node {
+        return Some(serve(context, group, to).await);
+    }
+    let mut client = MetadataClient::new(context.peers.channel(from).ok()?);
+    let envelope = Some(context.envelope(group, RaftId(0), RaftId(0)));
+    let asked = client.hand_over(HandOverRequest { envelope, node: to.0 });
+    Some(timeout(limits::CHANGE_DEADLINE, asked).await.ok()?.ok()?.into_inner().done)
+}
+
+/// Hands a group that this node leads to another node, unless that one would hand it back.
+pub(crate) async fn serve(context: &Context, group: GroupId, to: NodeId) -> bool {
+    let Some(replica) = context.replica(group).filter(|replica| replica.leads()) else {
+        return false;
+    };
+    let may_lead = context.clocks.offsets().may_lead(to);
+    let fit = |successor: &Successor| {
+        successor.node == to && successor.behind.is_some_and(|lag| lag <= limits::SUCCESSOR_LAG_MAX)
+    };
+    may_lead && hand_over(&replica, fit).await == HandOver::Done
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leaders_become_even_with_the_fewest_moves() {
+        for groups in 1..20_usize {
+            let mut leading = vec![NodeId(1); groups];
+            let choose = |leading: &[NodeId]| {
+                let all = (0..).map(GroupId).zip(leading.to_vec()).flat_map(|(group, from)| {
+                    [1, 2, 3].map(|to| LeaderMove { group, from, to: NodeId(to) })
+                });
+                best(all, leading)
+            };
+            for _ in 0..groups - groups.div_ceil(3) {
+                let chosen = choose(&leading).unwrap();
+                leading[usize::try_from(chosen.group.0).unwrap()] = chosen.to;
+            }
+            assert_eq!(choose(&leading), None, "{leading:?}");
+        }
+    }
+}
