@@ -27,6 +27,7 @@ use crate::request_context::RequestContext;
 use crate::search::Search;
 use crate::service::{Service, ServiceParts};
 use crate::thumbnails::Thumbnails;
+use crate::ws::presence::ChatPresence;
 
 mod caller;
 mod errands;
@@ -100,6 +101,8 @@ struct AppState {
     draining: CancellationToken,
     /// Bytes of buffered request bodies, per user.
     bodies: Budget<RecordId>,
+    /// Bytes of unread responses, per user.
+    responses: Budget<Bytes>,
     /// Open change streams, sockets and long polls, per user.
     feeds: Budget<RecordId>,
     /// Sockets that have not authenticated yet, per address.
@@ -109,6 +112,7 @@ struct AppState {
     search: Search,
     thumbnails: Thumbnails,
     peer_assets: PeerAssets,
+    chat_presence: ChatPresence,
 }
 
 impl App {
@@ -125,6 +129,7 @@ impl App {
             authenticator,
             draining: CancellationToken::new(),
             bodies: Budget::new(options.bodies_bytes, options.json_body_bytes),
+            responses: Budget::new(limits::RESPONSES_BYTES, 0),
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST),
             anonymous_sockets: Budget::new(
                 limits::ANONYMOUS_SOCKETS,
@@ -136,6 +141,7 @@ impl App {
             search: Search::default(),
             thumbnails,
             peer_assets: PeerAssets::default(),
+            chat_presence: ChatPresence::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -177,6 +183,11 @@ impl App {
                 text
             }
         }
+    }
+
+    /// Returns the memory budget for unread responses.
+    pub(crate) fn responses(&self) -> &Budget<Bytes> {
+        &self.inner.responses
     }
 
     /// Returns the memory budget for buffered request bodies.
@@ -223,6 +234,10 @@ impl App {
 
     pub(crate) fn peer_assets(&self) -> &PeerAssets {
         &self.inner.peer_assets
+    }
+
+    pub(crate) fn chat_presence(&self) -> &ChatPresence {
+        &self.inner.chat_presence
     }
 
     pub(crate) fn thumbnails(&self) -> &Thumbnails {

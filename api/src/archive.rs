@@ -1,7 +1,7 @@
 //! Streams files and folders as a zip archive, without compression and without temporary files.
 //!
-//! All names are listed first, so that a selection that is too large is refused with a status.
-//! The archive then has what the caller may download, without recycle bins.
+//! All names are listed first, so that a selection that is too large is refused with an HTTP error
+//! status. The archive then has what the caller may download, without recycle bins.
 //!
 //! Invariant: an archive that cannot be finished is aborted before its central directory, so it
 //! never looks complete.
@@ -84,7 +84,7 @@ impl Archive {
             versions: FileHasher::new(),
             memory: caller.service().collected_size(caller.context()),
         };
-        // This stands for the output buffers, and so limits the number of open archives.
+        // Charge the output buffers to the memory budget, which limits the number of open archives.
         archive.memory.add(limits::COLLECTED_BYTES_FREE)?;
         let mut names = BTreeSet::new();
         for path in paths {
@@ -107,6 +107,7 @@ impl Archive {
         let (place, context) = (proof.subject().clone(), self.context.continued());
         let top = self.service.stat_if_exists(&mut proof, StatRequest::default(), &context).await?;
         let top = top.ok_or_else(|| Failure::not_found(&place.path().to_string()))?;
+        self.memory.add(2 * path_bytes(place.path().names()))?;
         self.add(Vec::new(), &top)?;
         let (mut after, mut has_more) = (Vec::new(), is_folder(&top));
         while has_more {

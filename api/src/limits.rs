@@ -42,6 +42,10 @@ pub const STREAM_WINDOW_BYTES: u32 = 512 * 1024;
 pub const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
 /// The maximum number of concurrent streams per HTTP/2 connection.
 pub const STREAMS_PER_CONNECTION: u32 = 128;
+/// The maximum estimated memory of all open HTTP/2 requests, without their bodies.
+pub const STREAMS_BYTES: usize = 256 << 20;
+/// The part of that memory per address that is exempt from the fairness rule.
+pub const STREAMS_BYTES_MODEST: usize = 1 << 20;
 /// The maximum size of a JSON or form body.
 pub const JSON_BODY_BYTES: usize = 4 * 1024 * 1024;
 /// The number of values that a JSON body of any length may have.
@@ -54,6 +58,12 @@ pub const XML_BODY_BYTES: usize = 32 * 1024;
 pub const XML_TAGS: usize = 512;
 /// The maximum number of attributes and namespace declarations in an XML body.
 pub const XML_ATTRIBUTES: usize = 512;
+/// The maximum length of a namespace prefix.
+pub const XML_PREFIX_BYTES: usize = 64;
+/// The maximum total size of the escaped namespaces of all elements in an XML body.
+pub const XML_NAMESPACES_BYTES: usize = 64 * 1024;
+/// The maximum total size of the properties that one request sets, as XML.
+pub const PROPERTY_PATCH_BYTES: usize = 256 * 1024;
 /// The maximum number of XML bodies parsed concurrently.
 pub const XML_READERS: usize = 2;
 /// The maximum size of a WebDAV property, as XML.
@@ -66,6 +76,14 @@ pub const PATH_LOGGED_BYTES: usize = 1024;
 pub const NAME_BYTES: usize = 255;
 /// The maximum number of components in a path.
 pub const PATH_DEPTH: usize = 256;
+/// The maximum length of a path that a client sends. Answers repeat it for each entry below it.
+pub const PATH_BYTES: usize = 4_096;
+/// The estimated memory for one name of a path in a request body, with all its copies.
+pub const PARSED_NAME_BYTES: usize = 96;
+/// The maximum total size of the responses that users and link visitors have not read yet.
+pub const RESPONSES_BYTES: usize = 256 << 20;
+/// The size up to which a response, or a piece of one, does not count towards that limit.
+pub const RESPONSE_BYTES_FREE: usize = 32 * 1024;
 /// The maximum number of paths in one request.
 pub const PATHS_PER_REQUEST: usize = 1_000;
 /// The allowed lengths of the parts of a resumable upload.
@@ -95,6 +113,8 @@ pub const SORTED_ENTRIES: usize = 10_000;
 pub const COLLECTED_BYTES: usize = 64 * 1024 * 1024;
 /// The size of results that a request may collect without charging the node's budget.
 pub const COLLECTED_BYTES_FREE: usize = 1024 * 1024;
+/// The same allowance for one page of a listing, of which a client can hold thousands.
+pub const LISTING_BYTES_FREE: usize = 64 * 1024;
 /// The node's budget for the collected results of all requests.
 pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
 /// The maximum number of chunks in the first page of a manifest.
@@ -269,7 +289,7 @@ pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 96 << 20;
 /// The time that a request waits for its thumbnail.
 pub(crate) const THUMBNAIL_WAIT: Duration = Duration::from_secs(30);
 
-/// The number of thumbnails that a node makes at once, each for another user.
+/// The number of thumbnails that a node makes at once, each for a different user.
 pub(crate) const THUMBNAILS_AT_ONCE: usize = 2;
 
 /// The number of missing assets for which a node asks its peers at once.
@@ -296,10 +316,13 @@ pub(crate) const CACHED_VALUES: usize = 4_096;
 /// The maximum total size of the thumbnails that a node keeps in memory.
 pub(crate) const THUMBNAILS_KEPT_BYTES: usize = 32 << 20;
 
+/// The period over which the growth of the stored data is measured.
+pub(crate) const GROWTH_DAYS: u64 = 30;
+
 /// The maximum length of each fact about a request.
 pub const FACT_BYTES: usize = 256;
-/// The average interval between two changes of rights by one user on one node. Each change makes
-/// all commands in flight decide again.
+/// The average interval between two changes of rights by one user on one node. Each change forces
+/// all commands in flight to be reauthorized.
 pub const RIGHTS_CHANGE_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of changes of rights that a user can make without waiting.
 pub const RIGHTS_CHANGES_AT_ONCE: u32 = 20;
@@ -405,6 +428,10 @@ pub const CARD_ROW_BYTES: usize = 2 * 1024;
 pub const USER_CREATIONS: u32 = 20;
 /// The period in which attempts to create external users are counted.
 pub const USER_CREATIONS_PERIOD: Duration = Duration::from_secs(3_600);
+/// The number of sessions that one user may open from one address in [`SIGN_INS_PERIOD`].
+pub const SIGN_INS: u32 = 500;
+/// The period of [`SIGN_INS`].
+pub const SIGN_INS_PERIOD: Duration = Duration::from_secs(120);
 /// The maximum number of roles in a user's record, including teams and user groups.
 pub const ROLES_SENT: usize = 256;
 /// The maximum number of filters and ids in one search for people.
@@ -433,6 +460,10 @@ pub const SIGNAL_PAUSE: Duration = Duration::from_millis(50);
 pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of rooms that one chat socket joins.
 pub const SOCKET_ROOMS: usize = 16;
+/// The time that other nodes have to say who is in a chat.
+pub const PRESENCE_WAIT: Duration = Duration::from_secs(1);
+/// The minimum interval at which one socket makes its node ask the others who is in a chat.
+pub const PRESENCE_PAUSE: Duration = Duration::from_millis(500);
 /// The pause between two pages of the search for shares that have stopped working.
 pub const SHARE_SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// The number of shares in one such page.
@@ -448,7 +479,7 @@ pub(crate) const NOTICES_PER_MAIL: usize = 20;
 pub(crate) const NOTICE_MAIL_AGE_MICROS: u64 = 24 * 3_600 * 1_000_000;
 
 /// The interval at which leaders look for notices to mail and for days to archive.
-pub(crate) const ERRAND_INTERVAL: Duration = Duration::from_secs(60);
+pub const ERRAND_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The time in microseconds after midnight from which no group adds an audit line to the old day.
 pub(crate) const AUDIT_ARCHIVE_DELAY_MICROS: u64 = 600 * 1_000_000;

@@ -45,7 +45,7 @@ pub(crate) fn routes() -> Router<App> {
 /// Returns true if this build contains the page.
 #[must_use]
 pub fn is_built() -> bool {
-    BuiltPage::get(INDEX).is_some()
+    read(INDEX).is_some()
 }
 
 /// Returns true if the request comes from a browser and there is a page to show it.
@@ -54,7 +54,7 @@ pub(crate) fn is_offered_to(request: &HeaderMap) -> bool {
 }
 
 async fn index(State(app): State<App>) -> Response {
-    let Some(file) = BuiltPage::get(INDEX) else { return Redirect::to("/web").into_response() };
+    let Some(file) = read(INDEX) else { return Redirect::to("/web").into_response() };
     let policy = security_policy(&peers::origins(&app));
     let headers = [
         ("content-type", "text/html; charset=utf-8"),
@@ -64,7 +64,7 @@ async fn index(State(app): State<App>) -> Response {
         ("cross-origin-opener-policy", "same-origin"),
         ("permissions-policy", "camera=(), microphone=(), geolocation=(), payment=(), usb=()"),
     ];
-    (headers, file.data).into_response()
+    (headers, file).into_response()
 }
 
 fn security_policy(peers: &[String]) -> String {
@@ -98,7 +98,7 @@ async fn asset(State(app): State<App>, context: Context, uri: Uri, request: Head
         ("content-type", media_type),
         ("cache-control", caching),
         ("vary", "accept-encoding"),
-        // A worker obeys the policy of its own script, not that of the page.
+        // A web worker obeys the content security policy of its own script, not that of the page.
         ("content-security-policy", "default-src 'self'"),
     ];
     (headers, encoding.map(|encoding| [(CONTENT_ENCODING, encoding)]), bytes).into_response()
@@ -121,9 +121,17 @@ fn smallest_accepted(
     [(Some("br"), ".br"), (Some("gzip"), ".gz"), (None, "")]
         .into_iter()
         .filter(|(encoding, _)| encoding.is_none_or(|name| accepts(request, ACCEPT_ENCODING, name)))
-        .find_map(|(encoding, suffix)| {
-            Some((encoding, BuiltPage::get(&format!("{path}{suffix}"))?.data))
-        })
+        .find_map(|(encoding, suffix)| Some((encoding, read(&format!("{path}{suffix}"))?)))
+}
+
+/// Reads a file of the page. Tests give a debug build another release of the page by naming its
+/// folder in `TEST_PAGE_FOLDER`.
+fn read(path: &str) -> Option<Cow<'static, [u8]>> {
+    #[cfg(debug_assertions)]
+    if let Ok(folder) = std::env::var("TEST_PAGE_FOLDER") {
+        return std::fs::read(format!("{folder}/{path}")).ok().map(Cow::Owned);
+    }
+    BuiltPage::get(path).map(|file| file.data)
 }
 
 /// Returns true if a header lists the value without a weight, as browsers do.

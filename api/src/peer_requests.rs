@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use skep_placement::ids::NodeId;
+use skep_placement::ids::{NodeId, RecordId};
 
 use crate::app::App;
 use crate::error_code::Failure;
@@ -15,6 +15,8 @@ pub use crate::thumbnails::ThumbnailJob;
 pub enum PeerRequest {
     /// Asks for a file of the web page, by its path.
     Asset(String),
+    /// Asks who is in the chat of the cell with this id.
+    ChatPresence([u8; 16]),
     /// Asks for a thumbnail.
     Thumbnail(ThumbnailJob),
 }
@@ -36,6 +38,9 @@ impl App {
     pub async fn answer_peer(&self, request: PeerRequest) -> Result<Bytes, Failure> {
         match request {
             PeerRequest::Asset(path) => Ok(crate::page::own_asset(&path)),
+            PeerRequest::ChatPresence(cell) => {
+                Ok(self.chat_presence().on_this_node(RecordId(cell)))
+            }
             PeerRequest::Thumbnail(job) => self.thumbnails().make(&job).await,
         }
     }

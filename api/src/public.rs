@@ -3,7 +3,7 @@
 //! The page needs no script. A user's own session is never used here, and a visitor's cookie is
 //! valid only below the link's path. It is `SameSite=Lax`, so other sites cannot post with it.
 //!
-//! Invariant: on a link with a limit, following the page's links uses up no download.
+//! Invariant: on a link with a download limit, following the page's links uses up no download.
 
 mod content;
 mod pages;
@@ -27,6 +27,7 @@ use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::{RequestContext, Transport};
 use crate::rest::body::read_whole;
+use crate::rest::charged_response::{charged, reserve_page};
 use crate::service::listing::ListRequest;
 use crate::service::tree::{StatRequest, is_folder};
 use crate::service::user_path::UserPath;
@@ -185,12 +186,14 @@ async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Respon
     let (service, context) = (caller.service(), caller.context());
     let entry = service.stat(caller.at(&path)?, StatRequest::default(), context).await?;
     if !is_folder(&entry) {
-        return pages::file(visit, below, &entry);
+        let size = reserve_page(caller, below, &[])?;
+        return Ok(charged(pages::file(visit, below, &entry)?, size));
     }
     let limit = Some(limits::LINK_PAGE_ENTRIES);
     let wanted = ListRequest { skip: query.from, limit, count_total: true, ..Default::default() };
     let mut reader = service.open_folder(caller.at(&path)?, wanted, context).await?;
     let members = reader.next_page().await?.unwrap_or_default();
     let listing = pages::Listing { size: entry.size, members, total: reader.total, query };
-    pages::folder(visit, below, &listing)
+    let size = reserve_page(caller, below, &listing.members)?;
+    Ok(charged(pages::folder(visit, below, &listing)?, size))
 }

@@ -45,7 +45,7 @@ pub struct RequestContext {
     pub repeatable: Option<Arc<IdempotentRequest>>,
     /// The client's lock tokens and state lists, which are attached to every tree command.
     pub conditions: Arc<RequestConditions>,
-    /// The mark of a call from the command line, which needs no credentials.
+    /// Set for a call from the command line, which needs no credentials.
     pub(crate) operator: Option<OperatorCall>,
     asker: Arc<ClientIdentity>,
     deadline: Instant,

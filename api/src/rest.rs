@@ -13,7 +13,7 @@ pub(crate) mod batch;
 pub(crate) mod body;
 pub(crate) mod bulk;
 pub(crate) mod changes;
-mod charged_response;
+pub(crate) mod charged_response;
 pub(crate) mod cluster;
 mod compressed;
 pub(crate) mod datasources;
@@ -59,6 +59,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/config/versioning/{uuid}/preview", post(policies::preview))
         .route("/config/datasource", get(datasources::list))
         .route("/config/datasource/{name}", get(datasources::get).post(datasources::change))
+        .route("/graph/state/{segment}", get(workspaces::user_state))
         .route("/workspace", post(workspaces::list))
         .route("/workspace/{slug}", put(workspaces::put).delete(workspaces::delete))
         .route("/tree/stat", get(tree::stat_root))
@@ -85,6 +86,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/jobs/user", post(jobs::list).put(jobs::control))
         .route("/jobs/user/{name}", put(jobs::start).post(jobs::start))
         .route("/auth/token/personal", post(tokens::create))
+        .route("/auth/token/impersonate", post(tokens::impersonate))
         .route("/auth/tokens", post(tokens::list))
         .route("/auth/tokens/{id}", axum::routing::delete(tokens::delete))
         .merge(people::routes())

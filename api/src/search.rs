@@ -106,7 +106,7 @@ impl Search {
         self.index.send_replace(Some(Arc::clone(&index)));
         let worker = service.metadata().worker(WorkerName::Search);
         let mut requested = self.requested.subscribe();
-        // Texts are read beside the feeds, so that a slow document never delays a name.
+        // Texts are read in a separate task, so that a slow document never delays indexing names.
         let (mut reading, mut texts) = (JoinSet::new(), Vec::new());
         while self.index.borrow().is_some() {
             let round = *requested.borrow_and_update();
@@ -174,7 +174,7 @@ impl Search {
             Failure::new(ErrorCode::TooBusy, "too many searches are waiting; try again")
         })?;
         let finding = on_blocking_thread(move || {
-            // The thread keeps the turn, even if the request is cancelled.
+            // The thread keeps its search slot, even if the request is cancelled.
             let _turn = turn;
             index.find(&terms, &scopes, count)
         });

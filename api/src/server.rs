@@ -38,6 +38,8 @@ use crate::{dav, health, limits, metrics, openapi, rest, web, ws};
 mod activity;
 mod connection;
 mod request_line;
+mod response_budget;
+mod stream_budget;
 mod write_timeout;
 
 use connection::ConnectionHandler;
@@ -89,9 +91,12 @@ pub fn routes(app: App) -> Router {
                 .method_not_allowed_fallback(rest::wrong_method),
         )
         .merge(dav::routes())
-        .merge(web::routes())
-        .merge(crate::sign_in::routes())
-        .merge(crate::public::routes())
+        .merge(
+            web::routes()
+                .merge(crate::sign_in::routes())
+                .merge(crate::public::routes())
+                .route_layer(middleware::from_fn(crate::language::negotiate)),
+        )
         .merge(crate::page::routes())
         .merge(ws::routes())
         .merge(health::routes())
@@ -263,6 +268,9 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     .await;
     if let Some(Refused(failure)) = response.extensions_mut().remove() {
         app.refusals().note(&failure, &context, subject_of(&method, &uri, &target));
+    }
+    if let Some(asker) = context.asker().filter(|_| context.is_signed_in()) {
+        response = response_budget::charge(app.responses(), asker.user, &method, response);
     }
     let is_switching = response.status() == StatusCode::SWITCHING_PROTOCOLS;
     let headers = response.headers_mut();

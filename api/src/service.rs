@@ -2,9 +2,10 @@
 //! changes the metadata, and transfers contents through the node's ports.
 //!
 //! Invariant: a use case changes nothing without an `Authorized` proof taken by value. Its commands
-//! leave through `proposal` and its queries through `queries`, which attach the proof's reach.
+//! are sent through `proposal` and its queries through `queries`, which attach the proof's reach.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -13,9 +14,11 @@ use skep_placement::ids::{EntryId, RecordId, VersionId};
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
+use self::rate_limit::RateLimit;
 use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::request_context::RequestContext;
 use crate::service::collected_size::CollectedSize;
@@ -53,6 +56,7 @@ pub mod properties;
 mod proposal;
 mod queries;
 pub(crate) mod quota;
+mod rate_limit;
 pub(crate) mod recent_changes;
 pub mod recycle;
 pub mod restore;
@@ -100,7 +104,8 @@ pub struct Service {
     /// The home folders that are known to exist, as (user, workspace) pairs.
     homes: Arc<Mutex<BTreeSet<(RecordId, RecordId)>>>,
     page_hints: Arc<page_hints::PageHints>,
-    creations: Arc<people::creations::Creations>,
+    creations: Arc<RateLimit<RecordId>>,
+    sign_ins: Arc<RateLimit<(RecordId, IpAddr)>>,
     people_scans: Budget<RecordId>,
     signals: Arc<activity::signals::Signals>,
     visitors: Arc<sharing::visitors::Visitors>,
@@ -119,7 +124,8 @@ impl Service {
             parts: Arc::new(parts),
             homes: Arc::default(),
             page_hints: Arc::default(),
-            creations: Arc::default(),
+            creations: Arc::new(RateLimit::new(USER_CREATIONS, USER_CREATIONS_PERIOD)),
+            sign_ins: Arc::new(RateLimit::new(SIGN_INS, SIGN_INS_PERIOD)),
             people_scans: Budget::new(limits::PEOPLE_SCANS, 1),
             signals: Arc::default(),
             visitors: Arc::default(),

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::ContentQuery;
 use skep_placement::ids::DatasourceId;
+use skep_raft::workers::WorkerName;
 use tokio::time::timeout;
 
 use crate::byte_cache::ByteCache;
@@ -31,7 +32,7 @@ pub(crate) struct Thumbnail {
     pub(crate) media_type: &'static str,
 }
 
-/// The order for one thumbnail. Any node can carry it out.
+/// A request to make one thumbnail. Any node can carry it out.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct ThumbnailJob {
     key: ThumbnailKey,
@@ -46,7 +47,7 @@ struct ThumbnailKey {
     pixels: u32,
 }
 
-/// The party whose turn a thumbnail takes.
+/// The party that a thumbnail is charged to in fair scheduling.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 enum Requester {
     User(Vec<u8>),
@@ -124,16 +125,31 @@ impl Thumbnails {
         if let Some(known) = self.made.get(&job.key) {
             return Ok(known);
         }
+        let worker = self.service.metadata().worker(WorkerName::Thumbnails);
+        if worker.is_paused() {
+            // Clients would retry after a 503, although a pause can last for days.
+            let why = "an administrator has paused the making of thumbnails";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        let queued = worker.enqueue();
         let _turn = self.turns.wait(job.requester.clone()).await;
         if let Some(made_meanwhile) = self.made.get(&job.key) {
             return Ok(made_meanwhile);
         }
-        let ThumbnailKey { datasource, content, pixels } = job.key;
-        let wanted = ContentQuery { content, length: job.source_bytes, ..ContentQuery::default() };
-        let source = self.service.read_as_cluster(DatasourceId(datasource), wanted).await?;
-        let made = self.service.node().convert(Conversion::Thumbnail(pixels), source).await?;
+        worker.admit(1).await;
+        drop(queued);
+        let _busy = worker.busy();
+        let made = self.scale(job).await.inspect_err(|failure| worker.failed(failure))?;
+        worker.done(1);
         metrics::thumbnail_made();
         self.made.keep(job.key, &made);
         Ok(made)
+    }
+
+    async fn scale(&self, job: &ThumbnailJob) -> Result<Bytes, Failure> {
+        let ThumbnailKey { datasource, content, pixels } = job.key;
+        let wanted = ContentQuery { content, length: job.source_bytes, ..ContentQuery::default() };
+        let source = self.service.read_as_cluster(DatasourceId(datasource), wanted).await?;
+        self.service.node().convert(Conversion::Thumbnail(pixels), source).await
     }
 }

@@ -1,7 +1,7 @@
 //! Estimates from the cluster status how many more failures the cluster survives.
 //!
 //! The estimate assumes the worst placement: some chunk has a shard on every unreachable device. It
-//! does not read the repair queue, whose chunks it takes to lack one shard each.
+//! does not read the repair queue, and assumes that each queued chunk lacks one shard.
 
 use std::collections::BTreeSet;
 

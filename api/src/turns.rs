@@ -1,4 +1,4 @@
-//! Lets holders take turns at a few slots.
+//! Shares a few concurrency slots fairly between holders, such as users or client addresses.
 //!
 //! Invariant: each holder has at most one request that uses a slot or queues for one. A request
 //! therefore waits for at most one request of every other holder, however many they have sent.

@@ -26,6 +26,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::refusals::Refused;
 use crate::request_context::RequestContext;
 use crate::rest::body::read_whole;
+use crate::rest::charged_response::{charged, reserve_page};
 use crate::rest::tree::is_writable;
 use crate::service::content::OpenRequest;
 use crate::service::listing::ListRequest;
@@ -241,7 +242,8 @@ async fn browse(
         total: folder.total,
         writable,
     };
-    Ok(page(StatusCode::OK, pages::folder(&visitor.frame(), &shown)))
+    let size = reserve_page(&visitor.caller, &path, &entries)?;
+    Ok(charged(page(StatusCode::OK, pages::folder(&visitor.frame(), &shown)), size))
 }
 
 async fn download(State(app): State<App>, Path(path): Path<String>, request: Request) -> WebResult {

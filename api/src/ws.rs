@@ -21,6 +21,7 @@ use crate::rest::wire::{Context, RestFailure};
 
 mod account_events;
 mod chat;
+pub(crate) mod presence;
 mod socket;
 mod subscription;
 
@@ -66,7 +67,7 @@ enum SocketKind {
     Chat,
 }
 
-/// Returns true for a failure that a socket outlasts, such as an election.
+/// Returns true for a temporary failure that leaves a socket open, such as an election.
 fn is_transient(failure: &Failure) -> bool {
     matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy)
 }

@@ -116,6 +116,14 @@ impl AdminService {
         }
     }
 
+    /// Returns the caller's registered address. It needs no quorum, because the caller is starting.
+    fn address_of(&self, caller: Option<&PeerIdentity>) -> Result<wire::OwnAddressReply, Status> {
+        let nodes = self.metadata.system_stale().nodes().map_err(|error| status(error.into()))?;
+        let own = nodes.into_iter().find(|node| caller.is_some_and(|it| it.node.0 == node.id));
+        let own = own.ok_or_else(|| Status::not_found("this node does not know the caller yet"))?;
+        Ok(wire::OwnAddressReply { rpc_address: own.rpc_address })
+    }
+
     fn parts(&self) -> Result<&AdminParts, Status> {
         self.parts
             .get()
@@ -200,6 +208,13 @@ macro_rules! calls {
             ) -> Result<Response<wire::ListWorkersReply>, Status> {
                 let workers = serde_json::json!(crate::status::workers::local(&self.metadata));
                 Ok(Response::new(wire::ListWorkersReply { json: workers.to_string() }))
+            }
+
+            async fn own_address(
+                &self,
+                request: Request<wire::OwnAddressRequest>,
+            ) -> Result<Response<wire::OwnAddressReply>, Status> {
+                self.address_of(request.extensions().get()).map(Response::new)
             }
 
             async fn ask_peer(

@@ -119,7 +119,7 @@ pub struct Times {
 
 impl Times {
     /// Returns the defaults, shortened so that a slow upload records its chunks before the orphan
-    /// sweep may take them.
+    /// sweep may delete them.
     pub fn for_collection(collection: &crate::config::CollectionConfig) -> Self {
         let (usual, orphan_after) = (Self::default(), collection.orphan_after);
         Self {

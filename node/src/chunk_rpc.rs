@@ -36,7 +36,7 @@ pub trait ShardTransport: Send + Sync + fmt::Debug {
         key: ShardKey,
         blocks: Range<u32>,
     ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>>;
-    /// Reads like [`Self::read`], but may skip the check on arrival. The caller must verify the
+    /// Reads like [`Self::read`], but may skip the block checksums. The caller must verify the
     /// whole chunk instead.
     fn read_unchecked(
         &self,

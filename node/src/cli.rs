@@ -19,6 +19,7 @@ mod node_change;
 mod output;
 mod people;
 mod progress;
+mod raft;
 mod recover;
 mod restore;
 mod restore_cluster;
@@ -78,6 +79,7 @@ enum Command {
     Status(status::StatusArguments),
     Progress(progress::ProgressArguments),
     Worker(worker::WorkerArguments),
+    Raft(raft::RaftArguments),
     Scrub(scrub::ScrubArguments),
     Device(device::DeviceArguments),
     Datasource(datasource::DatasourceArguments),
@@ -153,6 +155,7 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::JoinToken(arguments) => join::run_token(&arguments),
         Command::Status(arguments) => status::run(&arguments),
         Command::Progress(arguments) => progress::run(&arguments),
+        Command::Raft(arguments) => raft::run(arguments),
         Command::Scrub(arguments) => scrub::run(&arguments),
         Command::Worker(arguments) => worker::run(&arguments),
         Command::Device(arguments) => device::run(&arguments),

@@ -6,6 +6,7 @@
 
 mod data_checks;
 mod devices;
+mod groups;
 mod nodes;
 mod settings;
 
@@ -109,6 +110,9 @@ impl ClusterActions {
             Action::SetProfile { datasource, profile } => {
                 request.set_profile(&datasource, &profile).await
             }
+            Action::SetFrozen { datasource, frozen } => request.set_frozen(&datasource, frozen),
+            Action::SetLeader { group, node } => request.set_leader(&group, node.as_deref()),
+            Action::ReplaceVoter { group, node } => request.replace_voter(&group, &node),
             Action::PauseWorker { worker } => {
                 settings::pause(meta::PauseWorker { worker, paused: true })
             }
@@ -135,7 +139,7 @@ impl ClusterActions {
         Ok(())
     }
 
-    /// Draws a join token, and returns it with the command that makes it valid.
+    /// Generates a join token, and returns it with the command that makes it valid.
     pub(crate) fn join_token(
         &self,
         view: &SystemView,
@@ -214,7 +218,7 @@ impl ClusterActions {
     }
 }
 
-/// The circumstances of one action.
+/// The context in which one action is checked.
 struct ActionRequest<'a> {
     actions: &'a ClusterActions,
     view: &'a SystemView,

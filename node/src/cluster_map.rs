@@ -38,7 +38,7 @@ pub struct PoolMap {
     pub automatic: bool,
     /// The number of placement groups.
     pub count: PgCount,
-    /// The topology that the sets were computed for.
+    /// The topology that the device sets were computed for.
     pub topology: u64,
     /// The placement groups, by index.
     pub groups: Vec<PlacementGroup>,
@@ -113,7 +113,7 @@ impl ClusterMap {
         Ok(map)
     }
 
-    /// Returns the placement group of a chunk, with its set and its pool.
+    /// Returns the placement group of a chunk, with its device set and its pool.
     pub fn place(
         &self,
         pool: PoolId,
@@ -125,7 +125,7 @@ impl ClusterMap {
         Some((id, group, map))
     }
 
-    /// Returns true if the sets of all pools fit the current topology.
+    /// Returns true if the device sets of all pools fit the current topology.
     pub fn is_placed(&self) -> bool {
         self.pools.values().all(|pool| pool.topology == self.topology)
     }
@@ -136,7 +136,8 @@ impl ClusterMap {
         totals.scanned_topology >= self.topology.max(totals.topology)
     }
 
-    /// Compares a chunk with its home. Also returns the topology that the result holds for.
+    /// Compares a chunk with its placement group's devices. Also returns the topology that the
+    /// result holds for.
     pub fn assess(
         &self,
         datasource: DatasourceId,

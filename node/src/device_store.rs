@@ -60,7 +60,7 @@ pub use options::{DeviceOptions, OptionFault};
 pub use record::{Location, RecordHeader, RecordKind};
 pub(crate) use recovery::needs_rebuild;
 pub use segment::{RecordFault, SegmentClass, SegmentHeader};
-pub use shard::{HeaderFault, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
+pub use shard::{BlockCheck, HeaderFault, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 pub use usage::{DeviceStoreState, DeviceUsage};
 
 use compaction::Compactor;
@@ -188,7 +188,20 @@ impl DeviceStore {
     /// # Errors
     /// [`ReadError`]. For `Corrupt`, the device also sends an event.
     pub async fn read(&self, key: ShardKey, blocks: Range<u32>) -> Result<ShardBlocks, ReadError> {
-        self.ask(|answer| ReaderRequest::Read { key, blocks, answer }).await
+        self.read_with(key, blocks, BlockCheck::Verify).await
+    }
+
+    /// Reads like [`Self::read`], but lets the caller choose whether the blocks are verified.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn read_with(
+        &self,
+        key: ShardKey,
+        blocks: Range<u32>,
+        check: BlockCheck,
+    ) -> Result<ShardBlocks, ReadError> {
+        self.ask(|answer| ReaderRequest::Read { key, blocks, check, answer }).await
     }
 
     /// Returns a shard's header from the index, or `None` if the shard does not exist.

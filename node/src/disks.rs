@@ -1,4 +1,4 @@
-//! This node's device folders: opens them, and takes new ones while the node runs.
+//! This node's device folders: opens them, and adds new ones while the node runs.
 //!
 //! A folder becomes a device in three steps, and the process may die after any of them:
 //!
@@ -7,7 +7,7 @@
 //! 3. The node finds the id in its replica, and initialises the folder (`watch`).
 //!
 //! Invariant: **an id is given to one empty folder only**. A replaced disk gets a new id, so no
-//! record can count on a shard that vanished with the old one.
+//! record can refer to a shard that vanished with the old one.
 //!
 //! The functions here block on the file system.
 
@@ -48,7 +48,7 @@ pub(crate) struct Disks {
 }
 
 impl Disks {
-    /// Loads the list of folders, and enters those that are new in the configuration.
+    /// Loads the list of folders, and adds those that are new in the configuration.
     pub(crate) fn load(
         config: Config,
         identity: StoredIdentity,

@@ -3,6 +3,7 @@
 //! `SKEP_FAILPOINTS=name:n,…` kills the process with SIGKILL when it reaches the named point for
 //! the nth time. For the failable sync, that call and all later ones fail instead. `name:on` skips
 //! the named sync, which lets the power-cut tests prove that they would detect a missing one.
+//! `log-slow-sync:n` delays each sync of the log by n milliseconds.
 //! `state-flip-bit:n` corrupts the nth and all later inline contents that this node stores.
 
 /// Returns the names of all failpoints in the write path, repair and recovery.
@@ -54,6 +55,10 @@ pub fn arm() -> Result<(), String> {
         let hits: u64 = hits
             .parse()
             .map_err(|_no_number| format!("SKEP_FAILPOINTS: {hits} is not a number"))?;
+        if name == "log-slow-sync" {
+            fail::cfg("log-before-sync", &format!("sleep({hits})"))?;
+            continue;
+        }
         if name == FAILABLE_SYNC || name == skep_raft::store::FLIP_BIT {
             let good = hits.saturating_sub(1);
             fail::cfg(name, &format!("{good}*off->return"))

@@ -1,10 +1,10 @@
-//! The format version of data folders and device folders. There is no migration from format 1,
-//! which was never released.
+//! The format version of data folders and device folders. There is no migration from earlier
+//! formats, which were never released.
 
 use std::path::Path;
 
 /// The format that this version writes, and the only one that it reads.
-pub(crate) const FORMAT: u32 = 2;
+pub(crate) const FORMAT: u32 = 3;
 
 /// Returns the error message for a folder with another format. `kind` is "data" or "device".
 pub(crate) fn refusal(kind: &str, folder: &Path, found: u32) -> String {

@@ -2,7 +2,7 @@
 //!
 //! Start-up:
 //! 1. Check the configuration and the identity, and take a boot number.
-//! 2. Bind both ports.
+//! 2. Check that this node is not running elsewhere, and bind both ports.
 //! 3. Start the metadata groups and serve them on the RPC port.
 //! 4. Open the devices, registering new ones with the cluster first.
 //! 5. Start chunk I/O, the use cases and the workers.
@@ -15,6 +15,7 @@
 //! cluster has granted that number to this process; nothing keeps running after [`Node::stop`].
 
 mod certificate;
+mod copy_check;
 mod devices;
 mod errors;
 pub mod metadata;
@@ -171,6 +172,7 @@ impl Node {
     /// [`NodeStartError`]. Nothing is left running.
     pub async fn start(config: Config) -> Result<Self, NodeStartError> {
         let mut base = NodeBase::of(config)?;
+        copy_check::refuse_copy(&base).await?;
         let api_tls = base
             .config
             .api

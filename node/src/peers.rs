@@ -20,6 +20,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::chunk_rpc::client::{ShardDialer, ShardStream};
 use crate::tls::session::handshake_name;
+use crate::tls::socket::{BufferedSocket, buffered};
 use crate::tls::verify::Expected;
 use crate::tls::{Alpn, NodeTls, TlsError};
 
@@ -150,13 +151,13 @@ impl NodePeers {
     ///
     /// # Cancel safety
     /// Dropping the future closes the connection.
-    pub async fn dial_shards(&self, node: NodeId) -> Result<TlsStream<TcpStream>, DialError> {
+    pub async fn dial_shards(&self, node: NodeId) -> Result<TlsStream<BufferedSocket>, DialError> {
         self.shared.dial(node, Alpn::Shard).await
     }
 }
 
 impl PeerPool {
-    async fn dial(&self, node: NodeId, alpn: Alpn) -> Result<TlsStream<TcpStream>, DialError> {
+    async fn dial(&self, node: NodeId, alpn: Alpn) -> Result<TlsStream<BufferedSocket>, DialError> {
         let address = self.book.get(node).ok_or(DialError::UnknownAddress(node))?;
         // Either address may be stale, so both are dialled. The certificate identifies the node.
         let configured = self.book.configured.get(&node).filter(|other| **other != address);
@@ -196,7 +197,7 @@ pub async fn dial_address(
     address: &str,
     expected: Expected,
     alpn: Alpn,
-) -> Result<TlsStream<TcpStream>, DialError> {
+) -> Result<TlsStream<BufferedSocket>, DialError> {
     let config = tls.client_config(expected, alpn)?;
     let target = match expected {
         Expected::Node(node) => format!("node {node}"),
@@ -219,11 +220,11 @@ pub(crate) async fn connect(
     config: Arc<rustls::ClientConfig>,
     address: &str,
     target: String,
-) -> Result<TlsStream<TcpStream>, DialError> {
+) -> Result<TlsStream<BufferedSocket>, DialError> {
     let connecting = async {
         let tcp = TcpStream::connect(address).await?;
         tcp.set_nodelay(true)?;
-        TlsConnector::from(config).connect(handshake_name(), tcp).await
+        TlsConnector::from(config).connect(handshake_name(), buffered(tcp)).await
     };
     match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
         Ok(Ok(stream)) => Ok(stream),

@@ -35,6 +35,7 @@ pub use connection::RpcConnection;
 pub use router::RpcRouter;
 pub use skep_raft::options::PeerIdentity;
 
+use crate::tls::socket::{BufferedSocket, buffered};
 use crate::tls::{Alpn, NodeTls, PeerName, TlsError};
 
 /// The maximum number of open connections from nodes.
@@ -69,7 +70,7 @@ pub trait ShardConnectionHandler: Send + Sync {
     fn serve(
         &self,
         peer: NodeId,
-        connection: TlsStream<TcpStream>,
+        connection: TlsStream<BufferedSocket>,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()>;
 }
@@ -78,7 +79,7 @@ pub trait ShardConnectionHandler: Send + Sync {
 /// error is the reason for rejecting it.
 pub type Admission = Arc<dyn Fn(NodeId) -> Result<(), String> + Send + Sync>;
 
-/// The words with which the calls of a removed node are refused.
+/// The error text with which the calls of a removed node are refused.
 pub(crate) const REMOVED: &str = "was removed from the cluster";
 
 /// The server of the RPC port.
@@ -220,7 +221,7 @@ async fn accept(listener: TcpListener, gate: Arc<ConnectionGate>, stop: Cancella
 
 /// A connection after its handshake.
 struct AcceptedConnection {
-    stream: TlsStream<TcpStream>,
+    stream: TlsStream<BufferedSocket>,
     peer: Option<NodeId>,
     alpn: Alpn,
 }
@@ -242,7 +243,8 @@ impl ConnectionGate {
             tracing::debug!(%address, "an RPC connection sent no data");
             return None;
         }
-        let stream = match timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(stream)).await {
+        let stream = match timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(buffered(stream))).await
+        {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => {
                 refused(&error);

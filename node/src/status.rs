@@ -3,6 +3,7 @@
 //! Collection takes bounded time: a node or group that does not respond is shown as silent.
 
 mod divergence;
+mod growth;
 mod overlaps;
 mod quotas;
 mod rows;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_api::growth::StorageGrowth;
 use skep_api::ports::{ClusterStatus, NodeStatus};
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
@@ -23,6 +25,7 @@ use skep_placement::profile::Profile;
 use skep_raft::handle::Metadata;
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::{Envelope, GroupStatusRequest, ReplicaStatus};
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use crate::cluster_map::{ClusterMap, ClusterMaps};
@@ -57,6 +60,8 @@ pub struct StatusSource {
     pub health: DeviceHealth,
     /// The connections to other nodes.
     pub peers: NodePeers,
+    /// The latest measurement of the growth of the stored data.
+    pub growth: watch::Sender<Option<StorageGrowth>>,
 }
 
 /// The counters of a datasource's group.
@@ -65,7 +70,8 @@ struct DatasourceCounters {
     below_profile: BelowProfile,
 }
 
-/// The number of queued chunks that are stored with a smaller code than their profile requires.
+/// The number of queued chunks that are stored with a smaller erasure code than their profile
+/// requires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct BelowProfile {
     chunks: u64,
@@ -131,9 +137,11 @@ impl StatusSource {
                  rebuild the shards"
             ));
         }
+        status.growth = *self.growth.borrow();
+        status.removed_nodes = rows::removed_nodes(&system);
         status.workers = workers;
         workers::sum_up(&mut status, &map, &counted);
-        // A stale map would call the cluster settled just after an operator has changed it.
+        // A stale map would report the cluster as settled just after an operator has changed it.
         status.full_redundancy &= is_fresh && is_mapped;
         status.settled &= status.full_redundancy;
         status

@@ -26,7 +26,7 @@ use crate::workers::placement::PlacementWorker;
 use crate::workers::repair::{Lane, RepairWorker};
 use crate::workers::scrub::ScrubWorker;
 use crate::workers::sweep::SweepWorker;
-use crate::workers::{exposure, scan};
+use crate::workers::{exposure, purge, scan};
 
 /// The capacity of the queue of damage reports.
 const DAMAGES_MAX: usize = 1_024;
@@ -149,6 +149,8 @@ impl Storage {
             let worker = RepairWorker::new(lane, groups(), self.chunks.clone(), Arc::clone(client));
             spawn_until_stopped(tasks, name, worker.run(led.clone()));
         }
+        let purging = purge::run(groups(), maps(), self.health.clone(), led.clone());
+        spawn_until_stopped(tasks, "purge", purging);
         let counting = exposure::run(groups(), maps(), self.health.clone(), led);
         spawn_until_stopped(tasks, "silent shards", counting);
     }

@@ -14,6 +14,7 @@ pub mod credentials;
 pub mod peer_name;
 pub mod renewal;
 pub mod session;
+pub mod socket;
 pub mod verify;
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ pub mod collect;
 pub mod damage;
 pub mod exposure;
 pub mod placement;
+pub mod purge;
 pub(crate) mod removal;
 pub mod repair;
 pub mod scan;

@@ -15,13 +15,15 @@ use crate::repair_plan::ChunkRecord;
 pub struct Assessment {
     /// The mask of the shards on devices that are lost or out.
     pub gone: u32,
-    /// The mask of the shards that belong on other devices. It is 0 if the code has to change.
+    /// The mask of the shards that belong on other devices. It is 0 if the erasure code has to
+    /// change.
     pub away: u32,
-    /// True if the chunk has another code than its profile, or two shards in one failure domain.
+    /// True if the chunk has a different erasure code from its profile, or two shards in one
+    /// failure domain.
     pub below_profile: bool,
 }
 
-/// Compares a chunk with its profile and the set of its placement group.
+/// Compares a chunk with its profile and the device set of its placement group.
 pub fn assess(
     view: &ClusterView,
     profile: Profile,

@@ -2,7 +2,8 @@
 //! happens if a device fails during the write.
 //!
 //! [`WritePlan`] is a state machine without I/O. It receives events (a shard is durable, a device
-//! failed) and returns decisions. A code has k data shards, m parity shards and a write quorum w.
+//! failed) and returns decisions. An erasure code has k data shards, m parity shards and a write
+//! quorum w.
 //!
 //! Invariants:
 //! - A chunk is acknowledged only when w shards of *one* instance are durable in w different
@@ -45,7 +46,7 @@ pub struct PlacementRequest<'a> {
     pub length: u64,
     /// If true, a write with fewer than 1+m live domains spreads over devices instead of failing.
     pub degraded_to_devices: bool,
-    /// The set of the chunk's placement group.
+    /// The device set of the chunk's placement group.
     pub group: &'a PlacementGroup,
     /// The preference list of the chunk's placement group (see
     /// [`crate::placement_map::preference_list`]).
@@ -109,7 +110,7 @@ pub enum WriteDecision {
         delete_from: Vec<DeviceId>,
         /// The new instance.
         instance: InstanceId,
-        /// The code of the new instance.
+        /// The erasure code of the new instance.
         code: Code,
     },
     /// A device stored its shard after it had been replaced. Delete the shard, since no record will
@@ -130,7 +131,7 @@ pub enum WriteDecision {
 pub struct Placed {
     /// The instance that was written.
     pub instance: InstanceId,
-    /// The code of the instance.
+    /// The erasure code of the instance.
     pub code: Code,
     /// The device of each shard, in the order of the indexes.
     pub devices: Vec<DeviceId>,
@@ -236,7 +237,7 @@ impl WritePlan {
         self.instance
     }
 
-    /// Returns the current code.
+    /// Returns the current erasure code.
     pub fn code(&self) -> Code {
         self.code
     }

@@ -31,10 +31,10 @@ pub enum DeviceState {
     /// Serves reads and writes.
     #[default]
     Up,
-    /// Unresponsive, but within its grace period. It stays in its sets and is neither read nor
-    /// written.
+    /// Unresponsive, but within its grace period. It stays in its device sets and is neither read
+    /// nor written.
     Down,
-    /// Serves reads and deletes. It stays in its sets but accepts no new shards.
+    /// Serves reads and deletes. It stays in its device sets but accepts no new shards.
     Full,
     /// Being emptied. It is excluded from new sets. It serves reads, and is written only if a set
     /// still includes it or no other device is available.
@@ -46,7 +46,7 @@ pub enum DeviceState {
 }
 
 impl DeviceState {
-    /// Returns true if a newly computed set may include the device.
+    /// Returns true if a newly computed device set may include the device.
     pub const fn keeps_places(self) -> bool {
         match self {
             DeviceState::Up | DeviceState::Down | DeviceState::Full => true,
@@ -136,7 +136,8 @@ impl ClusterView {
         Self { devices, ancestors: BTreeMap::new() }
     }
 
-    /// Adds a device that takes over the places of `replaced`, so that no other data moves.
+    /// Adds a device that takes over the positions of `replaced` in all device sets, so that no
+    /// other data moves.
     pub fn insert_replacement(&mut self, device: Device, replaced: DeviceId) {
         self.ancestors.insert(device.id, self.ranked_as(replaced));
         self.insert(device);

@@ -202,7 +202,7 @@ pub enum ErasureError {
     /// The number of slots is not k+m.
     #[error("got {found} shard slots, but code {code} has {}", code.total())]
     WrongCount {
-        /// The code in use.
+        /// The erasure code in use.
         code: Code,
         /// The number of slots passed.
         found: usize,
@@ -212,7 +212,7 @@ pub enum ErasureError {
     NoSuchShard {
         /// The rejected index.
         index: u8,
-        /// The code in use.
+        /// The erasure code in use.
         code: Code,
     },
 }
@@ -249,7 +249,7 @@ fn rebuild(code: Code, shards: &mut [Option<Vec<u8>>], parity_too: bool) {
     made.expect("checked: k shards at least, of equal, non-zero length");
 }
 
-/// Returns the cached codec for a code, or `None` for a code without parity.
+/// Returns the cached codec for an erasure code, or `None` for a code without parity.
 fn codec(code: Code) -> Option<Arc<ReedSolomon>> {
     static CODECS: RwLock<BTreeMap<Code, Arc<ReedSolomon>>> = RwLock::new(BTreeMap::new());
     if code.parity() == 0 {

@@ -12,7 +12,7 @@ use crate::cluster_view::DeviceState;
 use crate::ids::{DeviceId, InstanceId};
 use crate::profile::{Code, FailureDomain};
 
-/// A code and the device of each of its shards.
+/// An erasure code and the device of each of its shards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Layout {
     pub(crate) code: Code,
@@ -138,7 +138,7 @@ impl Candidates {
     }
 
     /// Assigns each shard to its home device, then fills the gaps by preference. Home positions
-    /// apply only to the profile's code, because they are its shard indexes.
+    /// apply only to the profile's erasure code, because they are its shard indexes.
     fn devices_for(
         &self,
         code: Code,
@@ -162,7 +162,8 @@ impl Candidates {
             }
         }
         let taken: BTreeSet<DeviceId> = places.iter().copied().flatten().collect();
-        // A shrunk code prefers the set's devices, so that less data moves when it is re-encoded.
+        // With a reduced k, prefer the placement group's devices, so that less data moves when the
+        // chunk is re-encoded.
         let in_set = home.filter(|candidate| !at_home && !candidate.draining);
         let rest: Vec<&Candidate> = in_set
             .chain(self.usable(slow_too))

@@ -10,7 +10,7 @@ pub const PAYLOAD_LENGTH_BYTES_MAX: usize = CHUNK_LENGTH_BYTES_MAX + (64 << 10);
 /// Longest content that is stored inline in the metadata, in bytes, inclusive.
 pub const INLINE_LENGTH_BYTES_MAX: usize = 4 << 10;
 
-/// Longest chunk that is stored as whole copies (the code 1+m), in bytes, inclusive.
+/// Longest chunk that is stored as whole copies (the erasure code 1+m), in bytes, inclusive.
 pub const WHOLE_COPY_LENGTH_BYTES_MAX: usize = 128 << 10;
 
 /// Bytes of a shard that share one checksum; the last block of a shard may be shorter.

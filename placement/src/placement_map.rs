@@ -6,7 +6,8 @@
 //! domains exist.
 //!
 //! Invariants: a device that stays in a set keeps its position. When one device is added, removed
-//! or reweighted, places move only to or from that device, which is the least possible movement.
+//! or reweighted, positions in sets move only to or from that device, which is the least possible
+//! movement.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,8 +113,8 @@ impl PlacementGroup {
         Self { epoch: Epoch(1), acting }
     }
 
-    /// Returns the devices on which the shards of a code belong, in any order. There are too few
-    /// of them if the cluster has too few failure domains.
+    /// Returns the devices on which the shards of an erasure code belong, in any order. There are
+    /// too few of them if the cluster has too few failure domains.
     pub fn home(&self, code: Code) -> &[DeviceId] {
         self.acting.get(..usize::from(code.total())).unwrap_or(&self.acting)
     }

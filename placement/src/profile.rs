@@ -69,12 +69,12 @@ impl Code {
         Some(Self { data: data.min(self.data), parity: self.parity })
     }
 
-    /// The code of whole copies with the same m.
+    /// The erasure code of whole copies with the same m.
     pub const fn whole_copies(self) -> Self {
         Self { data: 1, parity: self.parity }
     }
 
-    /// Returns the code for a content of `length` bytes, or `None` if it is stored inline.
+    /// Returns the erasure code for a content of `length` bytes, or `None` if it is stored inline.
     pub fn for_length(profile: Profile, length: u64) -> Option<Self> {
         match SizeClass::of(length) {
             SizeClass::Inline => None,
@@ -83,8 +83,8 @@ impl Code {
         }
     }
 
-    /// Returns the code for a chunk of `length` bytes. Even a tiny chunk, such as the tail of a
-    /// file, is stored on devices.
+    /// Returns the erasure code for a chunk of `length` bytes. Even a tiny chunk, such as the tail
+    /// of a file, is stored on devices.
     pub fn for_chunk(profile: Profile, length: u64) -> Self {
         Self::for_length(profile, length).unwrap_or_else(|| profile.code.whole_copies())
     }
@@ -148,11 +148,11 @@ impl FromStr for FailureDomain {
     }
 }
 
-/// A code and the failure domain that its shards spread over. It is written as `2+1/node`; the
-/// domain is optional when parsing.
+/// An erasure code and the failure domain that its shards spread over. It is written as `2+1/node`;
+/// the domain is optional when parsing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Profile {
-    /// The code for chunks that are too large for whole copies.
+    /// The erasure code for chunks that are too large for whole copies.
     pub code: Code,
     /// The kind of failure domain that shards spread over.
     pub domain: FailureDomain,
@@ -216,7 +216,7 @@ impl SizeClass {
     }
 }
 
-/// A code without data shards or with too many shards.
+/// An erasure code without data shards or with too many shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid code {data}+{parity}: needs at least 1 data shard and at most {SHARDS_MAX} shards"
@@ -231,7 +231,7 @@ pub struct InvalidCode {
 /// An error while parsing a profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidProfile {
-    /// The code is not of the form k+m.
+    /// The erasure code is not of the form k+m.
     #[error("a code is written k+m, like 2+1, with numbers from 0 to 255")]
     Form,
     /// The failure domain is unknown.

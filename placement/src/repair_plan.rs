@@ -2,8 +2,9 @@
 //! its home, re-encode it, or wait.
 //!
 //! Invariants:
-//! - A record lists no device twice, and a plan never adds a shard to a domain that keeps one.
-//! - A shard that is on any device of its home stays there, so no more data moves than must.
+//! - A record lists no device twice, and a plan never adds a shard to a failure domain in which
+//!   another shard stays.
+//! - A shard that is on any device of its home stays there, so no more data moves than necessary.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,7 @@ use crate::profile::Code;
 /// The placement fields of a chunk's record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkRecord {
-    /// The code of the current instance.
+    /// The erasure code of the current instance.
     pub code: Code,
     /// Length of the chunk, in bytes.
     pub length: u64,
@@ -57,7 +58,7 @@ pub enum RepairPlan {
     Fill(Vec<(u8, DeviceId)>),
     /// Replace the instance with a new one.
     ReEncode {
-        /// The new code.
+        /// The new erasure code.
         code: Code,
         /// The device of each new shard.
         devices: Vec<DeviceId>,
@@ -77,10 +78,10 @@ pub enum WaitReason {
         /// Shards needed (k).
         needed: usize,
     },
-    /// The profile's code needs more live domains.
+    /// The profile's erasure code needs more live domains.
     #[error("code {wanted} needs {} failure domains that can be written", wanted.total())]
     TooFewDomains {
-        /// The profile's code.
+        /// The profile's erasure code.
         wanted: Code,
     },
     /// Every usable device is in a domain that already holds a shard.
@@ -158,7 +159,8 @@ impl<'a> Repair<'a> {
         (!shards.is_empty()).then_some(RepairPlan::Fill(shards))
     }
 
-    /// Restores the parity with fewer data shards, if too few domains are left for the code.
+    /// Restores the parity with fewer data shards, if too few failure domains are left for the
+    /// current erasure code.
     fn shrink(&self) -> Option<RepairPlan> {
         let left = self.request.view.devices().filter(|device| device.state.keeps_places());
         let domains: BTreeSet<_> = left.map(|device| self.domain_of(device.id)).collect();
@@ -187,7 +189,8 @@ impl<'a> Repair<'a> {
         } else if devices.iter().any(|device| failures.get(device) == Some(&DeviceFailure::Full)) {
             self.evacuate_or(WaitReason::HomeNotWritable { devices })
         } else {
-            // A slow or silent device soon answers or is out. A detour would move the data twice.
+            // A slow or unresponsive device soon recovers or is marked out. Using another device
+            // meanwhile would move the data twice.
             RepairPlan::Wait(WaitReason::HomeNotWritable { devices })
         }
     }

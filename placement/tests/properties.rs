@@ -21,7 +21,7 @@ fn codes() -> impl Strategy<Value = Code> {
     (1..=10_u8, 0..=4_u8).prop_map(|(data, parity)| Code::new(data, parity).expect("small enough"))
 }
 
-/// Generates a code, a payload and at most m lost shards.
+/// Generates an erasure code, a payload and at most m lost shards.
 fn losses() -> impl Strategy<Value = (Code, Vec<u8>, BTreeSet<u8>)> {
     let payload = prop::collection::vec(any::<u8>(), 1..5000);
     codes().prop_flat_map(move |code| {

@@ -207,7 +207,7 @@ impl Log {
             durable: recovery.durable,
             segment,
             next_number: recovery.next_number,
-            // The last recovered batch was rewritten, and no later batch proves it yet.
+            // The last recovered batch was rewritten, and no later batch proves it durable yet.
             unproven: last.is_some(),
         };
         writer.remove_oldest()?;

@@ -113,7 +113,8 @@ pub struct MetadataOptions {
     pub reconcile_interval: Duration,
     /// The time until an unresponsive voter is replaced, unless the cluster overrides it.
     pub silent_voter: Duration,
-    /// The time for which a voter must have been fit to lead before it takes over for an even load.
+    /// The time for which a voter must have been fit to lead before it is made leader to balance
+    /// the load.
     pub spread_leaders_after: Duration,
     /// The interval at which other nodes' clocks are sampled.
     pub clock_interval: Duration,

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use skep_metadata::wire::meta::v1::WorkerSettings;
 
-pub use handle::{Busy, WorkerHandle};
+pub use handle::{Busy, QueuePart, QueuePlace, WorkerHandle};
 pub use name::{UnknownWorker, WorkUnit, WorkerName};
 pub use report::{Progress, WorkerReport, WorkerState};
 

@@ -1,7 +1,8 @@
-//! The background work that is done with the rights of a user who is not there: mails about
+//! The background work that is done with the rights of a user outside any request: mails about
 //! notices, and the archive of the audit log.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use skep_metadata::state::rights::Facts;
 use skep_metadata::wire::meta::v1::UserRecord;
@@ -12,16 +13,16 @@ use tokio_util::sync::CancellationToken;
 use super::{App, Caller};
 use crate::auth::authenticator::SignedIn;
 use crate::error_code::Failure;
-use crate::limits;
 use crate::service::activity::digest;
 use crate::service::audit::archive;
 use crate::service::jobs::worker::cluster_context;
 
 impl App {
     /// Mails notices and archives the audit log until `stop` is cancelled.
-    pub async fn run_errands(self, stop: CancellationToken) {
-        let mails = Box::pin(self.repeat(WorkerName::Mail, || self.mail_notices()));
-        let days = Box::pin(self.repeat(WorkerName::AuditArchive, || self.archive_audit()));
+    pub async fn run_errands(self, interval: Duration, stop: CancellationToken) {
+        let mails = Box::pin(self.repeat(WorkerName::Mail, interval, || self.mail_notices()));
+        let days =
+            Box::pin(self.repeat(WorkerName::AuditArchive, interval, || self.archive_audit()));
         tokio::join!(stop.run_until_cancelled(mails), stop.run_until_cancelled(days));
     }
 
@@ -30,6 +31,9 @@ impl App {
     /// # Errors
     /// A group is unavailable, or the mail queue is full. The notices stay due.
     pub async fn mail_notices(&self) -> Result<(), Failure> {
+        if self.service().metadata().worker(WorkerName::Mail).is_paused() {
+            return Ok(());
+        }
         digest::queue_due(self).await
     }
 
@@ -61,14 +65,13 @@ impl App {
     async fn repeat<F: Future<Output = Result<(), Failure>>>(
         &self,
         name: WorkerName,
+        interval: Duration,
         errand: impl Fn() -> F,
     ) {
         let worker = self.service().metadata().worker(name);
         loop {
-            tokio::time::sleep(limits::ERRAND_INTERVAL).await;
-            if !worker.is_paused()
-                && let Err(failure) = errand().await
-            {
+            tokio::time::sleep(interval).await;
+            if let Err(failure) = errand().await {
                 tracing::warn!(worker = name.as_str(), %failure, "the work will be tried again");
                 worker.failed(failure);
             }

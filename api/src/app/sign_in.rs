@@ -61,7 +61,8 @@ impl App {
     }
 
     /// Answers a REST call of the command line, with the rights of the account `login` or, if that
-    /// is empty, of an administrator. The gate does not apply, and the audit names the operator.
+    /// is empty, of an administrator. Security policies on calls and sign-ins do not apply, and the
+    /// audit log names the operator.
     ///
     /// # Errors
     /// [`ErrorCode::Forbidden`] unless the proof is an operator's; [`ErrorCode::TooLarge`] if the

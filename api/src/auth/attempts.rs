@@ -104,11 +104,12 @@ fn count(rows: &mut BTreeMap<AttemptKey, FailureCount>, row: AttemptKey, now: In
         rows.retain(|_, failures| now < failures.first + limits::ATTEMPT_WINDOW);
     }
     if rows.len() >= limits::ATTEMPTS_REMEMBERED && !rows.contains_key(&row) {
-        // Evict the row with the fewest failures, which loses the least information.
-        if let Some(least) =
-            rows.iter().min_by_key(|(_, failures)| failures.count).map(|(row, _)| row.clone())
+        // Evict the oldest row. If the lowest count went first, a guesser who has filled the table
+        // could erase each guess with one more request.
+        if let Some(oldest) =
+            rows.iter().min_by_key(|(_, failures)| failures.first).map(|(row, _)| row.clone())
         {
-            rows.remove(&least);
+            rows.remove(&oldest);
         }
     }
     let failures = rows.entry(row).or_insert(FailureCount { count: 0, first: now });
@@ -129,7 +130,7 @@ fn of_address(address: IpAddr) -> AttemptKey {
 
 /// Returns the rate-limiting key of an address. For IPv6 this is the /64, which usually belongs to
 /// one customer.
-pub(super) fn network(address: IpAddr) -> IpAddr {
+pub(crate) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(six) => {
             let [a, b, c, d, ..] = six.segments();
@@ -188,6 +189,20 @@ mod tests {
             assert_eq!(attempts.begin("alice", address("10.0.0.1"), now), Ok(Pace::AtOnce));
             attempts.succeeded("alice", address("10.0.0.1"));
         }
+    }
+
+    #[test]
+    fn a_full_table_still_counts_new_guesses() {
+        let (attempts, now, here) = (Attempts::default(), Instant::now(), address("10.0.0.1"));
+        for number in 0..2 * limits::ATTEMPTS_REMEMBERED {
+            attempts.begin(&format!("filler{}", number / 2), here, now).expect("open");
+        }
+        let later = now + limits::ATTEMPT_PAUSE;
+        for number in 0..limits::ATTEMPTS_PER_LOGIN {
+            attempts.begin("alice", here, later).expect("open");
+            attempts.begin(&format!("other{number}"), here, later).expect("open");
+        }
+        attempts.check("alice", here, later).expect_err("closed");
     }
 
     #[test]

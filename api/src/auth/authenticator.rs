@@ -4,24 +4,26 @@
 //! account's last change are all rejected as soon as the change is acknowledged.
 
 mod link;
+mod tickets;
+mod tokens;
 
 pub(crate) use link::LinkSession;
-
-mod tickets;
+pub(crate) use tokens::wants_extension;
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use skep_metadata::state::rights::{Facts, Identity};
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, TokenRecord, UserRecord};
-use skep_placement::ids::{RecordId, Stamp};
+use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, UserRecord};
+use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
+use self::tokens::{bad_token, by_token_hash, looks_like_token};
 use crate::auth::attempts::{Attempts, Pace, network};
 use crate::auth::credentials::Credentials;
 use crate::auth::password::Passwords;
-use crate::auth::remembered::{AccountRevision, RememberedPasswords};
+use crate::auth::remembered::{AccountRevision, Asked, RememberedPasswords};
 use crate::auth::secret::Secret;
 use crate::auth::sign_in_queue::SignInQueues;
 use crate::auth::token;
@@ -157,7 +159,7 @@ impl SignedIn {
     pub(crate) fn still_valid(&self, view: &SystemView, now_micros: u64) -> Result<Self, Failure> {
         let now_micros = now_micros.max(view.stamp()?);
         let valid = self.revalidated(view, now_micros)?;
-        // A job that was allowed to begin does not break off at the end of office hours.
+        // Jobs are checked as of their start, so a policy on office hours does not abort them.
         let is_job = matches!(self.method, SignInMethod::Job { .. });
         let now_micros = if is_job { self.facts.now_micros } else { now_micros };
         let valid =
@@ -281,16 +283,15 @@ impl Authenticator {
         context: SignInContext<'_>,
     ) -> Result<SignedIn, Failure> {
         let user = context.view.user_by_login(login)?;
-        // Check the limit before consulting the cache. Otherwise a cached password could be guessed
-        // without limit.
+        // The limit comes before the cache, or a cached password could be guessed without end.
         self.attempts.check(login, context.remote, Instant::now())?;
-        if let Some(known) = self.remembered(user.as_ref(), password)? {
+        if let Some(known) = self.remembered(user.as_ref(), password, Asked::BeforeQueue)? {
             return Ok(known);
         }
         let _turn = self.queues.turn(network(context.remote)).await?;
         // Check again after queueing, so that a burst of requests hashes the password only once.
         self.attempts.check(login, context.remote, Instant::now())?;
-        if let Some(known) = self.remembered(user.as_ref(), password)? {
+        if let Some(known) = self.remembered(user.as_ref(), password, Asked::InTurn)? {
             return Ok(known);
         }
         if self.attempts.begin(login, context.remote, Instant::now())? == Pace::AfterPause {
@@ -324,10 +325,11 @@ impl Authenticator {
         &self,
         user: Option<&UserRecord>,
         password: &Secret,
+        asked: Asked,
     ) -> Result<Option<SignedIn>, Failure> {
         let Some(user) = user.filter(|user| !user.disabled) else { return Ok(None) };
         let account = AccountRevision { phc: &user.password_phc, revision: user.revision };
-        if !self.remembered.knows(account, password, Instant::now()) {
+        if !self.remembered.knows(account, password, asked, Instant::now()) {
             return Ok(None);
         }
         let identity = identity_of(user, IdentityBinding::ToRevision, Vec::new())?;
@@ -369,38 +371,6 @@ impl Authenticator {
     }
 }
 
-/// Authenticates a token by its hash.
-fn by_token_hash(view: &SystemView, hash: [u8; 32], now_micros: u64) -> Result<SignedIn, Failure> {
-    let record = view.token_by_hash(&hash)?.ok_or_else(bad_token)?;
-    if !record.kind().signs_in() || (record.expires_at != 0 && record.expires_at <= now_micros) {
-        return Err(bad_token());
-    }
-    let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
-    let user = view.user(id)?.ok_or_else(bad_token)?;
-    let bound = if record.kind() != TokenKind::Personal {
-        IdentityBinding::ToRevision
-    } else {
-        IdentityBinding::ToUser
-    };
-    if bound == IdentityBinding::ToRevision && record.user_revision != user.revision {
-        return Err(Failure::new(
-            ErrorCode::Unauthorized,
-            "the account has changed since this session began; sign in again",
-        ));
-    }
-    let quota = quota_of(&user);
-    let family = RecordId::try_from(record.family.as_ref()).ok();
-    let session = family.filter(|_| record.kind() == TokenKind::Access).map(|family| {
-        AccessSession { family, token_expires_at: record.expires_at, user_revision: user.revision }
-    });
-    Ok(SignedIn {
-        identity: identity_of(&user, bound, record.scopes)?,
-        method: SignInMethod::Token { hash, session },
-        facts: Arc::default(),
-        quota,
-    })
-}
-
 /// The validity period of an identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum IdentityBinding {
@@ -434,72 +404,6 @@ fn identity_of(
     })
 }
 
-/// Returns true if the password has a token's form: two parts of 43 characters. People do not
-/// choose such passwords.
-fn looks_like_token(password: &Secret) -> bool {
-    password.expose().split_once('.').is_some_and(|(first, second)| {
-        [first, second].iter().all(|part| {
-            part.len() == 43
-                && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-        })
-    })
-}
-
-fn bad_token() -> Failure {
-    Failure::new(
-        ErrorCode::Unauthorized,
-        "the access token is wrong, revoked or expired; sign in again",
-    )
-}
-
 fn gone() -> Failure {
     Failure::new(ErrorCode::Unauthorized, "the account does not exist any more or is disabled")
-}
-
-/// Returns true if less than half of a sliding token's window remains.
-pub(crate) fn wants_extension(record: &TokenRecord, now: Stamp) -> bool {
-    let window = record.auto_refresh_seconds.saturating_mul(1_000_000);
-    window > 0 && record.expires_at != 0 && record.expires_at.saturating_sub(now.0) < window / 2
-}
-
-#[cfg(test)]
-mod tests {
-    use skep_metadata::wire::meta::v1::TokenRecord;
-    use skep_placement::ids::Stamp;
-
-    use super::{looks_like_token, wants_extension};
-    use crate::auth::secret::Secret;
-    use crate::auth::token;
-    use crate::ports::Random;
-
-    struct Nines;
-
-    impl Random for Nines {
-        fn fill(&self, buffer: &mut [u8]) {
-            buffer.fill(9);
-        }
-    }
-
-    #[test]
-    fn only_tokens_look_like_tokens() {
-        assert!(looks_like_token(&token::draw(&Nines)));
-        for password in ["hunter2", "a.b", "correct horse. battery", ""] {
-            assert!(!looks_like_token(&Secret::new(password.to_owned())), "{password}");
-        }
-    }
-
-    #[test]
-    fn sliding_tokens_are_extended_in_the_second_half_of_their_window() {
-        let record = TokenRecord {
-            auto_refresh_seconds: 100,
-            expires_at: 100_000_000,
-            ..TokenRecord::default()
-        };
-        assert!(!wants_extension(&record, Stamp(49_000_000)));
-        assert!(wants_extension(&record, Stamp(51_000_000)));
-        assert!(!wants_extension(
-            &TokenRecord { auto_refresh_seconds: 0, ..record },
-            Stamp(99_000_000)
-        ));
-    }
 }

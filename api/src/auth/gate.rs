@@ -1,7 +1,8 @@
-//! Asks the security policies whether a request is let in.
+//! The gate, which checks each request against the security policies.
 //!
-//! Invariant: every caller of every protocol is made by `App::caller_for`, which asks here. The
-//! question is repeated whenever a sign-in is validated again, so open streams and sockets end too.
+//! Invariant: every caller of every protocol is made by `App::caller_for`, which runs this check.
+//! The check is repeated whenever a sign-in is validated again, so open streams and sockets end
+//! too.
 
 use std::sync::Arc;
 
@@ -40,8 +41,8 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
     Ok(person.profile())
 }
 
-/// Lets a request in to a path that needs no sign-in. Other paths pass, because their handlers ask
-/// for credentials.
+/// Checks the policies for a path that needs no sign-in. Other paths pass, because their handlers
+/// ask for credentials.
 ///
 /// The node's own replica is enough here, so these pages work without a quorum. A caller who then
 /// signs in or opens a link is admitted again, against a fresh view.

@@ -1,6 +1,7 @@
 //! The OAuth clients, and the validation of their authorization requests.
 //!
-//! Invariant: a code is sent only to an address that is registered for its client.
+//! Invariant: an authorization code is sent only to a redirect URI that is registered for its
+//! client.
 //! Source: RFC 6749, section 4.1; RFC 7636.
 
 use axum::extract::Query;
@@ -22,7 +23,7 @@ pub(crate) const SCOPES: [&str; 6] =
 /// The client id of a browser's session.
 pub(crate) const WEB_CLIENT: &str = "cells-frontend";
 
-/// Returns a client's name for people, or `None` if there is no such client.
+/// Returns a client's display name, or `None` if there is no such client.
 pub(crate) fn client_name(client: &str) -> Option<&'static str> {
     match client {
         WEB_CLIENT => Some("Web page"),
@@ -64,7 +65,7 @@ pub(crate) struct Authorization(Box<Parameters>);
 
 impl Authorization {
     /// Encodes a request's query as the `login_challenge` that the sign-in forms carry. It is
-    /// validated again at each step, so strangers cannot make the cluster store anything.
+    /// revalidated at each step rather than stored, so anonymous clients cannot use up storage.
     pub(crate) fn challenge_of(query: &str) -> String {
         URL_SAFE_NO_PAD.encode(query)
     }
@@ -120,8 +121,8 @@ fn parse(challenge: &str) -> Option<Parameters> {
     Some(Query::try_from_uri(&format!("/?{query}").parse().ok()?).ok()?.0)
 }
 
-/// Returns true if the verifier fits the code. A verifier for a code without a challenge does not,
-/// because an attacker may have removed the challenge.
+/// Returns true if the PKCE verifier matches the code's challenge. If the code has no challenge,
+/// the verifier must be empty, because an attacker may have removed the challenge.
 pub(crate) fn verifier_fits(details: &TicketDetails, verifier: &str) -> bool {
     if details.code_challenge.is_empty() {
         return verifier.is_empty();

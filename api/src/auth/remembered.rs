@@ -13,6 +13,7 @@ use ring::hmac;
 use tokio::time::Instant;
 
 use crate::auth::secret::Secret;
+use crate::limits;
 use crate::ports::Random;
 
 /// An account at a specific revision.
@@ -24,12 +25,28 @@ pub struct AccountRevision<'a> {
     pub revision: u64,
 }
 
+/// The point of a sign-in at which the cache is asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Asked {
+    /// A wrong guess may never be counted, because the queue is full or the client leaves. Each
+    /// cached password therefore stops answering here after a few misses.
+    BeforeQueue,
+    /// The request has its turn, and a wrong guess is counted at once.
+    InTurn,
+}
+
+struct RememberedPassword {
+    tag: [u8; 32],
+    until: Instant,
+    misses: u32,
+}
+
 /// A bounded cache of verified passwords.
 pub struct RememberedPasswords {
     key: hmac::Key,
     lifetime: Duration,
     most: usize,
-    until: Mutex<BTreeMap<[u8; 32], Instant>>,
+    by_account: Mutex<BTreeMap<[u8; 32], RememberedPassword>>,
 }
 
 impl std::fmt::Debug for RememberedPasswords {
@@ -48,42 +65,55 @@ impl RememberedPasswords {
             key: hmac::Key::new(hmac::HMAC_SHA256, key.as_slice()),
             lifetime,
             most,
-            until: Mutex::default(),
+            by_account: Mutex::default(),
         }
     }
 
     /// Returns true if this password was recently verified for this revision of the account.
-    pub fn knows(&self, account: AccountRevision<'_>, password: &Secret, now: Instant) -> bool {
-        let tag = self.tag(account, password);
-        let until = self.until();
-        until.get(&tag).is_some_and(|end| now < *end)
+    pub fn knows(
+        &self,
+        account: AccountRevision<'_>,
+        password: &Secret,
+        asked: Asked,
+        now: Instant,
+    ) -> bool {
+        let (key, tag) = (self.tag(account, ""), self.tag(account, password.expose()));
+        let mut all = self.by_account();
+        let Some(known) = all.get_mut(&key).filter(|known| now < known.until) else { return false };
+        if asked == Asked::BeforeQueue {
+            if known.misses >= limits::ATTEMPTS_PER_LOGIN {
+                return false;
+            }
+            known.misses += u32::from(known.tag != tag);
+        }
+        known.tag == tag
     }
 
     /// Caches a password that has just been verified.
     pub fn remember(&self, account: AccountRevision<'_>, password: &Secret, now: Instant) {
-        let tag = self.tag(account, password);
-        let mut until = self.until();
-        if until.len() >= self.most {
-            until.retain(|_, end| now < *end);
+        let (key, tag) = (self.tag(account, ""), self.tag(account, password.expose()));
+        let mut all = self.by_account();
+        if all.len() >= self.most {
+            all.retain(|_, known| now < known.until);
         }
-        if until.len() >= self.most {
+        if all.len() >= self.most {
             // Any entry can be evicted: it only costs its owner one more check.
-            until.pop_first();
+            all.pop_first();
         }
-        until.insert(tag, now + self.lifetime);
+        all.insert(key, RememberedPassword { tag, until: now + self.lifetime, misses: 0 });
     }
 
-    fn until(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], Instant>> {
-        self.until.lock().expect("no holder of this lock panics")
+    fn by_account(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], RememberedPassword>> {
+        self.by_account.lock().expect("no holder of this lock panics")
     }
 
-    fn tag(&self, account: AccountRevision<'_>, password: &Secret) -> [u8; 32] {
+    fn tag(&self, account: AccountRevision<'_>, password: &str) -> [u8; 32] {
         let mut context = hmac::Context::with_key(&self.key);
         let phc_length = u64::try_from(account.phc.len()).expect("a length fits 64 bits");
         context.update(&account.revision.to_be_bytes());
         context.update(&phc_length.to_be_bytes());
         context.update(account.phc.as_bytes());
-        context.update(password.expose().as_bytes());
+        context.update(password.as_bytes());
         context.sign().as_ref().try_into().expect("HMAC-SHA-256 has 32 bytes")
     }
 }
@@ -94,6 +124,7 @@ mod tests {
 
     use tokio::time::Instant;
 
+    use super::Asked::{BeforeQueue, InTurn};
     use super::{AccountRevision, RememberedPasswords};
     use crate::auth::secret::Secret;
     use crate::ports::Random;
@@ -116,11 +147,11 @@ mod tests {
         let (right, wrong) = (Secret::new("right".to_owned()), Secret::new("wrong".to_owned()));
         let alice = AccountRevision { phc: "alice", revision: 4 };
         memory.remember(alice, &right, now);
-        assert!(memory.knows(alice, &right, now));
-        assert!(!memory.knows(alice, &wrong, now));
-        assert!(!memory.knows(AccountRevision { phc: "bob", ..alice }, &right, now));
-        assert!(!memory.knows(AccountRevision { revision: 5, ..alice }, &right, now));
-        assert!(!memory.knows(alice, &right, now + Duration::from_secs(600)));
+        assert!(memory.knows(alice, &right, InTurn, now));
+        assert!(!memory.knows(alice, &wrong, InTurn, now));
+        assert!(!memory.knows(AccountRevision { phc: "bob", ..alice }, &right, InTurn, now));
+        assert!(!memory.knows(AccountRevision { revision: 5, ..alice }, &right, InTurn, now));
+        assert!(!memory.knows(alice, &right, InTurn, now + Duration::from_secs(600)));
     }
 
     #[test]
@@ -134,8 +165,23 @@ mod tests {
         assert!(!memory.knows(
             AccountRevision { phc: "a", revision: 1 },
             &Secret::new("bc".to_owned()),
+            InTurn,
             now
         ));
+    }
+
+    #[test]
+    fn guesses_that_never_get_a_turn_are_limited() {
+        let (memory, now) = (memory(10), Instant::now());
+        let (right, wrong) = (Secret::new("right".to_owned()), Secret::new("wrong".to_owned()));
+        let alice = AccountRevision { phc: "alice", revision: 4 };
+        memory.remember(alice, &right, now);
+        for _ in 0..crate::limits::ATTEMPTS_PER_LOGIN {
+            assert!(memory.knows(alice, &right, BeforeQueue, now));
+            assert!(!memory.knows(alice, &wrong, BeforeQueue, now));
+        }
+        assert!(memory.knows(alice, &right, InTurn, now), "the owner needs no new hash");
+        assert!(!memory.knows(alice, &right, BeforeQueue, now));
     }
 
     #[test]
@@ -148,6 +194,6 @@ mod tests {
                 now,
             );
         }
-        assert_eq!(memory.until.lock().expect("not poisoned").len(), 3);
+        assert_eq!(memory.by_account().len(), 3);
     }
 }

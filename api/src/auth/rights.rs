@@ -213,26 +213,16 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     /// [`ErrorCode::Forbidden`].
     pub fn decide(view: &SystemView, who: Arc<SignedIn>, subject: S) -> Result<Self, Failure> {
         let clearance = decide_value(view, &who, A::ACTION, &subject)?;
-        Ok(Self {
-            who,
-            subject,
-            action: A::ACTION,
-            clearance,
-            is_browsing: false,
-            proves: PhantomData,
-        })
+        Ok(Self::cleared(who, subject, clearance))
     }
 
     fn of_operator(view: &SystemView, subject: S) -> Result<Self, Failure> {
         let (who, clearance) = (Arc::new(SignedIn::operator()), Clearance::new(view, None)?);
-        Ok(Self {
-            who,
-            subject,
-            action: A::ACTION,
-            clearance,
-            is_browsing: false,
-            proves: PhantomData,
-        })
+        Ok(Self::cleared(who, subject, clearance))
+    }
+
+    fn cleared(who: Arc<SignedIn>, subject: S, clearance: Clearance) -> Self {
+        Self { who, subject, action: A::ACTION, clearance, is_browsing: false, proves: PhantomData }
     }
 
     /// Repeats the decision against a fresh view. This is needed after a long upload, during long
@@ -357,7 +347,7 @@ impl<A: Action> Authorized<A, Place> {
         })
     }
 
-    /// Builds a query that is answered as far as the proof reaches.
+    /// Builds a query whose answer is filtered by the proof's reach.
     pub(crate) fn query(&self, what: query::What) -> Query {
         let mut reach = self.clearance.reach.as_deref().cloned();
         if let Some(reach) = reach.as_mut().filter(|_| self.is_browsing) {
@@ -374,7 +364,8 @@ impl<A: Action> Authorized<A, Place> {
 }
 
 impl<A: ContentAction> Authorized<A, Place> {
-    /// Forgets in the type how the bytes may be read. Renewals still decide the original action.
+    /// Converts a download or preview proof to one common type. Renewals still check the original
+    /// action.
     pub(crate) fn into_reading(self) -> Authorized<PreviewContent, Place> {
         let Self { who, subject, action, clearance, is_browsing, proves: _ } = self;
         Authorized { who, subject, action, clearance, is_browsing, proves: PhantomData }

@@ -1,7 +1,7 @@
 //! Extracts the text of PDF documents, in the order in which it is drawn.
 //!
-//! A page places glyphs, and often has no spaces. A word ends where the next glyph does not start
-//! at the end of the previous one.
+//! A PDF page stores the positions of glyphs and often omits space characters, so a gap between two
+//! glyphs is treated as the end of a word.
 //!
 //! Source: ISO 32000-1, sections 9.3 (text state) and 9.4 (text objects).
 
@@ -20,7 +20,7 @@ mod font;
 
 use font::PdfFont;
 
-/// The distance from which two glyphs belong to different words, relative to the font size.
+/// The smallest gap that separates two words, as a fraction of the font size.
 const WORD_GAP: f32 = 0.15;
 
 /// The distance by which kerning and accents may move a glyph back or up within a word.
@@ -85,7 +85,7 @@ struct TextState {
 struct PageReader {
     text: String,
     state: TextState,
-    /// The fonts seen so far, by the source of their dictionaries.
+    /// The fonts seen so far, keyed by the raw bytes of their dictionaries.
     fonts: BTreeMap<Vec<u8>, Rc<PdfFont>>,
     line: Matrix,
     cursor: Matrix,
@@ -167,7 +167,8 @@ impl PageReader {
         self.cursor = self.line;
     }
 
-    /// Shows a string, or moves back by a number of thousandths of the font size.
+    /// Appends the text of a string operand. A number operand instead moves the cursor back, in
+    /// thousandths of the font size.
     fn show(&mut self, piece: &Object<'_>) {
         let TextState { font, size, character_spacing, word_spacing, .. } = self.state.clone();
         match piece {

@@ -7,6 +7,7 @@
 
 use http::HeaderMap;
 use http::request::Parts;
+use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::{StateList, StateTest};
 use skep_placement::ids::DatasourceId;
 
@@ -55,6 +56,10 @@ pub(super) fn attach_to_caller(
     let resolved = header.resolve(&caller, path, parts);
     let own = caller.place(path.clone()).ok().map(|place| place.datasource());
     stated.lists = resolved.into_iter().map(|list| list.for_datasource(own)).collect();
+    let paths = stated.lists.iter().filter_map(|list| list.path.as_ref());
+    if paths.map(|path| path_bytes(&path.names)).sum::<usize>() > limits::HEAD_BYTES {
+        return Err(Failure::new(ErrorCode::BadRequest, "If: too many lists for such long paths"));
+    }
     Ok(caller.with_conditions(stated))
 }
 
@@ -128,6 +133,10 @@ fn parse(text: &str) -> Result<IfHeader, String> {
             rest = after.trim_start();
             if !rest.starts_with('(') {
                 return Err(format!("expected a list in parentheses after the resource {url:?}"));
+            }
+            // Each list copies and decodes the URL, in which a byte takes up to three characters.
+            if url.len() > 3 * limits::PATH_BYTES + limits::NAME_BYTES {
+                return Err("the URL of a resource is too long".to_owned());
             }
             resource = Some(url.to_owned());
         } else if let Some(after) = rest.strip_prefix('(') {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use roxmltree::Node;
+use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::LockRecord;
 
 use super::href;
@@ -106,6 +107,15 @@ impl ListingLocks {
             }
         }
         locks
+    }
+
+    /// Estimates the memory that the locks take.
+    pub(super) fn bytes(&self) -> usize {
+        let all = self.over_all.iter().chain(self.at.values().flatten());
+        all.map(|seen| {
+            size_of_val(seen) + seen.lock.owner_xml.len() + path_bytes(seen.path.names())
+        })
+        .sum()
     }
 
     /// Returns the locks that cover `path`, which is the listed folder or one of its members.

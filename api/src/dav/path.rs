@@ -6,6 +6,7 @@ use http::{HeaderMap, Uri};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use crate::error_code::{ErrorCode, Failure};
+use crate::service::name::name_of;
 use crate::service::user_path::UserPath;
 
 const PREFIX: &str = "/dav";
@@ -39,16 +40,17 @@ pub(super) fn of_uri(path: &str) -> Result<UserPath, Failure> {
     let below = below.ok_or_else(|| {
         Failure::new(ErrorCode::AcrossDatasources, format!("{path}: this is not below {PREFIX}"))
     })?;
-    let mut decoded = UserPath::default();
+    let mut decoded = String::new();
     for segment in
         below.trim_matches('/').split('/').filter(|_| !below.trim_matches('/').is_empty())
     {
         let name = percent_decode_str(segment).decode_utf8().map_err(|_not_utf8| {
             Failure::new(ErrorCode::NameInvalid, format!("{segment}: names must be UTF-8"))
         })?;
-        decoded = decoded.child(&name).map_err(|failure| failure.at(segment))?;
+        decoded.push('/');
+        decoded.push_str(&name_of(&name).map_err(|failure| failure.at(segment))?);
     }
-    Ok(decoded)
+    decoded.parse()
 }
 
 /// Converts a user path to a URL path.

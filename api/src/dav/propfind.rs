@@ -28,6 +28,7 @@ use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::BodyError;
+use crate::rest::charged_response::charged;
 use crate::service::listing::{FolderReader, ListRequest};
 use crate::service::properties::{PropertyName, properties_of};
 use crate::service::quota::Usage;
@@ -149,8 +150,10 @@ pub(super) async fn propfind(
             caller.service().usage(caller.at::<ReadTree>(path)?, &context(caller)).await?;
     }
     let itself = ListedEntry::of(path.clone(), entry);
-    Ok(MultistatusStream::new(writer, vec![itself], folder.map(|folder| (folder, path.clone())))
-        .into_response())
+    let mut size = caller.service().collected_size(caller.context()).for_listing();
+    size.add(writer.locks.bytes())?;
+    let folder = folder.map(|folder| (folder, path.clone()));
+    Ok(charged(MultistatusStream::new(writer, vec![itself], folder).into_response(), size))
 }
 
 /// Handles PROPFIND on `/`. A client that mounts the bare host name starts here and finds `/dav/`
@@ -209,7 +212,7 @@ async fn open_folder(
         .open_folder(caller.at::<ReadTree>(path)?, request, &context(caller))
         .await
     {
-        Ok(folder) => Ok(Some(folder)),
+        Ok(folder) => folder.charged().map(Some),
         Err(failure) if failure.code == ErrorCode::NotAFolder => Ok(None),
         Err(failure) => Err(failure),
     }
@@ -347,6 +350,8 @@ struct MultistatusStream {
     writer: PropertyWriter,
     text: String,
     items: IntoIter<ListedEntry>,
+    /// The rest of the current page of `folder`.
+    members: IntoIter<Entry>,
     /// The reader and the path of the folder whose members are still to be written.
     folder: Option<(FolderReader, UserPath)>,
     is_ended: bool,
@@ -360,8 +365,8 @@ impl MultistatusStream {
         items: Vec<ListedEntry>,
         folder: Option<(FolderReader, UserPath)>,
     ) -> Self {
-        let (text, items) = (BEGIN.to_owned(), items.into_iter());
-        Self { writer, text, items, folder, is_ended: false, link_hash: None }
+        let (text, items, members) = (BEGIN.to_owned(), items.into_iter(), IntoIter::default());
+        Self { writer, text, items, members, folder, is_ended: false, link_hash: None }
     }
 
     fn into_response(self) -> Response {
@@ -390,22 +395,21 @@ impl MultistatusStream {
                     return Ok(Some(std::mem::take(&mut self.text).into()));
                 }
             }
+            // Each item has its whole path, so they are made one at a time.
+            if let (Some(entry), Some((_, path))) = (self.members.next(), &self.folder) {
+                self.items = vec![ListedEntry::of(path.child(&entry.name)?, entry)].into_iter();
+                continue;
+            }
             let page = match &mut self.folder {
-                Some((folder, path)) => {
-                    folder.next_page().await?.map(|entries| (entries, path.clone()))
-                }
+                Some((folder, _)) => folder.next_page().await?,
                 None => None,
             };
-            let Some((entries, path)) = page else {
+            let Some(entries) = page else {
                 self.is_ended = true;
                 self.text.push_str(END);
                 return Ok(Some(std::mem::take(&mut self.text).into()));
             };
-            let items: Result<Vec<ListedEntry>, Failure> = entries
-                .into_iter()
-                .map(|entry| Ok(ListedEntry::of(path.child(&entry.name)?, entry)))
-                .collect();
-            self.items = items?.into_iter();
+            self.members = entries.into_iter();
         }
         Ok(None)
     }

@@ -52,6 +52,7 @@ impl PropertyUpdate {
                     elements(instruction).filter(|node| is_dav(*node, "prop")).flat_map(elements)
                 {
                     update.add(property, is_set);
+                    update.check_size()?;
                 }
             }
         }
@@ -60,6 +61,15 @@ impl PropertyUpdate {
         } else {
             Ok(update)
         }
+    }
+
+    /// Limits the size of the new values, each of which repeats the declarations around it.
+    fn check_size(&self) -> Result<(), Failure> {
+        let values = self.patch.changes.iter().filter_map(|change| change.element.as_ref());
+        if values.map(String::len).sum::<usize>() > crate::limits::PROPERTY_PATCH_BYTES {
+            return Err(bad("the properties are too large with their namespaces"));
+        }
+        Ok(())
     }
 
     fn add(&mut self, property: Node<'_, '_>, is_set: bool) {
@@ -194,6 +204,13 @@ mod tests {
                 "{element}: {text}"
             );
         }
+    }
+
+    #[test]
+    fn inherited_declarations_cannot_multiply() {
+        let (long, many) = ("n".repeat(5_000), "<a/>".repeat(100));
+        let set = format!("<D:set xmlns:n='{long}'><D:prop>{many}</D:prop></D:set>");
+        assert!(update(&set).is_none());
     }
 
     #[test]

@@ -28,13 +28,16 @@ pub(super) async fn read<T: Send + 'static>(
     read: impl FnOnce(Node<'_, '_>) -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
     refuse_costly(&xml)?;
-    let _permit = READERS.acquire().await.expect("the semaphore is never closed");
+    let permit = READERS.acquire().await.expect("the semaphore is never closed");
     let reading = tokio::task::spawn_blocking(move || {
+        // Parsing continues even if the request is cancelled.
+        let _permit = permit;
         let text = std::str::from_utf8(&xml).map_err(|_not_utf8| bad("it is not in UTF-8"))?;
         let document = Document::parse(text).map_err(|error| bad(&error.to_string()))?;
         if document.descendants().any(undeclares_prefix) {
             return Err(bad("a prefix is bound to an empty namespace"));
         }
+        refuse_long_namespaces(&document)?;
         read(document.root_element())
     });
     reading.await.map_err(|error| {
@@ -62,6 +65,22 @@ fn refuse_costly(xml: &[u8]) -> Result<(), Failure> {
     }
     if count(b'=') > limits::XML_ATTRIBUTES {
         return Err(bad("it has too many attributes and namespaces"));
+    }
+    Ok(())
+}
+
+/// Rejects namespaces that would take much memory. A request declares them once, but they are
+/// repeated for each element that is stored or answered.
+fn refuse_long_namespaces(document: &Document<'_>) -> Result<(), Failure> {
+    let mut bytes = 0;
+    for node in document.descendants().filter(Node::is_element) {
+        bytes += escaped(node.tag_name().namespace().unwrap_or_default()).len();
+        let has_long_prefix = node
+            .namespaces()
+            .any(|declared| declared.name().unwrap_or_default().len() > limits::XML_PREFIX_BYTES);
+        if has_long_prefix || bytes > limits::XML_NAMESPACES_BYTES {
+            return Err(bad("its namespaces or their prefixes are too long"));
+        }
     }
     Ok(())
 }

@@ -190,8 +190,8 @@ impl From<WriteError> for Failure {
             WriteError::NoSpace { why } => Self::new(
                 ErrorCode::NoSpace,
                 format!(
-                    "nothing was stored: {why}; an administrator must add a disk, or shorten how \
-                     long deleted files are kept (history, versioning policy and grace period)"
+                    "nothing was stored: {why}; delete files permanently and try again in a \
+                     minute, or ask an administrator to make room"
                 ),
             ),
             WriteError::TooBusy => Self::new(

@@ -1,7 +1,7 @@
 //! Fetches the assets of another build of the page from the nodes that run it.
 //!
-//! Behind one address, a browser may get the page from one node and ask another for its scripts.
-//! Their names contain a hash of their content, so any node's copy is the right one.
+//! Behind a load balancer, a browser may get the page from one node and ask another for its
+//! scripts. Their names contain a hash of their content, so any node's copy is the right one.
 
 use std::net::IpAddr;
 

@@ -111,6 +111,27 @@ pub enum ClusterAction {
     },
     /// Reads every shard and compares all replicas now.
     Scrub {},
+    /// Makes a datasource read-only for everybody, or writable again.
+    SetFrozen {
+        /// The datasource's name.
+        datasource: String,
+        /// True for read-only.
+        frozen: bool,
+    },
+    /// Lets a voter lead a Raft group whenever it is online and up to date.
+    SetLeader {
+        /// `system`, or a datasource's name.
+        group: String,
+        /// The node's id or name. With `None`, the cluster chooses.
+        node: Option<String>,
+    },
+    /// Hands a node's vote in a Raft group to another node.
+    ReplaceVoter {
+        /// `system`, or a datasource's name.
+        group: String,
+        /// The id or name of the node that should stop voting.
+        node: String,
+    },
     /// Pauses a background worker on all nodes.
     PauseWorker {
         /// The worker's name.

@@ -4,6 +4,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{ProgressStatus, ScrubStatus, WorkerStatus};
+use crate::growth::StorageGrowth;
 
 /// A node's readiness to serve requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
@@ -23,6 +24,8 @@ pub struct ClusterStatus {
     pub answered_by: u64,
     /// All nodes that were not removed.
     pub nodes: Vec<NodeStatus>,
+    /// The names of the twenty newest nodes that were removed.
+    pub removed_nodes: Vec<String>,
     /// All devices that are not lost.
     pub devices: Vec<DeviceStatus>,
     /// All Raft groups.
@@ -44,6 +47,8 @@ pub struct ClusterStatus {
     pub awaiting_collection_bytes: u64,
     /// The space that all devices take, by purpose.
     pub disk: DiskUsage,
+    /// The growth of the stored data, once the responding node has measured it for a day.
+    pub growth: Option<StorageGrowth>,
     /// Logical bytes of permanently deleted entries that are kept until their history expires.
     pub unlinked_bytes: u64,
     /// The first hundred workspace and user quotas, with their usage.
@@ -135,6 +140,12 @@ pub struct GroupStatus {
     pub lag: u64,
     /// The applied index of the responding replica.
     pub applied: u64,
+    /// The current term, which grows with each election.
+    pub term: u64,
+    /// The number of log entries after the latest snapshot.
+    pub entries_since_snapshot: u64,
+    /// The id of the node that an operator wants to lead.
+    pub preferred_leader: Option<u64>,
 }
 
 /// The status of a pool.
@@ -194,6 +205,8 @@ pub struct DatasourceStatus {
     pub quota_entries: u64,
     /// The name of the versioning policy in force.
     pub policy: String,
+    /// True if an administrator has made the datasource read-only.
+    pub frozen: bool,
 }
 
 /// The quota of a workspace, or of a user's home folder in a workspace.

@@ -18,8 +18,8 @@ use crate::service::user_path::UserPath;
 
 const THUMBNAIL_PIXELS: u32 = 1_024;
 
-/// Returns true if a GET may count. With a limit, it must come from a media player or from a
-/// resumed download, and not from a mail scanner that follows every address.
+/// Returns true if a GET may count as a download. If downloads are limited, it must come from a
+/// media player or from a resumed download, and not from a mail scanner that follows every address.
 pub(super) fn is_deliberate(visit: &Visit, parts: &Parts) -> bool {
     !visit.link.is_limited() || (visit.has_returned && parts.headers.contains_key(RANGE))
 }

@@ -1,4 +1,5 @@
-//! Renders the pages of a public link. `maud` escapes all text, and the policy allows no script.
+//! Renders the pages of a public link. `maud` escapes all text, and the content security policy
+//! allows no script.
 
 use std::sync::LazyLock;
 
@@ -17,6 +18,7 @@ use super::BrowseQuery;
 use super::content::viewable_type;
 use super::visit::{Visit, password_needed};
 use crate::error_code::{ErrorCode, Failure};
+use crate::language::{self, text, text_with};
 use crate::limits::LINK_PAGE_ENTRIES;
 use crate::refusals::Refused;
 use crate::service::identity::record_id;
@@ -63,7 +65,7 @@ pub(super) fn folder(
     let main = html! {
         (receipt(listing.query))
         @if !pictures.is_empty() {
-            ul.tiles aria-label="Pictures" {
+            ul.tiles aria-label=(text("Pictures")) {
                 @for (path, picture) in pictures {
                     li { a href=(href(visit, "browse", path)) {
                         img src=(href(visit, "thumbnail", path)) alt=(picture.name);
@@ -72,31 +74,35 @@ pub(super) fn folder(
             }
         }
         @if rows.is_empty() {
-            p.soft { "This folder is empty." }
+            p.soft { (text("This folder is empty.")) }
         } @else {
             table {
                 thead { tr {
-                    th { "Name" } th.num { "Size" } th.when { "Changed" }
-                    th { span.unseen { "Download" } }
+                    th { (text("Name")) } th.num { (text("Size")) } th.when { (text("Changed")) }
+                    th { span.unseen { (text("Download")) } }
                 } }
                 tbody { @for (path, member) in &rows { (row(visit, path, member)) } }
             }
         }
         @if from > 0 || has_next {
-            nav.pages aria-label="Pages" {
+            nav.pages aria-label=(text("Pages")) {
                 @if from > 0 {
-                    a href={ "?from=" (from.saturating_sub(LINK_PAGE_ENTRIES)) } { "Previous" }
+                    a href={ "?from=" (from.saturating_sub(LINK_PAGE_ENTRIES)) } {
+                        (text("Previous"))
+                    }
                 }
-                @if has_next { a href={ "?from=" (next) } { "Next" } }
+                @if has_next { a href={ "?from=" (next) } { (text("Next")) } }
             }
         }
         @if visit.link.allows(bits::ADD) { (upload_form(visit, below)) }
     };
-    shared(visit, below, &download_button(visit, below, "Download all", listing.size), &main)
+    shared(visit, below, &download_button(visit, below, text("Download all"), listing.size), &main)
 }
 
 fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
-    let download = html! { (icon("download")) span.unseen { "Download " (member.name) } };
+    let download = html! {
+        (icon("download")) span.unseen { (text_with("Download {0}", &member.name)) }
+    };
     html! {
         tr {
             td { a.name href=(href(visit, "browse", path)) {
@@ -132,15 +138,15 @@ pub(super) fn file(visit: &Visit, below: &UserPath, entry: &Entry) -> Result<Res
             audio controls preload="none" src=(view) {}
         } @else if media_type.is_some() {
             @if is("image/") { img src=(href(visit, "thumbnail", below)) alt=(entry.name); }
-            (counted(visit, &view, "name", &html! { u { "View in the browser" } }))
+            (counted(visit, &view, "name", &html! { u { (text("View in the browser")) } }))
         } @else {
-            p.soft { "This kind of file has no preview." }
+            p.soft { (text("This kind of file has no preview.")) }
         }
         @if media_type.is_some() && visit.link.is_limited() {
-            p.soft.small { "Viewing or playing this file counts as a download." }
+            p.soft.small { (text("Viewing or playing this file counts as a download.")) }
         }
     };
-    shared(visit, below, &download_button(visit, below, "Download", entry.size), &main)
+    shared(visit, below, &download_button(visit, below, text("Download"), entry.size), &main)
 }
 
 pub(super) fn drop_box(visit: &Visit, query: BrowseQuery) -> Result<Response, Failure> {
@@ -149,19 +155,20 @@ pub(super) fn drop_box(visit: &Visit, query: BrowseQuery) -> Result<Response, Fa
 }
 
 fn receipt(query: BrowseQuery) -> Markup {
-    html! { @if query.sent > 0 { p.good role="status" { (files(query.sent)) " uploaded." } } }
+    let receipt = text_with("{0} uploaded.", files(query.sent));
+    html! { @if query.sent > 0 { p.good role="status" { (receipt) } } }
 }
 
 fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
     let action = href(visit, "upload", below);
     html! {
         form.upload method="post" action=(action) enctype="multipart/form-data" {
-            label for="files" { "Choose files to upload" }
+            label for="files" { (text("Choose files to upload")) }
             @if !visit.link.allows(bits::READ) {
-                p.soft { "People who upload can't see each other's files." }
+                p.soft { (text("People who upload can't see each other's files.")) }
             }
             input id="files" type="file" name="file" multiple required;
-            button.btn { "Upload" }
+            button.btn { (text("Upload")) }
         }
     }
 }
@@ -177,7 +184,8 @@ fn download_button(visit: &Visit, below: &UserPath, text: &str, size: u64) -> Ma
     }
 }
 
-/// Renders a control that counts as a download. With a limit it is a form, which scanners skip.
+/// Renders a control that counts as a download. If downloads are limited it is a form, which mail
+/// scanners skip.
 fn counted(visit: &Visit, address: &str, class: &str, label: &Markup) -> Markup {
     html! {
         @if visit.link.is_limited() {
@@ -203,8 +211,11 @@ fn shared(
             div.grow {
                 h1 { bdi { (label) } }
                 p.soft {
-                    @if owner.is_empty() { "Shared with you" } @else { "Shared by " (owner) }
-                    @if share.access_end != 0 { " · expires " (date(share.access_end)) }
+                    @if owner.is_empty() { (text("Shared with you")) }
+                    @else { (text_with("Shared by {0}", &owner)) }
+                    @if share.access_end != 0 {
+                        " · " (text_with("expires {0}", date(share.access_end)))
+                    }
                 }
             }
             (button)
@@ -212,7 +223,7 @@ fn shared(
         main {
             @if !share.description.is_empty() { p { (share.description) } }
             @if let Some(name) = below.last() {
-                nav.soft aria-label="Folders" {
+                nav.soft aria-label=(text("Folders")) {
                     @for folder in above.iter().rev() {
                         a href=(href(visit, "browse", folder)) { (folder.last().unwrap_or(label)) }
                         " / "
@@ -229,25 +240,28 @@ fn shared(
 /// Renders a failure. Before the password is known, the page says nothing about the link.
 pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
     crate::rest::wire::log(&failure);
+    let detail = language::message(&failure.detail);
     let (title, main) = match failure.code {
         ErrorCode::Unauthorized => (
-            "This link needs a password",
+            text("This link needs a password"),
             html! {
                 form.password method="post" action={ "/public/" (hash) "/unlock" } {
-                    @if failure != password_needed() { p.bad role="alert" { (failure.detail) } }
-                    label for="password" { "Password" }
+                    @if failure != password_needed() { p.bad role="alert" { (detail) } }
+                    label for="password" { (text("Password")) }
                     input id="password" type="password" name="password" required autofocus
                         autocomplete="off";
-                    button.btn { "Open" }
+                    button.btn { (text("Open")) }
                 }
             },
         ),
         _ if failure == link_ended() => (
-            failure.detail.as_str(),
-            html! { p.soft { "Ask the person who sent it for a new one." } },
+            detail.as_str(),
+            html! { p.soft { (text("Ask the person who sent it for a new one.")) } },
         ),
-        ErrorCode::NotFound => ("Not found", html! { p { "There is no such file or folder." } }),
-        code => (code.title(), html! { p { (failure.detail) } }),
+        ErrorCode::NotFound => {
+            (text("Not found"), html! { p { (text("There is no such file or folder.")) } })
+        }
+        code => (text(code.title()), html! { p { (detail) } }),
     };
     let mut response = page(title, host, &html! { header { h1 { (title) } } main { (main) } });
     *response.status_mut() = failure.code.rest_status();
@@ -261,14 +275,18 @@ pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
 fn page(title: &str, host: &str, body: &Markup) -> Response {
     let document = html! {
         (DOCTYPE)
-        html lang="en" {
+        html lang=(language::current()) {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { (title) }
                 style { (PreEscaped(STYLE)) }
             }
-            body { (body) footer { (icon("skep")) (host) " runs on Skep" } (PreEscaped(ICONS)) }
+            body {
+                (body)
+                footer { (icon("skep")) (text_with("{0} runs on Skep", host)) }
+                (PreEscaped(ICONS))
+            }
         }
     };
     let headers = [
@@ -305,7 +323,7 @@ fn kind(entry: &Entry) -> &'static str {
 }
 
 fn files(count: u64) -> String {
-    if count == 1 { "1 file".to_owned() } else { format!("{count} files") }
+    if count == 1 { text("1 file").to_owned() } else { text_with("{0} files", count) }
 }
 
 /// Formats the day of a time in UTC, because the visitor's time zone is not known.
@@ -313,7 +331,11 @@ fn date(micros: u64) -> String {
     let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1_000);
     time.map(|time| {
         let month = time.month().to_string();
-        format!("{} {month:.3} {}", time.day(), time.year())
+        match language::current() {
+            "en" => format!("{} {month:.3} {}", time.day(), time.year()),
+            // The form of ISO 8601 needs no names of months.
+            _ => time.date().to_string(),
+        }
     })
     .unwrap_or_default()
 }

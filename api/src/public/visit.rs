@@ -76,7 +76,8 @@ impl Visit {
         let found = view.link_by_hash(arrival.hash)?;
         let known = LinkSession::of_token(arrival.token, service, &view)?
             .filter(|session| found.iter().any(|share| record_id(&share.id) == session.link));
-        // Existing links are refused too, or else the refusal would tell which guesses are wrong.
+        // The rate limit also applies to existing links, or else it would reveal which guesses are
+        // wrong.
         if known.is_none() {
             service.visitors().misses.check(context.remote)?;
         }
@@ -158,7 +159,7 @@ async fn new_session(
         app.authenticator().check_link_password(id, settings, password, context.remote).await?;
     }
     let mut visitor = app.service().draw_id();
-    // Without a limit, the ranges that a mounted folder reads need not count one by one.
+    // Without a download limit, the ranges that a mounted folder reads need not count one by one.
     if arrival.is_webdav && !link.is_limited() {
         let client = format!("{} {}", context.remote, context.facts.user_agent);
         visitor.copy_from_slice(&digest(&SHA256, client.as_bytes()).as_ref()[..16]);

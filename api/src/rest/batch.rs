@@ -13,7 +13,7 @@ use super::wire::{RestRequest, RestResult, answer, number};
 use crate::app::{App, Proofs};
 use crate::auth::rights::{WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::batch::Step;
+use crate::service::batch::{Step, check_step_count};
 use crate::service::user_path::UserPath;
 
 /// A batch of changes to one datasource.
@@ -81,6 +81,7 @@ pub(crate) struct BatchResponse {
 pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: BatchRequest = request.json()?;
     let caller = request.caller().await?;
+    check_step_count(message.operations.len())?;
     let mut steps = Vec::with_capacity(message.operations.len());
     let mut places = Vec::with_capacity(message.operations.len());
     let (mut tree, mut content) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());

@@ -196,7 +196,7 @@ impl BulkResults {
             total: 0,
             listed: false,
             missing: Vec::new(),
-            size: caller.service().collected_size(caller.context()),
+            size: caller.service().collected_size(caller.context()).for_listing(),
         }
     }
 
@@ -236,7 +236,7 @@ impl BulkResults {
         page: &PageOptions,
     ) -> Result<(), Failure> {
         let proof = caller.at_instant::<ReadTree>(path, &page.at)?;
-        // A top level cannot be changed, but the roots that it lists can.
+        // A workspace's top level cannot be changed, but the roots that it lists can.
         let folders = proof.subject().roots(caller.view(), caller.who())?;
         let writable = folders.iter().any(|folder| is_writable(caller, folder));
         let sorted = page.order;

@@ -6,26 +6,59 @@ use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use http_body_util::BodyExt;
+use skep_metadata::query::path_bytes;
+use skep_metadata::wire::meta::v1::Entry;
 
+use crate::app::Caller;
+use crate::error_code::Failure;
 use crate::service::collected_size::CollectedSize;
+use crate::service::user_path::UserPath;
 
-/// Holds `size` until the body and all its pieces are dropped. The connection can drop a body while
-/// its pieces are still waiting to be sent.
-pub(super) fn charged(response: Response, size: CollectedSize) -> Response {
+/// The estimated size of a row's markup.
+const ROW_BYTES: usize = 1024;
+/// The memory per byte of a path in a row, which has it in two escaped addresses.
+const PATH_FACTOR: usize = 8;
+
+/// Charges an HTML page before it is rendered. It links to each member and each ancestor.
+pub(crate) fn reserve_page(
+    caller: &Caller,
+    path: &UserPath,
+    members: &[Entry],
+) -> Result<CollectedSize, Failure> {
+    let rows = members.len() + path.names().len();
+    let names: usize = members.iter().map(|member| member.name.len()).sum();
+    let mut size = caller.service().collected_size(caller.context()).for_listing();
+    size.add(rows * ROW_BYTES + PATH_FACTOR * (rows * path_bytes(path.names()) + names))?;
+    Ok(size)
+}
+
+/// Holds `size` until the response has been sent.
+pub(crate) fn charged(response: Response, size: CollectedSize) -> Response {
     if !size.is_charged() {
         return response;
     }
-    let size = Arc::new(size);
-    let hold = move |bytes| Bytes::from_owner(ChargedPiece { bytes, _size: Arc::clone(&size) });
+    hold_until_sent(response, size)
+}
+
+/// Holds `charge` until the body and all its pieces are dropped. The connection can drop a body
+/// while its pieces are still waiting to be sent.
+pub(crate) fn hold_until_sent(response: Response, charge: impl Send + Sync + 'static) -> Response {
+    let charge = Arc::new(charge);
+    let hold = move |bytes| charged_piece(bytes, Arc::clone(&charge));
     response.map(|body| Body::new(body.map_frame(move |frame| frame.map_data(&hold))))
 }
 
-struct ChargedPiece {
-    bytes: Bytes,
-    _size: Arc<CollectedSize>,
+/// Holds `charge` until the bytes are dropped.
+pub(crate) fn charged_piece(bytes: Bytes, charge: impl Send + 'static) -> Bytes {
+    Bytes::from_owner(ChargedPiece { bytes, _charge: charge })
 }
 
-impl AsRef<[u8]> for ChargedPiece {
+struct ChargedPiece<C> {
+    bytes: Bytes,
+    _charge: C,
+}
+
+impl<C> AsRef<[u8]> for ChargedPiece<C> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

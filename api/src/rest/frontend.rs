@@ -51,11 +51,14 @@ pub(crate) async fn discovery(
 ) -> RestResult {
     let secure = transport.is_some_and(|Extension(transport)| transport.secure);
     let url = app.options().public_url.clone().unwrap_or_else(|| url_of(&headers, secure));
+    let socket_url = url.replacen("http", "ws", 1);
     let endpoints = BTreeMap::from([
         ("rest", format!("{url}/a")),
         ("openapi", format!("{url}/openapi.json")),
         ("oidc", format!("{url}/oidc")),
         ("webdav", format!("{url}/dav")),
+        ("websocket", format!("{socket_url}/ws/event")),
+        ("chats", format!("{socket_url}/ws/chat")),
         ("frontend", url),
     ]);
     Ok(answer(Discovery {

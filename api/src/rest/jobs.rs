@@ -45,6 +45,10 @@ pub(crate) async fn start(
         return restore(&caller, &message.json_parameters).await;
     }
     let parameters = TransferParameters::from_json(&message.json_parameters)?;
+    if parameters.nodes.len() > limits::PATHS_PER_REQUEST {
+        let why = format!("nodes: name 1 to {} paths", limits::PATHS_PER_REQUEST);
+        return Err(Failure::new(ErrorCode::BadRequest, why).into());
+    }
     let nodes = parameters
         .nodes
         .iter()
@@ -149,7 +153,12 @@ fn named(caller: &Caller, names: &[String]) -> Result<Vec<JobRecord>, Failure> {
         })?;
         let job = caller.job(id).and_then(|proof| caller.service().job(proof, caller.view()));
         match job {
-            Ok(job) => found.push(job),
+            // These two fields can be large, and are not shown.
+            Ok(job) => found.push(JobRecord {
+                parameters_json: String::new(),
+                position_json: String::new(),
+                ..job
+            }),
             Err(failure) if failure.code == ErrorCode::NotFound => {}
             Err(failure) => return Err(failure),
         }

@@ -60,6 +60,7 @@ pub(crate) struct WorkspaceSummary {
     is_personal: bool,
     can_edit: bool,
     skip_recycle: bool,
+    has_chat: bool,
 }
 
 /// Returns everything that a client needs to draw its first screen.
@@ -80,6 +81,7 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         is_personal: seen.record.roots.iter().any(|root| root.folder_per_user),
         can_edit: seen.writable,
         skip_recycle: seen.record.skip_recycle,
+        has_chat: seen.record.chat != 0,
     });
     Ok(answer(StartResponse {
         uuid: caller.user().to_string(),

@@ -7,6 +7,7 @@ use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::EntryKind;
 use utoipa::ToSchema;
 
+use super::charged_response::charged;
 use super::messages::{RestError, TreeNode};
 use super::node::entry_node;
 use super::wire::{RestRequest, RestResult, answer, number};
@@ -18,6 +19,10 @@ use crate::service::place::Place;
 use crate::service::search::search;
 use crate::service::user_path::UserPath;
 
+mod facets;
+
+use facets::SearchCounts;
+
 /// A search, and the page of its results.
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(default, rename_all = "PascalCase")]
@@ -28,6 +33,8 @@ pub(crate) struct NodeSearchRequest {
     from: usize,
     /// The number of results to return.
     size: usize,
+    /// Also counts the results by their properties, which takes longer.
+    with_counts: bool,
 }
 
 /// The conditions that every result must meet. In names and tags, a word also matches as a prefix.
@@ -76,6 +83,8 @@ pub(crate) struct NodeSearchResults {
     /// True while the node is still indexing or a datasource is silent, so that results may be
     /// missing.
     incomplete: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    counts: Option<SearchCounts>,
 }
 
 /// Searches the names, tags and texts of everything that the caller may read.
@@ -85,7 +94,7 @@ pub(crate) struct NodeSearchResults {
 )]
 pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let NodeSearchRequest { query, from, size } = request.json()?;
+    let NodeSearchRequest { query, from, size, with_counts } = request.json()?;
     if size > limits::PAGE_MAX || from > limits::CANDIDATES_MAX {
         let (size, from) = (limits::PAGE_MAX, limits::CANDIDATES_MAX);
         let why = format!("Size may be at most {size}, and From at most {from}");
@@ -98,15 +107,20 @@ pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
     if !words.trim_matches(['*', ' ']).is_empty() && !words.contains(char::is_alphanumeric) {
         folders.clear();
     }
-    let outcome = search(&caller, folders, terms, from + size + 1).await?;
+    let wanted = (from + size).max(if with_counts { limits::COUNTED_MAX } else { 0 });
+    let mut memory = caller.service().collected_size(caller.context());
+    let outcome = search(&caller, folders, terms, wanted + 1, &mut memory).await?;
+    let now_micros = caller.service().now_micros();
     let results = outcome.found.iter().skip(from).take(size).map(|(entry, place)| {
         entry_node(entry, place, caller.authorize::<WriteTree, _>(place.clone()).is_ok())
     });
-    Ok(answer(NodeSearchResults {
+    let response = answer(NodeSearchResults {
         results: results.collect(),
-        total: outcome.found.len(),
+        total: outcome.found.len().min(from + size + 1),
         incomplete: outcome.is_incomplete,
-    }))
+        counts: with_counts.then(|| SearchCounts::of(&outcome.found, now_micros)),
+    });
+    Ok(charged(response, memory))
 }
 
 impl NodeSearchQuery {

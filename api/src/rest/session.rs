@@ -49,7 +49,7 @@ pub(crate) async fn session(
     };
     let (password, context) = (Secret::new(info("password")), &request.context);
     let (progress, login) = match info("type").as_str() {
-        "refresh" => return Ok(answer(refresh(&request).await?)),
+        "refresh" => return Ok(answer(refresh(&request, &info("seconds")).await?)),
         "authorization_code" => {
             let (secret, lifetime) = (Secret::new(info("code")), limits::SESSION_LIFETIME);
             let (caller, code) = app.caller_by_ticket(secret, &[TokenKind::Code], context).await?;
@@ -94,14 +94,19 @@ pub(crate) async fn session(
     }))
 }
 
-/// Issues an access token for the session in the browser's cookie.
-async fn refresh(request: &RestRequest) -> Result<SessionResponse, Failure> {
+/// Issues an access token for the session in the browser's cookie. `seconds` can shorten its life.
+async fn refresh(request: &RestRequest, seconds: &str) -> Result<SessionResponse, Failure> {
     same_site::check(&request.headers)?;
     let cookie = Credentials::from_cookie(&request.headers);
     let caller = request.app.caller_by(&cookie, &request.context).await?;
-    let token =
-        caller.service().renew_access(caller.own()?, caller.view(), caller.context()).await?;
-    Ok(token_response(&token, limits::ACCESS_LIFETIME, caller.login().to_owned()))
+    let lifetime = match seconds.parse::<u64>() {
+        Ok(wanted @ 1..) => Duration::from_secs(wanted).min(limits::ACCESS_LIFETIME),
+        _ if seconds.is_empty() => limits::ACCESS_LIFETIME,
+        _ => return Err(Failure::new(ErrorCode::BadRequest, "AuthInfo.seconds: send 1 or more")),
+    };
+    let (view, context) = (caller.view(), caller.context());
+    let token = caller.service().renew_access(caller.own()?, view, lifetime, context).await?;
+    Ok(token_response(&token, lifetime, caller.login().to_owned()))
 }
 
 fn token_response(token: &NewToken, lifetime: Duration, login: String) -> SessionResponse {

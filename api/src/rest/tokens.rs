@@ -52,6 +52,19 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
     }))
 }
 
+/// Creates a personal access token for `UserLogin`, for administrators.
+#[utoipa::path(
+    post, path = "/a/auth/token/impersonate", tag = "tokens", request_body = PersonalTokenRequest,
+    responses((status = 200, body = PersonalTokenResponse), (status = 403, body = RestError))
+)]
+pub(crate) async fn impersonate(app: State<App>, request: RestRequest) -> RestResult {
+    let _may_administer = request.caller().await?.administer()?;
+    if request.json::<PersonalTokenRequest>()?.user_login.is_empty() {
+        return Err(Failure::new(ErrorCode::BadRequest, "UserLogin: name a user").into());
+    }
+    create(app, request).await
+}
+
 /// Lists personal access tokens without their secrets, which the server does not store.
 #[utoipa::path(
     post, path = "/a/auth/tokens", tag = "tokens", request_body = TokensRequest,

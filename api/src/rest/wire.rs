@@ -23,6 +23,10 @@ use crate::refusals::Refused;
 use crate::request_context::RequestContext;
 use crate::rest::body::{BodyBuffer, BodyProgress, Leftover, streamed};
 use crate::rest::messages::RestError;
+use crate::service::collected_size::CollectedSize;
+
+/// The charges for the bytes of a large body, and for the paths that are parsed from it.
+type BodyMemory = (BudgetPermit<RecordId>, CollectedSize);
 
 /// A REST request whose body has been read into memory.
 #[derive(Debug)]
@@ -32,7 +36,7 @@ pub(crate) struct RestRequest {
     pub(crate) headers: HeaderMap,
     body: Bytes,
     /// The memory budget that is reserved for a large body.
-    _memory: Option<BudgetPermit<RecordId>>,
+    _memory: Option<BodyMemory>,
 }
 
 impl FromRequest<App> for RestRequest {
@@ -68,7 +72,7 @@ async fn read(
     context: &RequestContext,
     headers: &HeaderMap,
     pieces: ByteStream,
-) -> Result<(Bytes, Option<BudgetPermit<RecordId>>), Failure> {
+) -> Result<(Bytes, Option<BodyMemory>), Failure> {
     let mut body = BodyBuffer::new(pieces);
     if body.read(limits::ANONYMOUS_BODY_BYTES).await? == BodyProgress::Complete {
         return Ok((body.bytes(), None));
@@ -76,7 +80,12 @@ async fn read(
     let caller = app.caller(headers, &context.continued()).await?;
     let memory =
         body.read_within_budget(caller.user(), app.bodies(), app.options().json_body_bytes).await?;
-    Ok((body.bytes(), Some(memory)))
+    let body = body.bytes();
+    // JSON can also write a slash by its code.
+    let is_slash = |text: &&[u8]| text.starts_with(b"/") || text.eq_ignore_ascii_case(b"u002f");
+    let mut names = app.service().collected_size(context).for_listing();
+    names.add(body.windows(5).filter(is_slash).count() * limits::PARSED_NAME_BYTES)?;
+    Ok((body, Some((memory, names))))
 }
 
 impl RestRequest {

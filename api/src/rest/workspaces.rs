@@ -132,6 +132,35 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
     Ok(answer(WorkspacesResponse { workspaces, total }))
 }
 
+/// The workspaces and cells that a user can open.
+#[derive(Debug, Default, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = restUserStateResponse)]
+pub(crate) struct UserStateResponse {
+    workspaces: Vec<WorkspaceMessage>,
+    /// The user's rights by workspace id: `read`, `write` or `read,write`.
+    workspaces_accesses: BTreeMap<String, String>,
+}
+
+/// Lists the workspaces and cells that the caller can open, with the rights in each.
+#[utoipa::path(
+    get, path = "/a/graph/state/{Segment}", tag = "workspaces",
+    params(("Segment" = String, Path, description = "ignored")),
+    responses((status = 200, body = UserStateResponse), (status = 401, body = RestError))
+)]
+pub(crate) async fn user_state(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let mut state = UserStateResponse::default();
+    for seen in caller.service().workspaces_of(caller.own()?, caller.view())? {
+        let rights = [('r', "read"), ('w', "write")]
+            .into_iter()
+            .filter_map(|(letter, word)| seen.permissions().contains(letter).then_some(word));
+        state.workspaces_accesses.insert(seen.uuid(), Vec::from_iter(rights).join(","));
+        state.workspaces.push(message(caller.view(), &seen.record, false)?);
+    }
+    Ok(answer(state))
+}
+
 /// Creates or updates a workspace.
 #[utoipa::path(
     put,

@@ -32,7 +32,7 @@ const SIZE: &str = "size";
 const MTIME: &str = "mtime";
 const TEXT_DUE: &str = "text_due";
 
-/// The mark of a file whose text has yet to be read.
+/// The index term that flags a file whose text has yet to be read.
 const UNREAD: &str = "unread";
 
 /// The name under which [`analyzer`] is registered.
@@ -106,9 +106,9 @@ pub(super) struct SearchIndex {
     version: Field,
     /// The keys of the entry and of all folders above it.
     within: Field,
-    /// The words of the name, and their beginnings.
+    /// The words of the name, and their prefixes.
     name: Field,
-    /// The words of the tags, and their beginnings.
+    /// The words of the tags, and their prefixes.
     tags: Field,
     text: Field,
     extension: Field,

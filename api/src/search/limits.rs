@@ -13,6 +13,8 @@ pub(crate) const PAGE_DEFAULT: usize = 50;
 
 /// The maximum number of results in a page.
 pub(crate) const PAGE_MAX: usize = 200;
+/// The maximum number of results that are counted by their properties.
+pub(crate) const COUNTED_MAX: usize = 1_000;
 
 /// The maximum number of candidates that one search examines.
 pub(crate) const CANDIDATES_MAX: usize = 1_000;
@@ -20,7 +22,7 @@ pub(crate) const CANDIDATES_MAX: usize = 1_000;
 /// The number of entries that a search locates with one query.
 pub(crate) const LOCATED_AT_ONCE: usize = 256;
 
-/// The number of searches that a node runs at once, each for another user.
+/// The number of searches that a node runs at once, each for a different user.
 pub(super) const SEARCHES_AT_ONCE: usize = 4;
 
 /// The time that a search waits for its turn.
@@ -71,7 +73,7 @@ pub(super) const TEXT_BATCH_TIME: Duration = Duration::from_secs(1);
 /// The time after which a file that could not be read is tried again.
 pub(super) const TEXT_RETRY_SECONDS: u64 = 300;
 
-/// The number of letters up to which the beginnings of words are indexed as terms of their own.
+/// The number of letters up to which word prefixes are indexed as terms of their own.
 pub(super) const PREFIX_LETTERS_MAX: usize = 12;
 
 /// The number of times that the bytes of an office document may be read while it is unpacked.

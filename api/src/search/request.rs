@@ -1,4 +1,4 @@
-//! The question that a search puts to the index.
+//! The terms and the scope of a query to the search index.
 
 use std::ops::RangeInclusive;
 

@@ -1,4 +1,4 @@
-//! Reads entries and texts for the index, in the cluster's own name.
+//! Reads entries and texts for the index, without checking any user's rights.
 
 use bytes::Bytes;
 use skep_metadata::state::namespace::TAGS;
@@ -29,7 +29,7 @@ pub(super) struct FetchedText {
     text: Option<String>,
 }
 
-/// Reads the texts of at least the first of these files.
+/// Reads the texts of these files until the batch's time is up, but always at least one.
 pub(super) async fn fetch_texts(service: Service, files: Vec<SearchHit>) -> Vec<FetchedText> {
     let (started, mut texts) = (Instant::now(), Vec::new());
     for SearchHit { key, .. } in files {

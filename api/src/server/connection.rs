@@ -7,7 +7,7 @@
 //! - The client must keep reading what the server sends ([`WriteTimeout`]).
 //! - An in-flight request must keep making progress ([`Activity`]).
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,12 +21,12 @@ use hyper_util::server::conn::auto;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tower::ServiceExt;
 
-use super::ServerOptions;
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::request_line::FragmentScanner;
 use super::write_timeout::WriteTimeout;
+use super::{ServerOptions, stream_budget};
+use crate::budget::Budget;
 use crate::limits;
 use crate::request_context::Transport;
 
@@ -36,20 +36,23 @@ pub(super) struct ConnectionHandler {
     builder: auto::Builder<TokioExecutor>,
     router: Router,
     head_wait: Duration,
+    /// The memory of open HTTP/2 requests, counted per client network.
+    streams: Budget<IpAddr>,
     /// Cancelled when connections should close after finishing their in-flight requests.
     ending: CancellationToken,
 }
 
 impl ConnectionHandler {
     pub(super) fn new(options: &ServerOptions, router: Router, ending: CancellationToken) -> Self {
-        Self { builder: builder(options), router, head_wait: options.head_wait, ending }
+        let streams = stream_budget::for_node();
+        Self { builder: builder(options), router, head_wait: options.head_wait, streams, ending }
     }
 
     pub(super) async fn serve<S>(self, stream: S, remote: SocketAddr, transport: Transport)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let Self { builder, router, head_wait, ending } = self;
+        let Self { builder, router, head_wait, streams, ending } = self;
         let activity = Arc::new(Activity::new(ProgressTimeouts {
             idle: head_wait,
             open: limits::REQUEST_SILENCE,
@@ -65,7 +68,7 @@ impl ConnectionHandler {
             request.extensions_mut().insert(transport);
             let open = counted.begin();
             let request = request.map(|body| Body::new(CountedBody::new(body, Arc::clone(&open))));
-            let router = router.clone();
+            let (router, streams) = (router.clone(), streams.clone());
             async move {
                 let answered = if has_fragment {
                     Ok((
@@ -74,7 +77,7 @@ impl ConnectionHandler {
                     )
                         .into_response())
                 } else {
-                    router.oneshot(request).await
+                    stream_budget::answer_within(streams, remote.ip(), router, request).await
                 };
                 answered.map(|response| response.map(|body| CountedBody::new(body, open)))
             }

@@ -16,7 +16,7 @@ pub(crate) mod explanation;
 pub(crate) mod holders;
 
 impl Service {
-    /// Finds the chain of a place regardless of rights, in order to ask who has any there.
+    /// Finds a place's ancestors without checking rights, to work out who has access to it.
     async fn target_at(&self, place: &Place, context: &RequestContext) -> Result<Target, Failure> {
         place.refuse_top_level()?;
         let missing = || Failure::not_found(&place.path().to_string());

@@ -1,7 +1,7 @@
 //! Watches, inboxes and the activity of files and people.
 //!
 //! Invariant: stored notices contain only ids. Each is shown only if its reader may see its object
-//! at that moment, by a view that was read after the notice.
+//! at that moment, according to a system view that was read after the notice.
 
 pub(crate) mod digest;
 mod notify;
@@ -127,7 +127,7 @@ pub(crate) async fn watches(caller: &Caller) -> Result<Vec<(DatasourceId, EntryI
     Ok(watches)
 }
 
-/// Returns the first of the watched entries that the caller can see.
+/// Returns the watched entries that the caller can see, examining a limited number of watches.
 pub(crate) async fn watched_entries(caller: &Caller) -> Result<Vec<ReadableEntry>, Failure> {
     let (finder, mut entries) = (EntryFinder::new(caller)?, Vec::new());
     for (datasource, id) in watches(caller).await?.into_iter().take(limits::ACTIVITIES_EXAMINED) {

@@ -1,6 +1,6 @@
 //! The audit log as administrators use it: its settings, searches, counts and exports.
 //!
-//! Each group keeps its own lines, so every question goes to all groups.
+//! Each group keeps its own lines, so every query goes to all groups.
 
 pub(crate) mod archive;
 pub(crate) mod export;

@@ -398,16 +398,21 @@ fn note<A: Action>(
     }
 }
 
-/// Validates the steps and returns their common datasource.
-fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
-    if steps.is_empty() || steps.len() > limits::BATCH_STEPS {
+/// Refuses a batch that is empty or too long.
+pub(crate) fn check_step_count(count: usize) -> Result<(), Failure> {
+    if count == 0 || count > limits::BATCH_STEPS {
         let why = format!(
-            "a batch has 1 to {} steps, not {}; split it into several batches",
-            limits::BATCH_STEPS,
-            steps.len()
+            "a batch has 1 to {} steps, not {count}; split it into several batches",
+            limits::BATCH_STEPS
         );
         return Err(Failure::new(ErrorCode::TooLarge, why));
     }
+    Ok(())
+}
+
+/// Validates the steps and returns their common datasource.
+fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
+    check_step_count(steps.len())?;
     let mut datasource = None;
     for (place, step) in steps.iter().enumerate() {
         let number = place + 1;

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 use skep_metadata::keys::Room;
 use skep_metadata::state::limits::MENTIONS_MAX;
+use skep_metadata::state::people::label_of;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{
@@ -27,7 +28,7 @@ use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
 use crate::error_code::Failure;
 
-/// A room that a caller was found to have access to. Each use decides that again.
+/// A room that a caller was found to have access to. Each use rechecks that access.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenRoom {
     pub room: Room,
@@ -101,6 +102,28 @@ impl OpenRoom {
         Ok(logins)
     }
 
+    /// Returns the names of those users who are still members of the cell, without the caller.
+    /// Somebody who is a member only through a group or team must be in the caller's address book.
+    pub(crate) async fn other_members_among(
+        &self,
+        caller: &Caller,
+        users: BTreeSet<RecordId>,
+    ) -> Result<Vec<String>, Failure> {
+        let room = self.reopen(caller).await?;
+        let (viewer, cell) = (Viewer::calling(caller)?, room.place.workspace());
+        let (listed, mut names) = (room.members(caller)?, Vec::new());
+        for id in users.into_iter().filter(|id| *id != caller.user()) {
+            let Some(user) = viewer.view.user(id)? else { continue };
+            let is_member = user.id == cell.owner
+                || rights::member_rights(&viewer.view, &user, cell)? & bits::READ != 0;
+            if is_member && (listed.contains(&user.login) || viewer.holder(id)?.is_some()) {
+                names.push(label_of(&user).to_owned());
+            }
+        }
+        names.sort();
+        Ok(names)
+    }
+
     /// Reads a page of messages, and leaves `caller` with the view that allowed it.
     pub(crate) async fn read(
         &self,
@@ -115,7 +138,7 @@ impl OpenRoom {
         let since = self.reopen(caller).await?.since;
         let is_shown = |message: &MessageRecord| message.stamp > since;
         if since > self.since && !page.messages.iter().all(is_shown) {
-            // The way through which the room was opened is gone, so the client must join again.
+            // The caller may now see less history than when it joined, so it must join again.
             return Err(no_room());
         }
         page.more &= page.messages.iter().all(is_shown);

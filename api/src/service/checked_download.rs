@@ -1,4 +1,4 @@
-//! Decides a download again while it runs.
+//! Rechecks the caller's rights while a download runs.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};

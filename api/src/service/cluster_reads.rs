@@ -1,4 +1,4 @@
-//! Reads in the cluster's own name, for the search index and thumbnails.
+//! Reads on behalf of the cluster instead of a user, for the search index and thumbnails.
 //!
 //! The results ignore all rights, so they must not reach a caller unchecked.
 

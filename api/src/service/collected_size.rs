@@ -14,6 +14,8 @@ use crate::limits;
 #[derive(Debug)]
 pub(crate) struct CollectedSize {
     bytes: usize,
+    /// The free allowance, which is also the size of each permit.
+    step: usize,
     budget: Budget<Bytes>,
     user: Bytes,
     permits: Vec<BudgetPermit<Bytes>>,
@@ -21,7 +23,12 @@ pub(crate) struct CollectedSize {
 
 impl CollectedSize {
     pub(crate) fn new(budget: Budget<Bytes>, user: Bytes) -> Self {
-        Self { bytes: 0, budget, user, permits: Vec::new() }
+        Self { bytes: 0, step: limits::COLLECTED_BYTES_FREE, budget, user, permits: Vec::new() }
+    }
+
+    /// Gives a new count the smaller allowance of a listing.
+    pub(crate) fn for_listing(self) -> Self {
+        Self { step: limits::LISTING_BYTES_FREE, ..self }
     }
 
     /// Moves the count and its share of the budget out, and starts again at zero.
@@ -60,9 +67,8 @@ impl CollectedSize {
     /// Charges the budget in steps of the free allowance. It never waits, because requests that
     /// already hold memory would wait for each other.
     fn charge(&mut self) -> Result<(), Failure> {
-        const STEP: usize = limits::COLLECTED_BYTES_FREE;
-        while self.bytes > (1 + self.permits.len()) * STEP {
-            let Some(permit) = self.budget.try_take(&self.user, STEP) else {
+        while self.bytes > (1 + self.permits.len()) * self.step {
+            let Some(permit) = self.budget.try_take(&self.user, self.step) else {
                 let why = "too many requests with large results are in progress; try again";
                 return Err(Failure::new(ErrorCode::TooBusy, why));
             };

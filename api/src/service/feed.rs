@@ -149,6 +149,13 @@ pub struct FeedEvent {
     pub needs_listing: bool,
 }
 
+impl FeedEvent {
+    /// Returns the length of both paths together.
+    pub(crate) fn paths_bytes(&self) -> usize {
+        self.path.iter().chain(&self.path_was).map(String::len).sum()
+    }
+}
+
 /// The result of polling the feed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FeedPoll {
@@ -290,7 +297,9 @@ impl Follower {
                 events.filter_map(|shown| event_of(self.place(), page.generation, shown)).collect();
             changes.extend(self.readable(events).await?);
             pages += 1;
-            let is_full = u32::try_from(changes.len()).is_ok_and(|count| count >= limit);
+            let is_full = u32::try_from(changes.len()).is_ok_and(|count| count >= limit)
+                || changes.iter().map(FeedEvent::paths_bytes).sum::<usize>()
+                    > limits::LISTING_BYTES_FREE;
             if !page.more || is_full || pages == limits::FEED_PAGES {
                 self.position = position;
                 return Ok(FeedPoll::Changes { changes, more: page.more });

@@ -322,11 +322,13 @@ impl Service {
         let mut facts = for_the_record(request);
         if kind.has_work() {
             let view = self.metadata().system(context.deadline()).await?;
-            check_backlog(&view, identity.user)?;
+            check_backlog(&view, identity.user, kind)?;
             token = binding_token(&view, proof.who())?;
             if Rules::of(&view)?.need_cookies_for_files() {
                 facts.cookies.clone_from(&request.cookies);
             }
+        } else {
+            check_backlog(&self.metadata().system_stale(), identity.user, kind)?;
         }
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
@@ -365,8 +367,8 @@ pub(crate) fn failure_of(job: &JobRecord) -> Failure {
     Failure::new(code, detail).audit(audit)
 }
 
-/// Returns the hash of the token with which a new job ends, if any. A job outlives the session that
-/// started it, so that people need not stay signed in.
+/// Returns the hash of the token whose expiry or revocation stops a new job, if any. A job outlives
+/// the session that started it, so that people need not stay signed in.
 fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
     let Some(hash) = who.token_hash() else { return Ok(Bytes::new()) };
     let token = view.token_by_hash(&hash)?;
@@ -376,10 +378,15 @@ fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
 }
 
 /// Fails if a user has too many unfinished jobs. Concurrent requests may exceed the limit.
-fn check_backlog(view: &SystemView, user: RecordId) -> Result<(), Failure> {
+/// Jobs that only record a finished change are counted separately.
+fn check_backlog(view: &SystemView, user: RecordId, new: JobKind) -> Result<(), Failure> {
     let states = vec![JobState::Queued, JobState::Running];
     let jobs = view.jobs(&JobFilter { user: Some(user), states, limit: 0 })?;
-    let unfinished = jobs.iter().filter_map(JobKind::of).filter(|kind| kind.has_work()).count();
+    let unfinished = jobs
+        .iter()
+        .filter_map(JobKind::of)
+        .filter(|kind| kind.has_work() == new.has_work())
+        .count();
     if unfinished < limits::JOBS_PER_USER {
         return Ok(());
     }
@@ -388,7 +395,15 @@ fn check_backlog(view: &SystemView, user: RecordId) -> Result<(), Failure> {
 }
 
 fn newest_first(view: &SystemView, filter: JobFilter) -> Result<Vec<JobRecord>, Failure> {
-    let mut jobs = view.jobs(&filter)?;
+    use JobState::{Cancelled, Failed, Finished, Queued, Running};
+    let mut jobs = Vec::new();
+    // Each state is read separately, so that old finished jobs do not hide a new failure.
+    for state in [Running, Queued, Finished, Failed, Cancelled] {
+        let (user, limit) = (filter.user, filter.limit);
+        jobs.extend(view.jobs(&JobFilter { user, states: vec![state], limit })?);
+    }
+    jobs.sort_by_key(|job| (has_ended(job), std::cmp::Reverse(job.changed_at)));
+    jobs.truncate(filter.limit);
     jobs.sort_by_key(|job| std::cmp::Reverse(job.created_at));
     Ok(jobs)
 }

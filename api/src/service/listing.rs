@@ -41,6 +41,8 @@ pub struct FolderReader {
     /// The number of matching members, if a count was requested.
     pub total: u64,
     page: Option<Vec<Entry>>,
+    /// The charge for the latest page, if pages are charged.
+    charge: Option<CollectedSize>,
     after: String,
     left: Option<u32>,
     more: bool,
@@ -65,6 +67,7 @@ impl Service {
             folder: Entry::default(),
             total: 0,
             page: None,
+            charge: None,
             after: String::new(),
             left: request.limit,
             more: true,
@@ -84,6 +87,19 @@ impl FolderReader {
         self.proof.subject()
     }
 
+    /// Charges each page to the user until the next is read, for a client that sets the pace.
+    pub(crate) fn charged(mut self) -> Result<Self, Failure> {
+        self.charge = Some(self.charge_for(self.page.as_deref().unwrap_or_default())?);
+        Ok(self)
+    }
+
+    fn charge_for(&self, page: &[Entry]) -> Result<CollectedSize, Failure> {
+        let mut size = self.service.collected_size(&self.context).for_listing();
+        size.add_entry(&self.folder, &[])?;
+        page.iter().try_for_each(|entry| size.add_entry(entry, &[]))?;
+        Ok(size)
+    }
+
     /// Returns true if the members are read with their notes.
     pub(crate) fn has_notes(&self) -> bool {
         self.request.with_meta
@@ -101,6 +117,9 @@ impl FolderReader {
         self.service.renew_if_due(&mut self.proof, &self.context).await?;
         let page = self.query_page(0, false).await?;
         self.remember(&page);
+        if self.charge.take().is_some() {
+            self.charge = Some(self.charge_for(&page.entries)?);
+        }
         Ok(Some(page.entries))
     }
 
@@ -233,7 +252,8 @@ impl FolderReader {
 
     /// Adds the folder and the page that this reader holds to `size`.
     pub(crate) fn measure_buffered(&self, size: &mut CollectedSize) -> Result<(), Failure> {
-        size.add_entry(&self.folder, &[])?;
+        size.add(size_of::<Self>())?;
+        size.add_entry(&self.folder, self.place().path().names())?;
         self.measure(self.page.as_deref().unwrap_or_default(), size)
     }
 

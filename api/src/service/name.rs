@@ -51,6 +51,9 @@ pub(crate) fn check_login(login: &str) -> Result<(), Failure> {
     if lower != login {
         return bad(format!("a login must be in lower case: {lower}"));
     }
+    if login == "operator" {
+        return bad("the audit log uses the login operator for the command line".to_owned());
+    }
     if login.contains(':')
         || login.starts_with(char::is_whitespace)
         || login.ends_with(char::is_whitespace)

@@ -5,7 +5,6 @@
 //! - A change takes effect only under the rights with which it was planned.
 
 pub(crate) mod attributes;
-pub(crate) mod creations;
 pub(crate) mod groups;
 mod policies;
 pub(crate) mod roles;

@@ -68,7 +68,7 @@ impl Subject for Place {
         _who: &SignedIn,
         action: rights::Action,
     ) -> Result<(), Failure> {
-        // A job is decided as of its start, but must not outlast the share that it reads from.
+        // A job is authorized as of its start, but must not outlast the share that it reads from.
         if self.is_share() {
             let end = view.workspace(self.workspace_id)?.map_or(0, |share| share.access_end);
             if end != 0 && view.stamp()? >= end {

@@ -1,8 +1,8 @@
 //! The one way in which commands are proposed on behalf of a caller.
 //!
-//! Invariant: each attempt is decided against a fresh view, and carries the reach and the revision
-//! of that decision. A group that knows a later revision rejects it without effect, and it is
-//! decided again, so only a caller who has really lost the right notices.
+//! Invariant: each attempt is authorized against a fresh view, and carries the reach and the
+//! revision of that decision. A group that knows a later revision rejects it without effect, and it
+//! is reauthorized and retried, so only a caller who has really lost the right notices.
 
 use std::sync::Arc;
 
@@ -99,8 +99,8 @@ impl Service {
         proposed
     }
 
-    /// Commits written content. A change of rights that does not concern the caller never costs
-    /// the upload.
+    /// Commits written content. A change of rights that does not concern the caller never makes the
+    /// upload fail.
     pub(crate) async fn commit_content<A: Action>(
         &self,
         proof: Authorized<A, Place>,
@@ -126,7 +126,7 @@ impl Service {
             Err(error) => error,
         };
         if rejection_code(&error) == Some(RejectionCode::RightsStale) {
-            // The decision tells the caller why the command was not repeated.
+            // Authorize again to get the error that explains why the command was not retried.
             self.authorize(&proof, &mut Command::default(), deadline).await?;
         }
         Err(failure_for(&proof, error))

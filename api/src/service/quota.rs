@@ -90,7 +90,8 @@ impl Service {
     }
 
     /// Ends a body of unknown length once it alone exceeds a quota, so that it cannot fill the
-    /// disks. A body of one chunk is left to the commit, whose refusal has the figures.
+    /// disks. A body of one chunk is left to the commit, whose refusal reports the usage and the
+    /// limit.
     pub(super) fn within_quota<A: Action>(
         &self,
         proof: &Authorized<A, Place>,

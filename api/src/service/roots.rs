@@ -1,8 +1,8 @@
 //! Releases folders that were the roots of deleted workspaces.
 //!
 //! A datasource's group protects each folder that is marked as a workspace root, but cannot see
-//! when the workspace is deleted. So a request that such a mark blocks checks whether the mark is
-//! orphaned.
+//! when the workspace is deleted. So when this protection blocks a request, the gateway checks
+//! whether the workspace still has that root.
 
 use skep_metadata::wire::meta::v1::{
     Actor, HeldRoot, Rejection, ReleaseRoot, TreeCommand, command, tree_command,

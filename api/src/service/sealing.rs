@@ -37,7 +37,7 @@ impl Service {
         Some(secret)
     }
 
-    /// Returns a secret from the metadata, where a broken seal is the server's fault.
+    /// Returns a secret from the metadata, where a failure to decrypt is the server's fault.
     pub(super) fn unseal_stored(
         &self,
         purpose: &str,

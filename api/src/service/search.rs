@@ -1,6 +1,6 @@
 //! Finds entries by the words in their names, tags and texts.
 //!
-//! Invariant: every result was read with the caller's proof during the search. Candidates that the
+//! Invariant: every result is read with the caller's rights at search time. Candidates that the
 //! caller may not see are neither returned nor counted.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1::Entry;
 
+use super::collected_size::CollectedSize;
 use super::place::Place;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
@@ -32,6 +33,7 @@ pub(crate) async fn search(
     proofs: Vec<Authorized<ReadTree, Place>>,
     terms: SearchTerms,
     count: usize,
+    memory: &mut CollectedSize,
 ) -> Result<SearchOutcome, Failure> {
     let index = caller.app().search();
     let locating = proofs.into_iter().map(|proof| SearchedFolder::locate(caller.service(), proof));
@@ -53,6 +55,9 @@ pub(crate) async fn search(
         hits.retain(|hit| examined.insert(hit.key));
         for some in hits.chunks(limits::LOCATED_AT_ONCE) {
             let seen = verify(caller, &mut folders, some).await?;
+            for (entry, place) in &seen {
+                memory.add_entry(entry, place.path().names())?;
+            }
             outcome.found.extend(seen.into_iter().filter(|(entry, _)| terms.admit(entry)));
             if outcome.found.len() >= count {
                 outcome.found.truncate(count);

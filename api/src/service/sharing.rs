@@ -38,7 +38,7 @@ use crate::auth::rights::{Administer, Authorized, ChangeAccount, Cluster, Subjec
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 
-/// The rights of a cell's members, by role. No rights exclude a person.
+/// The rights of a cell's members, by role. A value of 0 excludes that person.
 pub(crate) type Members = BTreeMap<RecordId, u32>;
 
 /// A cell or a link, as it is stored or about to be stored.
@@ -302,7 +302,7 @@ impl Service {
     }
 }
 
-/// Draws lower-case letters and digits, each of which carries five random bits.
+/// Generates lower-case letters and digits, each of which carries five random bits.
 fn draw_text(caller: &Caller, length: usize) -> String {
     const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
     let mut bytes = vec![0; length];

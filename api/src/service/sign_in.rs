@@ -16,6 +16,7 @@ use self::factors::NewFactor;
 use self::issue::DrawnToken;
 use super::sessions::NewToken;
 use super::{Service, id_bytes};
+use crate::auth::attempts::network;
 use crate::auth::oauth::{Authorization, WEB_CLIENT};
 use crate::auth::password::Passwords;
 use crate::auth::rights::{Account, Authorized, ChangeAccount};
@@ -66,6 +67,8 @@ impl Service {
         party: &SignInFor,
         context: &RequestContext,
     ) -> Result<SignInProgress, Failure> {
+        let refusal = "you have signed in too often; use a session for more than one request";
+        self.sign_ins.count((proof.subject().0, network(context.remote)), refusal)?;
         let view = self.metadata().system(context.deadline()).await?;
         let step = steps::pending(&view, &steps::account(&view, proof.subject().0)?, 0)?;
         let next = self.draw_next(&proof, step, party, context);
@@ -130,7 +133,7 @@ impl Service {
         passwords.hash(password, self.random()).await
     }
 
-    /// Draws the ticket for the next step or, if there is none, the result of the sign-in.
+    /// Generates the ticket for the next step or, if there is none, the result of the sign-in.
     fn draw_next(
         &self,
         proof: &AccountProof,

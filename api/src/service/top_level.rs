@@ -1,6 +1,6 @@
 //! The top level of a workspace with named roots: a folder that exists in no datasource.
 //!
-//! Invariant: each root is decided and read separately, so one that is hidden or gone is not
+//! Invariant: each root is authorized and read separately, so one that is hidden or gone is not
 //! listed.
 
 use std::sync::Arc;

@@ -27,6 +27,10 @@ impl std::str::FromStr for UserPath {
                 format!("a path has at most {} names", limits::PATH_DEPTH),
             ));
         }
+        if trimmed.len() > limits::PATH_BYTES {
+            let why = format!("a path has at most {} bytes", limits::PATH_BYTES);
+            return Err(Failure::new(ErrorCode::NameInvalid, why));
+        }
         let names: Result<Vec<String>, Failure> = trimmed.split('/').map(name_of).collect();
         Ok(Self { names: names.map_err(|failure| failure.at(&shortened(trimmed)))? })
     }

@@ -73,8 +73,8 @@ async fn authorize(site: Site, RawQuery(query): RawQuery) -> Response {
     }
 }
 
-/// Shows a code for pasting into a client. Only real codes are shown, so that nobody can put text
-/// of their own on this site.
+/// Shows an authorization code for pasting into a client. Only real codes are shown, so that nobody
+/// can put text of their own on this site.
 async fn show_code(
     State(app): State<App>,
     site: Site,
@@ -87,8 +87,8 @@ async fn show_code(
     }
 }
 
-/// Asks before a code signs this browser in. Otherwise a link could put its reader into somebody
-/// else's account unnoticed.
+/// Asks for confirmation before an authorization code signs this browser in. Otherwise a link could
+/// put its reader into somebody else's account unnoticed.
 async fn confirm_code(
     State(app): State<App>,
     site: Site,

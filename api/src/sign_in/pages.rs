@@ -13,6 +13,7 @@ use crate::auth::secret::Secret;
 use crate::auth::steps::SignInStep;
 use crate::auth::totp::Seed;
 use crate::error_code::{ErrorCode, Failure};
+use crate::language::{self, text, text_with};
 use crate::limits;
 use crate::refusals::Refused;
 
@@ -47,22 +48,22 @@ impl Door {
 
     pub(super) fn password(&self, login: &str, failure: Option<Failure>) -> Response {
         let card = html! {
-            form method="post" action="/login" aria-label="Sign in" {
+            form method="post" action="/login" aria-label=(text("Sign in")) {
                 @if let Some(client) = self.client {
-                    p.note { "Sign in to give " strong { (client) } " access to your files." }
+                    p.note { (text_with("Sign in to give {0} access to your files.", client)) }
                 }
                 (self.destination())
                 (username(login))
                 .field {
-                    label for="password" { "Password" }
+                    label for="password" { (text("Password")) }
                     input #password name="password" type="password" required
                         autocomplete="current-password" autofocus[!login.is_empty()];
-                    a.beside href="/login/forgot" { "Forgot password?" }
+                    a.beside href="/login/forgot" { (text("Forgot password?")) }
                 }
-                button { "Sign in" }
+                button { (text("Sign in")) }
             }
         };
-        self.page("Sign in", &card, failure)
+        self.page(text("Sign in"), &card, failure)
     }
 
     pub(super) fn step(
@@ -73,18 +74,21 @@ impl Door {
     ) -> Response {
         let (title, fields) = match step {
             SignInStep::Code => (
-                "Enter your code",
+                text("Enter your code"),
                 html! {
-                    p { "Use your authenticator app, or one of your recovery codes." }
+                    p { (text("Use your authenticator app, or one of your recovery codes.")) }
                     (code_field())
                 },
             ),
-            SignInStep::NewPassword => ("Choose your own password", new_password(form.login)),
-            SignInStep::Enrol => ("Set up a second factor", enrolment(form)),
+            SignInStep::NewPassword => (text("Choose your own password"), new_password(form.login)),
+            SignInStep::Enrol => (text("Set up a second factor"), enrolment(form)),
             SignInStep::RecoveryCodes => (
-                "Save your recovery codes",
+                text("Save your recovery codes"),
                 html! {
-                    p { "If you lose your app, each code works once. You won’t see them again." }
+                    p {
+                        (text("If you lose your app, each code works once.")) " "
+                        (text("You won’t see them again."))
+                    }
                     ul.secret { @for code in form.recovery_codes { li { (code) } } }
                 },
             ),
@@ -95,7 +99,7 @@ impl Door {
                 (self.destination())
                 input type="hidden" name="ticket" value=(form.ticket.expose());
                 (fields)
-                button { "Continue" }
+                button { (text("Continue")) }
             }
         };
         self.page(title, &card, failure)
@@ -103,58 +107,61 @@ impl Door {
 
     pub(super) fn forgot(&self, failure: Option<Failure>) -> Response {
         let card = html! {
-            h2 { "Forgot your password?" }
-            p { "We’ll mail you a link for choosing a new one." }
-            form method="post" { (username("")) button { "Send link" } }
+            h2 { (text("Forgot your password?")) }
+            p { (text("We’ll mail you a link for choosing a new one.")) }
+            form method="post" { (username("")) button { (text("Send link")) } }
             (back())
         };
-        self.page("Forgot password", &card, failure)
+        self.page(text("Forgot password"), &card, failure)
     }
 
     pub(super) fn reset(&self, login: &str, failure: Option<Failure>) -> Response {
         let card = html! {
-            h2 { "Choose your password" }
-            form method="post" { (new_password(login)) button { "Set password" } }
+            h2 { (text("Choose your password")) }
+            form method="post" { (new_password(login)) button { (text("Set password")) } }
         };
-        self.page("Choose your password", &card, failure)
+        self.page(text("Choose your password"), &card, failure)
     }
 
     pub(super) fn code(&self, login: &str, code: &Secret) -> Response {
         let card = html! {
-            h2 { "Paste this code into your app" }
+            h2 { (text("Paste this code into your app")) }
             p.secret { (code.expose()) }
-            p { "It works for one minute and signs in as " (login) ". Never give it to anyone." }
+            p {
+                (text_with("It works for one minute and signs in as {0}.", login))
+                " " (text("Never give it to anyone."))
+            }
         };
-        self.page("Your code", &card, None)
+        self.page(text("Your code"), &card, None)
     }
 
     pub(super) fn continue_as(&self, login: &str, code: &Secret) -> Response {
         let card = html! {
-            h2 { "Continue as " (login) "?" }
+            h2 { (text_with("Continue as {0}?", login)) }
             form method="post" action="/auth/callback" {
                 input type="hidden" name="code" value=(code.expose());
-                button { "Continue" }
+                button { (text("Continue")) }
             }
             (back())
         };
-        self.page("Continue", &card, None)
+        self.page(text("Continue"), &card, None)
     }
 
     pub(super) fn sign_out(&self) -> Response {
         let card = html! {
-            h2 { "Sign out of this browser?" }
-            form method="post" { button { "Sign out" } }
+            h2 { (text("Sign out of this browser?")) }
+            form method="post" { button { (text("Sign out")) } }
         };
-        self.page("Sign out", &card, None)
+        self.page(text("Sign out"), &card, None)
     }
 
-    pub(super) fn notice(&self, title: &str, text: &str) -> Response {
-        self.page(title, &html! { h2 { (title) } p { (text) } (back()) }, None)
+    pub(super) fn notice(&self, title: &str, body: &str) -> Response {
+        self.page(title, &html! { h2 { (title) } p { (body) } (back()) }, None)
     }
 
     /// Renders a failure that submitting the same form again would not fix.
     pub(super) fn dead_end(&self, failure: Failure) -> Response {
-        self.page("Sign in", &back(), Some(failure))
+        self.page(text("Sign in"), &back(), Some(failure))
     }
 
     fn destination(&self) -> Markup {
@@ -167,7 +174,7 @@ impl Door {
     fn page(&self, title: &str, card: &Markup, failure: Option<Failure>) -> Response {
         let page = html! {
             (DOCTYPE)
-            html lang="en" {
+            html lang=(language::current()) {
                 head {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
@@ -210,7 +217,7 @@ impl Door {
 }
 
 fn alert(failure: &Failure) -> Markup {
-    let mut sentence = failure.detail.trim_end_matches('.').to_owned();
+    let mut sentence = language::message(&failure.detail).trim_end_matches('.').to_owned();
     if let Some(first) = sentence.get_mut(..1) {
         first.make_ascii_uppercase();
     }
@@ -218,13 +225,14 @@ fn alert(failure: &Failure) -> Markup {
     html! {
         @if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::Unknown) {
             p.note.warn role="alert" {
-                "You can’t sign in right now: too many servers are offline. "
-                "Your password isn’t the problem."
+                (text("You can’t sign in right now: too many servers are offline.")) " "
+                (text("Your password isn’t the problem."))
             }
         } @else if failure.code == ErrorCode::TooManyAttempts {
             p.note.bad role="alert" {
-                "Too many attempts. Try again in "
-                @if minutes > 1 { (minutes) " minutes." } @else { "a minute." }
+                (text("Too many attempts.")) " "
+                @if minutes > 1 { (text_with("Try again in {0} minutes.", minutes)) }
+                @else { (text("Try again in a minute.")) }
             }
         } @else {
             p.note.bad role="alert" { (sentence) "." }
@@ -235,7 +243,7 @@ fn alert(failure: &Failure) -> Markup {
 fn username(login: &str) -> Markup {
     html! {
         .field {
-            label for="login" { "Username" }
+            label for="login" { (text("Username")) }
             input #login name="login" value=(login) required autocomplete="username"
                 autocapitalize="none" spellcheck="false" autofocus[login.is_empty()];
         }
@@ -245,15 +253,15 @@ fn username(login: &str) -> Markup {
 fn new_password(login: &str) -> Markup {
     html! {
         .field {
-            label for="login" { "Username" }
+            label for="login" { (text("Username")) }
             input #login name="login" value=(login) readonly autocomplete="username";
         }
         .field {
-            label for="password" { "New password" }
+            label for="password" { (text("New password")) }
             input #password name="password" type="password" required autofocus
                 autocomplete="new-password" minlength=(limits::PASSWORD_CHARACTERS_MIN)
                 aria-describedby="rule";
-            p #rule { "At least " (limits::PASSWORD_CHARACTERS_MIN) " characters." }
+            p #rule { (text_with("At least {0} characters.", limits::PASSWORD_CHARACTERS_MIN)) }
         }
     }
 }
@@ -261,9 +269,12 @@ fn new_password(login: &str) -> Markup {
 fn enrolment(form: &StepForm<'_>) -> Markup {
     let seed = Seed::derive(form.ticket);
     html! {
-        p { "Your account needs one. Scan this with an authenticator app, or type in the key." }
+        p {
+            (text("Your account needs one.")) " "
+            (text("Scan this with an authenticator app, or type in the key."))
+        }
         @if let Ok(svg) = crate::qr::svg(&seed.uri(form.login)) {
-            img alt="QR image of the key" width="200" height="200"
+            img alt=(text("QR image of the key")) width="200" height="200"
                 src={ "data:image/svg+xml;base64," (STANDARD.encode(svg)) };
         }
         p.secret { (seed.base32()) }
@@ -274,7 +285,7 @@ fn enrolment(form: &StepForm<'_>) -> Markup {
 fn code_field() -> Markup {
     html! {
         .field {
-            label for="code" { "Code" }
+            label for="code" { (text("Code")) }
             input #code name="code" required autofocus autocomplete="one-time-code"
                 autocapitalize="none" spellcheck="false";
         }
@@ -282,5 +293,5 @@ fn code_field() -> Markup {
 }
 
 fn back() -> Markup {
-    html! { p { a href="/login" { "Go to sign-in" } } }
+    html! { p { a href="/login" { (text("Go to sign-in")) } } }
 }

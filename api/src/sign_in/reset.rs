@@ -11,6 +11,7 @@ use super::pages::Door;
 use super::site::Site;
 use crate::app::App;
 use crate::auth::secret::Secret;
+use crate::language::text;
 use crate::rest::wire::Context;
 use crate::web::form;
 
@@ -33,9 +34,11 @@ pub(super) async fn request(
     };
     match requested.await {
         Ok(()) => Door::at(&site).notice(
-            "Check your mail",
-            "If this account has an email address, we have sent it a link for choosing a new \
-             password.",
+            text("Check your mail"),
+            text(
+                "If this account has an email address, we have sent it a link for choosing a new \
+                 password.",
+            ),
         ),
         Err(failure) => Door::at(&site).forgot(Some(failure)),
     }
@@ -74,7 +77,7 @@ pub(super) async fn set_password(
             .await
     };
     match set.await {
-        Ok(()) => door.notice("Your password is set", "You can sign in with it now."),
+        Ok(()) => door.notice(text("Your password is set"), text("You can sign in with it now.")),
         Err(failure) => door.reset(caller.login(), Some(failure)),
     }
 }

@@ -32,7 +32,7 @@ pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionE
             return;
         }
         sleep(limits::ACCOUNT_EVENTS_PAUSE).await;
-        // A share also ends by the clock, without any change.
+        // A share can also expire, which changes nothing in the system group.
         let _look_again = timeout(limits::FEED_HEARTBEAT, system.changed()).await;
     }
 }

@@ -4,6 +4,7 @@
 //! socket, so each is delivered once and in order.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures_util::future::select_all;
 use serde::Deserialize;
@@ -12,8 +13,10 @@ use skep_metadata::keys::{Room, SignalKey};
 use skep_metadata::state::people::label_of;
 use skep_metadata::wire::meta::v1::{MessageRecord, MessagesQuery};
 use skep_placement::ids::{EntryId, RecordId};
+use tokio::time::{Instant, sleep_until};
 
 use super::is_transient;
+use super::presence::Attendance;
 use crate::app::Caller;
 use crate::auth::rights::ReadAccount;
 use crate::error_code::{ErrorCode, Failure};
@@ -83,12 +86,16 @@ struct JoinedRoom {
     position: u64,
     /// The value that the room's signal had before the room was last read to its end.
     signal: u64,
+    /// Keeps the user online in a cell's chat. Comments do not show who reads them.
+    _attendance: Option<Arc<Attendance>>,
 }
 
 /// The state of an authenticated chat socket.
 pub(super) struct ChatSession {
     caller: Caller,
     rooms: Vec<JoinedRoom>,
+    /// The earliest time at which the next ONLINE is answered.
+    online_due: Instant,
 }
 
 impl ChatSession {
@@ -97,7 +104,14 @@ impl ChatSession {
     pub(super) fn start(caller: Caller, previous: Option<Self>) -> Result<Self, Failure> {
         let _has_account = caller.own::<ReadAccount>()?;
         let previous = previous.filter(|previous| previous.caller.user() == caller.user());
-        Ok(Self { caller, rooms: previous.map(|previous| previous.rooms).unwrap_or_default() })
+        Ok(match previous {
+            Some(previous) => Self { caller, ..previous },
+            None => Self {
+                caller,
+                rooms: Vec::new(),
+                online_due: Instant::now() + limits::PRESENCE_PAUSE,
+            },
+        })
     }
 
     /// Checks that the client is still signed in.
@@ -126,6 +140,7 @@ impl ChatSession {
         match request.kind.as_str() {
             "JOIN" => return self.join(request).await.map(|update| vec![update]),
             "HISTORY" => return self.history(request).await,
+            "ONLINE" => return self.online(uuid).await.map(|online| vec![online]),
             "LEAVE" => self.rooms.retain(|room| room.uuid != uuid),
             "POST" => {
                 let text = request.message.message.clone();
@@ -135,7 +150,11 @@ impl ChatSession {
             "DELETE_MSG" => {
                 self.joined(uuid)?.delete(&self.caller, parse_id(&request.message.uuid)?).await?;
             }
-            _ => return Err(malformed("@type: send JOIN, LEAVE, POST, HISTORY or DELETE_MSG")),
+            _ => {
+                return Err(malformed(
+                    "@type: send JOIN, LEAVE, POST, HISTORY, ONLINE or DELETE_MSG",
+                ));
+            }
         }
         Ok(Vec::new())
     }
@@ -152,8 +171,25 @@ impl ChatSession {
             return Err(Failure::new(ErrorCode::LimitReached, "leave another room first"));
         }
         let room = self.room_json(uuid, &open)?;
-        self.rooms.push(JoinedRoom { uuid: uuid.to_owned(), open, position, signal: 0 });
+        let (presence, user) = (self.caller.app().chat_presence(), self.caller.user());
+        let attendance = match open.room {
+            Room::Cell(cell) => Some(presence.enter(Attendance { cell, user })),
+            Room::Entry(_) => None,
+        };
+        let uuid = uuid.to_owned();
+        self.rooms.push(JoinedRoom { uuid, open, position, signal: 0, _attendance: attendance });
         Ok(json!({"@type": "ROOM_UPDATE", "Room": room, "Position": position.to_string()}))
+    }
+
+    async fn online(&mut self, uuid: &str) -> Result<Value, Failure> {
+        let Room::Cell(cell) = self.joined(uuid)?.room else {
+            return Err(malformed("Room: only the chat of a cell shows who is online"));
+        };
+        sleep_until(self.online_due).await;
+        self.online_due = Instant::now() + limits::PRESENCE_PAUSE;
+        let users = self.caller.app().chat_presence().everywhere(self.caller.service(), cell).await;
+        let names = self.joined(uuid)?.other_members_among(&self.caller, users).await?;
+        Ok(json!({"@type": "ONLINE", "RoomUuid": uuid, "Names": names}))
     }
 
     async fn history(&mut self, request: &ChatRequest) -> Result<Vec<Value>, Failure> {

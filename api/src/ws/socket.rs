@@ -216,7 +216,7 @@ impl Socket {
         if let Some(subscription) = &mut self.subscription {
             subscription.refresh().await?;
         } else if let Some(chat) = &mut self.chat {
-            // Each delivery is decided again, so a failed check lets nothing through.
+            // Each delivery is authorized separately, so a failed check lets nothing through.
             chat.refresh()
                 .await
                 .or_else(|why| if is_transient(&why) { Ok(()) } else { Err(why) })?;

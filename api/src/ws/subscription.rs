@@ -130,7 +130,9 @@ async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEv
     loop {
         match follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_HEARTBEAT).await {
             Ok(FeedPoll::Changes { changes, .. }) => {
-                for change in &changes {
+                // Moves can make paths longer than clients may send. They would bloat the queue.
+                for change in changes.iter().filter(|it| it.paths_bytes() <= 2 * limits::PATH_BYTES)
+                {
                     let message = message(follower.place(), change, IdPlacement::Each);
                     let text =
                         serde_json::to_string(&message).expect("the message is serializable");

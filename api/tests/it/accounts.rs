@@ -195,6 +195,20 @@ async fn nobody_is_locked_out_by_others_behind_the_same_address() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_flood_of_sign_ins_is_stopped_only_for_its_user_and_address() {
+    let node = Node::start().await;
+    node.session_of("carol").await;
+    node.eventually("a refusal", async || {
+        let flood = (0..25).map(|_| sign_in(&node, "carol", PASSWORD, [192, 0, 2, 1]));
+        join_all(flood).await.iter().all(|status| *status == 429)
+    })
+    .await;
+    assert_eq!(sign_in(&node, "carol", PASSWORD, [192, 0, 2, 2]).await, 200);
+    assert_eq!(sign_in(&node, "admin", PASSWORD, [192, 0, 2, 1]).await, 200);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_behind_a_trusted_proxy_count_by_their_own_addresses() {
     let proxy = [10, 0, 0, 1];
     let options = AppOptions {

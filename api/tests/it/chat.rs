@@ -43,6 +43,11 @@ impl Chatter {
         self.next().await
     }
 
+    async fn ask_who_is_online(&mut self) -> Value {
+        send(&mut self.socket, &json!({"@type": "ONLINE", "Room": self.room})).await;
+        self.next().await
+    }
+
     async fn history(&mut self) -> Vec<String> {
         send(&mut self.socket, &json!({"@type": "HISTORY", "Room": self.room})).await;
         let mut texts = Vec::new();
@@ -129,6 +134,20 @@ async fn authors_delete_their_messages_and_the_owner_any() {
     assert_eq!((&guest.next().await, &deletion["@type"]), (&deletion, &json!("DELETE_MSG")));
     guest.say("rude").await;
     assert_eq!(guest.history().await, ["welcome"], "a retry does not revive a message");
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_member_is_not_online_and_cannot_see_who_is() {
+    let scene = ChatScene::start().await;
+    let mut ana = scene.join(&scene.ana).await;
+    assert_eq!(ana.ask_who_is_online().await["Names"], json!([]));
+    let mut guest = scene.join(&scene.guest).await;
+    assert_eq!(ana.ask_who_is_online().await["Names"], json!(["guest"]));
+    let members = format!("/a/skep/share/cell/{}/members", scene.cell);
+    scene.node.call_as(&scene.ana, "PATCH", &members, json!({"Remove": [scene.guest.id]})).await;
+    assert_eq!(ana.ask_who_is_online().await["Names"], json!([]));
+    assert_eq!(guest.ask_who_is_online().await["code"], "not-found");
     scene.stop().await;
 }
 

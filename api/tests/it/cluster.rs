@@ -1,6 +1,7 @@
 //! The cluster overview and its estimate of the failures that the cluster survives.
 
 use serde_json::{Value, json};
+use skep_api::growth::{StorageGrowth, UsageHistory};
 use skep_api::ports::{
     ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, NodeStatus, PoolStatus,
 };
@@ -31,6 +32,18 @@ fn cluster(domain: &str, offline: &[u64]) -> ClusterStatus {
         datasources: vec![DatasourceStatus::default()],
         ..ClusterStatus::default()
     }
+}
+
+#[test]
+fn the_growth_is_the_average_of_the_last_month() {
+    let mut history = UsageHistory::default();
+    let mut at = |hour: u64, bytes| {
+        history.record(hour * 3_600, bytes);
+        history.growth().map(|StorageGrowth { bytes_per_day, days }| (bytes_per_day, days))
+    };
+    assert_eq!([at(0, 100), at(23, 200), at(48, 700)], [None, None, Some((300, 2))]);
+    assert_eq!(at(32 * 24, 1_000), Some((10, 30)), "older samples are forgotten");
+    assert_eq!(at(72, 1), Some((0, 1)), "the clock was set back, and the data has shrunk");
 }
 
 #[test]

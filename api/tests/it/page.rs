@@ -35,6 +35,10 @@ async fn listings_and_recent_changes_span_pages() {
     put(&node, "another", "").await;
     assert_eq!(listed(&node, "a").await.len(), 1_101);
     assert_eq!(listed(&node, "a?folders").await, ["folder"]);
+    assert_eq!(listed(&node, "a?count&skip=1098&limit=2").await, ["998", "999"]);
+    let counted = node.dav("GET", "/a/skep/list/common-files/a?count&limit=0", &[], "").await;
+    assert!(counted.text().contains(r#""Total":1101"#));
+    assert_eq!(node.dav("GET", "/a/skep/list/common-files/a?skip=-1", &[], "").await.status, 400);
 
     let recent = node.dav("GET", "/a/skep/recent/common-files/a", &[], "").await.json();
     assert_eq!(recent["Changes"].as_array().map(Vec::len), Some(1_103));

@@ -90,7 +90,12 @@ async fn search_hides_what_the_caller_may_not_read() {
     while_indexing(&node, folder.path(), async {
         let pay = json!({"FileName": "pay"});
         assert_eq!(find(&node, &admin, pay.clone()).await.len(), 3);
+        let counting = json!({"Query": pay, "Size": 1, "WithCounts": true});
         assert_eq!(find(&node, &alice, pay).await, ["common-files/pay.txt"]);
+        for (token, visible) in [(&admin, 3), (&alice, 1)] {
+            let answer = node.rest(token, "POST", "/a/search/nodes", &counting).await.json();
+            assert_eq!(answer["Counts"]["Extensions"], json!({"txt": visible}), "{answer}");
+        }
     })
     .await;
     node.stop().await;

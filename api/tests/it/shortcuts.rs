@@ -56,6 +56,18 @@ impl Node {
         RunningWorker { stop, task }
     }
 
+    /// Starts the timers that send mail and archive the audit log.
+    pub(crate) fn start_errands(&self) -> RunningWorker {
+        let stop = CancellationToken::new();
+        let interval = Duration::from_millis(50);
+        let errands = Box::pin(self.app.clone().run_errands(interval, stop.clone()));
+        let mail = Box::pin(self.app.service().clone().deliver_mail(stop.clone()));
+        let task = tokio::spawn(async move {
+            tokio::join!(errands, mail);
+        });
+        RunningWorker { stop, task }
+    }
+
     /// Writes a file.
     pub(crate) async fn write(&self, path: &str, text: &str) {
         let put = self.dav("PUT", &format!("/dav/{path}"), &[], text.to_owned()).await;

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use image::{ImageFormat, RgbImage};
 use serde_json::Value;
 use skep_placement::ids::NodeId;
+use skep_raft::workers::WorkerName;
 
 use crate::harness::{FakePort, Node};
 
@@ -60,6 +61,7 @@ async fn one_users_thumbnails_do_not_delay_anothers_and_failing_peers_are_replac
         _ = &mut many => panic!("the reads are held"),
         () = node.eventually("a read", async || reads() > 0) => {}
     }
+    let report = || node.metadata.worker(WorkerName::Thumbnails).report();
     // The administrator's requests keep their places, but make no progress until they are awaited.
     node.chunks.held.send_replace(false);
     get(&alice, 0).await;
@@ -67,5 +69,6 @@ async fn one_users_thumbnails_do_not_delay_anothers_and_failing_peers_are_replac
     many.await;
     get(&alice, 1).await;
     assert_eq!(reads(), 7, "each thumbnail is made once");
+    assert_eq!((report().done, report().queue), (7, 0));
     node.stop().await;
 }

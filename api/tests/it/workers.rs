@@ -56,3 +56,14 @@ fn the_progress_adds_up_moves_and_repairs() {
     assert_eq!((sum.done_bytes, sum.total_bytes, sum.seconds_left), (800, 2_200, Some(14)));
     assert_eq!((rows[0].errors, rows[0].last_error.as_deref()), (1, Some("the disk is full")));
 }
+
+#[test]
+fn the_queue_adds_up_the_parts_of_running_tasks() {
+    let worker = WorkerHandle::unregistered(WorkerName::Compaction);
+    let (mut first, second) = (worker.queue_part(5), worker.queue_part(20));
+    first.set(3);
+    worker.set_queue(100);
+    assert_eq!(worker.report().queue, 123);
+    drop(second);
+    assert_eq!(worker.report().queue, 103);
+}

@@ -55,7 +55,7 @@ const placeholders = (text) =>
       .match(/\{\d\}/g)
       ?.sort(),
   );
-for (const file of files.filter((name) => /language.*\.json$/.test(name))) {
+for (const file of files.filter((name) => /language\/[^/]*\.json$/.test(name))) {
   const catalogue = JSON.parse(readFileSync(file, 'utf8'));
   for (const key of new Set([...keys, ...Object.keys(catalogue)])) {
     if (!keys.has(key)) complain(file, 'remove', key);

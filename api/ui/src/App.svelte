@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { followUnread } from './chat/unread.svelte';
   import { followEvents, onEvent } from './core/live.svelte';
   import { moveToPeer } from './core/nodes.svelte';
   import { applyPreferences } from './core/preferences.svelte';
@@ -32,6 +33,7 @@
 
   const started = start();
   $effect(applyPreferences);
+  followUnread();
 </script>
 
 <svelte:window onclick={followLink} onkeydown={beginGoTo} onkeydowncapture={finishGoTo} />

@@ -4,6 +4,23 @@ import { windowOf } from '../src/files/list/window';
 import type { Item } from '../src/files/item';
 import { BY_NAME, sorting } from '../src/files/order';
 import { compareLines } from '../src/files/preview/difference';
+import { readExif } from '../src/files/preview/exif';
+import { withExif } from './support/photo';
+
+test('EXIF is read in both byte orders, and damage never throws', () => {
+  for (const order of ['LE', 'BE'] as const) {
+    const photo = new Uint8Array(withExif(Buffer.from([0xff, 0xd8]), order));
+    expect(readExif(photo.buffer)).toMatchObject({
+      model: 'Hive One',
+      iso: 400,
+      exposureSeconds: 0.004,
+    });
+    for (const at of photo.keys()) {
+      readExif(photo.slice(0, at).buffer);
+      for (const byte of [0, 255]) readExif(photo.with(at, byte).buffer);
+    }
+  }
+});
 
 test('every part of a list of a million lines can be scrolled to', () => {
   const list = { lines: 1_000_000, lineHeight: 40, height: 600, scrollTop: 4000 };

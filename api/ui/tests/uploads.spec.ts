@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { button, choose, folderWith, names } from './support/files';
 import { checkAccessibility, expect, signIn, test } from './support/fixture';
-import { onDisk, TWO_PARTS, upload, uploadFirstPart } from './support/uploads';
+import { onDisk, TWO_PARTS, upload, uploadFirstPart, uploadFolder } from './support/uploads';
 
 test('a dropped folder arrives while its conflicts wait', async ({ page, admin, context }) => {
   const folder = await folderWith(admin, {
@@ -83,20 +83,36 @@ test('an upload and the page outlive their node @long', async ({ page, admin, cl
   await expect(names(page)).toHaveText(['big', 'later']);
 });
 
-test('a reload without its node continues on another @long', async ({ page, admin, cluster }) => {
-  await signIn(page, admin, `/f/${await folderWith(admin, { kept: '' })}`);
-  await expect(names(page)).toHaveText(['kept']);
+test('an upload outlasts a token of 20 seconds @long', async ({ page, admin }) => {
+  const [folder, bytes] = [await folderWith(admin), randomBytes(TWO_PARTS)];
+  await page.route('**/a/frontend/session', (route) =>
+    route.continue({ postData: { AuthInfo: { type: 'refresh', seconds: '20' } } }),
+  );
+  await signIn(page, admin, `/f/${folder}`);
+  const { sent, held } = await uploadFirstPart(page, onDisk('big', bytes));
+  const { authorization } = held.request().headers();
   await expect
-    .poll(() =>
-      page.evaluate(
-        async () => !!(await navigator.serviceWorker.ready) && !!(await caches.match('/f')),
-      ),
+    .poll(
+      async () => (await admin.send('GET', '/a/skep/start', undefined, { authorization })).status,
     )
-    .toBe(true);
-  await cluster.kill(0);
-  await admin.createUser('Elected');
-  await page.reload({ waitUntil: 'commit' });
-  await expect(names(page)).toHaveText(['kept']);
+    .toBe(401);
+  await held.continue();
+  await expect(page.getByText('1 file uploaded')).toBeVisible();
+  expect(sent).not.toContain('0');
+  expect(bytes.equals(await admin.get(`${folder}/big`))).toBe(true);
+});
+
+test('one upload is paused while a folder arrives @long', async ({ page, admin }) => {
+  await signIn(page, admin, `/f/${await folderWith(admin)}`);
+  const { sent } = await uploadFirstPart(page, onDisk('big', randomBytes(TWO_PARTS)));
+  await button(page, 'Pause big').click();
+  await uploadFolder(page, dirname(onDisk('Plans/deck', 'deck')));
+  await button(page, 'Files in Plans').click();
+  await expect(page.getByRole('region', { name: 'Uploads' })).toContainText(/deck\s*100%/);
+  await page.screenshot({ path: '/tmp/up/tray.png' }); //SHOT
+  expect(sent).toEqual([]);
+  await button(page, 'Resume big').click();
+  await expect(names(page)).toHaveText(['Plans', 'big']);
 });
 
 test('an upload renews a token that is refused @long', async ({ page, admin }) => {

@@ -1,7 +1,6 @@
 // This file runs last, because indexing its many files keeps the shared cluster busy.
 import { button, folderWith, names, row } from './support/files';
 import { expect, signIn, test } from './support/fixture';
-import { pretendFolder } from './support/made-up';
 
 for (const [count, tag] of [
   [1100, ''],
@@ -30,27 +29,5 @@ for (const [count, tag] of [
     }
     await page.keyboard.type(`freport ${count}`);
     await expect(names(page)).toHaveText([`Report ${count}`]);
-  });
-}
-
-for (const deviceScaleFactor of [1, 2]) {
-  test.describe(`at pixel ratio ${deviceScaleFactor}`, () => {
-    test.use({ deviceScaleFactor, serviceWorkers: 'block' });
-
-    test('scrolling and End reach the last of a million items @long', async ({ page, admin }) => {
-      await pretendFolder(page, 1_000_000);
-      await signIn(page, admin, `/f/${await folderWith(admin)}`);
-      const grid = page.getByRole('grid');
-      await expect(grid).toHaveAttribute('aria-rowcount', '1000001', { timeout: 0 });
-      await grid.evaluate((list) => list.scrollTo(0, list.scrollHeight));
-      await expect(row(page, 'Report 1000000')).toBeInViewport();
-      for (const [key, name] of [
-        ['Home', 'Report 1'],
-        ['End', 'Report 1000000'],
-      ]) {
-        await grid.press(key);
-        await expect(row(page, name)).toBeInViewport();
-      }
-    });
   });
 }

@@ -1,4 +1,4 @@
-//! Begins and ends each kind of fault, and looks for evidence that it has bitten.
+//! Begins and ends each kind of fault, and looks for evidence that it has taken effect.
 //!
 //! Evidence is an effect that the runner observes, never the fact that an injection succeeded.
 
@@ -108,7 +108,7 @@ impl InjectedFault {
             .contains(&self.kind)
     }
 
-    /// Waits for evidence that the fault has bitten.
+    /// Waits for evidence that the fault has taken effect.
     pub(super) async fn wait_for_bite(
         &self,
         testbed: &Testbed,

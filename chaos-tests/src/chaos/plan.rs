@@ -77,7 +77,8 @@ pub struct RunPlan {
     pub seed: u64,
 }
 
-/// Returns the endless runs of a series. Each fault leads a run in turn, and others overlap it.
+/// Returns the endless runs of a series. Each fault in turn is the main fault of a run, and others
+/// overlap it.
 pub fn runs(seed: u64, faults: &[FaultKind]) -> impl Iterator<Item = RunPlan> {
     let mut random = StdRng::seed_from_u64(seed);
     let mut leading = faults.to_vec();
@@ -90,7 +91,7 @@ pub fn runs(seed: u64, faults: &[FaultKind]) -> impl Iterator<Item = RunPlan> {
             (FaultLayer::Network, 0.3),
             (FaultLayer::Machine, 0.4),
         ] {
-            // A join is never added, because each one enlarges the cluster for good.
+            // A join is never an overlapping fault, because each one enlarges the cluster for good.
             let fits = |fault: &&FaultKind| fault.layer() == layer && **fault != FaultKind::Join;
             let candidates: Vec<FaultKind> = faults.iter().filter(fits).copied().collect();
             if layer != first.layer() && random.random_bool(probability) {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::FaultKind;
 
-/// The heading from which on the page belongs to `cargo xtask mutants`.
+/// The heading of the last section, which `cargo xtask mutants` writes.
 const SEEDED_BUGS: &str = "## Seeded bugs";
 const INTRODUCTION: &str = "\
 # Results of the chaos runs
@@ -51,7 +51,7 @@ pub struct RunRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum RunVerdict {
-    /// Every fault has bitten, and every check holds.
+    /// Every fault has taken effect, and every check holds.
     Passed,
     /// The run proves nothing, for this reason.
     Invalid(String),

@@ -15,13 +15,13 @@ use super::{say, text};
 use crate::power;
 use crate::processes::run_tool;
 
-/// Carries the sandbox to the process inside it.
+/// The environment variable that describes the sandbox to the process inside it.
 const VARIABLE: &str = "SKEP_CHAOS_SANDBOX";
 const NAMESPACES: [&str; 5] = ["--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
 /// How long an interrupted runner may take to exit.
 const EXIT_LIMIT: Duration = Duration::from_secs(30);
 
-/// The runner's folder, and the means that this machine offers.
+/// The runner's folder, and the tools and privileges that this machine offers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Sandbox {
     pub(super) folder: PathBuf,
@@ -79,7 +79,7 @@ impl Sandbox {
         Some(sandbox)
     }
 
-    /// Names the means that a fault needs and this machine lacks.
+    /// Names the tool or privilege that a fault needs and this machine lacks.
     pub(super) fn obstacle(&self, fault: FaultKind) -> Option<&'static str> {
         let (is_possible, means) = match fault {
             FaultKind::SlowLink => (self.has_throttles, "root, network namespaces and `tc`"),

@@ -111,7 +111,7 @@ impl Series<'_> {
         let disturbed = self.disturb(plan, &workload, &mut random).await;
         workload.stop(tasks).await;
         (record.operations, record.unknown) = (workload.answered(), workload.unknown());
-        // Even a run that is invalid may have shown a fault of Skep.
+        // Even a run that is invalid may have shown a bug in Skep.
         let faults =
             disturbed.or_else(|stop| verdict::is_linearizable(&workload).and(Err(stop)))?;
         record.bit_flips = faults.iter().map(|fault| fault.bit_flips).sum();
@@ -171,7 +171,8 @@ impl Series<'_> {
         Ok(faults)
     }
 
-    /// Chooses another node for each fault, so that none hides another. Leaders are preferred.
+    /// Chooses a different node for each fault, so that no fault masks another. Leaders are
+    /// preferred.
     fn victims(&self, plan: &RunPlan, status: &Value, random: &mut StdRng) -> Vec<usize> {
         let mut victims: Vec<usize> = (0..self.testbed.hosts.len()).collect();
         victims.shuffle(random);

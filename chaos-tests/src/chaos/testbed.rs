@@ -12,7 +12,8 @@ use crate::client::Client;
 use crate::cluster::PASSWORD;
 pub(super) use host::Host;
 
-/// With four nodes, data has somewhere to move, and one gateway is no member of the datasource.
+/// With four nodes, data has somewhere to move, and one gateway has no replica of the datasource's
+/// Raft group.
 const NODES: usize = 4;
 /// The size beyond which a cluster does not grow. The profile `auto` becomes 4+2 here.
 pub(super) const NODES_MAX: usize = 6;

@@ -21,7 +21,8 @@ fn deploy_folder() -> PathBuf {
 /// Returns a shell in `deploy/` for which `skep` is the binary under test.
 fn shell(line: &str) -> Command {
     let binary = skep_binary();
-    let path = format!("{}:{}", binary.parent().unwrap().display(), env::var("PATH").unwrap());
+    let tools = env::var("SKEP_TOOLS_PATH").or_else(|_unset| env::var("PATH")).unwrap();
+    let path = format!("{}:{tools}", binary.parent().unwrap().display());
     let mut command = Command::new("sh");
     command.args(["-c", line]).current_dir(deploy_folder()).env("PATH", path);
     command

@@ -6,11 +6,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use reqwest::StatusCode;
-use skep_chaos_tests::client::Outcome;
+use reqwest::{Method, StatusCode};
+use serde_json::json;
+use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::power::{Disk, is_skipped};
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 use tempfile::TempDir;
 
@@ -82,6 +84,76 @@ async fn a_full_cluster_rejects_writes_with_507_and_serves_reads() {
     // Inline files and deletions still succeed.
     assert_eq!(oracle.put(&client, "/common-files/small.txt", 100).await, Outcome::Acknowledged);
     assert_eq!(client.delete("/common-files/0.bin").await, Outcome::Acknowledged);
+}
+
+async fn delete_permanently(client: &Client, path: &str) {
+    let token = client.token().await.unwrap();
+    let delete = json!({"Nodes": [{"Path": path}], "RemovePermanently": true});
+    let answer = client.rest(&token, Method::POST, "/a/tree/delete", Some(delete)).await.unwrap();
+    assert_eq!(answer.0, StatusCode::OK, "{path} is deleted");
+}
+
+fn has_purged(cluster: &Cluster) -> bool {
+    let lines = cluster.skep(0, &["audit", "search", "+Action:purge-deleted"]).into_stdout();
+    lines.unwrap().contains("purge-deleted")
+}
+
+/// Watches for several of the worker's rounds that it purges nothing.
+async fn assert_no_purge(cluster: &Cluster, why: &str) {
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert!(!has_purged(cluster), "{why}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn permanent_deletions_free_a_full_cluster() {
+    if is_skipped("permanent_deletions_free_a_full_cluster") {
+        return;
+    }
+    let images = TempDir::new().unwrap();
+    let folder = images.path().join("cluster");
+    let _disk = small_device(&folder, 1);
+    let cluster =
+        Cluster::start(ClusterOptions { folder: Some(folder), ..ClusterOptions::nodes(1) }).await;
+    let (client, mut oracle) = (cluster.client(0), Oracle::default());
+    let doomed = client.put("/common-files/doomed", vec![7; 4 * FILE_BYTES].into()).await;
+    assert_eq!(doomed, Outcome::Acknowledged);
+    delete_permanently(&client, "common-files/doomed").await;
+    cluster.skep(0, &["worker", "pause", "purge"]).into_stdout().unwrap();
+    for file in 0.. {
+        match oracle.put(&client, &format!("/common-files/{file}"), 2 << 20).await {
+            Outcome::Acknowledged => assert!(file < DISK_MIB, "the disk never fills up"),
+            Outcome::Refused(StatusCode::INSUFFICIENT_STORAGE, _) => break,
+            other => panic!("{other:?}"),
+        }
+    }
+    assert_no_purge(&cluster, "the worker is paused").await;
+    cluster.skep(0, &["worker", "resume", "purge"]).into_stdout().unwrap();
+    wait_for("room for a file", Duration::from_secs(120), async || {
+        match oracle.put(&client, "/common-files/new", FILE_BYTES).await {
+            Outcome::Acknowledged => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await;
+    assert!(has_purged(&cluster));
+    oracle.check(&client).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_device_causes_no_purge() {
+    if is_short_run("a_failed_device_causes_no_purge") {
+        return;
+    }
+    let mut cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    let bytes = Bytes::from(vec![7; FILE_BYTES]);
+    let stored = cluster.client(0).put("/common-files/a", bytes.clone()).await;
+    assert_eq!(stored, Outcome::Acknowledged);
+    delete_permanently(&cluster.client(0), "common-files/a").await;
+    cluster.stop(0).await;
+    std::fs::remove_dir_all(cluster.folder().join("n1/d1")).unwrap();
+    cluster.start_again(0).await;
+    assert_ne!(cluster.client(0).put("/common-files/b", bytes).await, Outcome::Acknowledged);
+    assert_no_purge(&cluster, "no device is full").await;
 }
 
 /// Fills a file system to the last byte.

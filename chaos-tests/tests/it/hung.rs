@@ -9,6 +9,7 @@ use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::timed::{PROMISED, SLACK};
 use skep_chaos_tests::wait::wait_for;
 
@@ -69,7 +70,32 @@ async fn work(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hung_node_does_not_block_requests() {
-    let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+    hang_voters(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hung_node_does_not_block_a_gateway_without_a_replica() {
+    if !is_short_run("a_hung_node_does_not_block_a_gateway_without_a_replica") {
+        hang_voters(4).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn voters_with_slow_disks_elect_a_leader() {
+    if is_short_run("voters_with_slow_disks_elect_a_leader") {
+        return;
+    }
+    let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+    cluster.kill_nodes(&[0, 1, 2]);
+    for index in [1, 2] {
+        cluster.start_armed(index, "log-slow-sync:220");
+    }
+    cluster.wait_node_ready(1).await;
+}
+
+/// Suspends voters, which are the first three nodes, while clients use the other nodes.
+async fn hang_voters(nodes: usize) {
+    let cluster = Cluster::start(ClusterOptions::nodes(nodes)).await;
     for known in 0..8 {
         let bytes = random_bytes(known, LENGTH);
         assert_eq!(
@@ -85,7 +111,7 @@ async fn a_hung_node_does_not_block_requests() {
         })
         .await;
         let hung = (leads + offset) % 3;
-        let others = [(hung + 1) % 3, (hung + 2) % 3];
+        let others: Vec<usize> = (0..nodes).rev().filter(|index| *index != hung).collect();
         let (ending, done) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
         let workers: Vec<_> = (0..4)
             .map(|worker| {

@@ -1,6 +1,8 @@
 //! An operator drains, removes and replaces hardware, and controls the background work.
 
+mod copies;
 mod disks;
+mod queues;
 
 use std::time::Duration;
 

@@ -18,6 +18,7 @@ async fn people_and_shares_are_managed_from_the_command_line() {
     sessions(&operator, &bob).await;
     a_lock_out_is_undone(&operator).await;
     the_audit_names_the_operator(&operator, &bob).await;
+    the_archive_is_chosen_and_stopped(&operator);
 }
 
 struct Operator(Cluster);
@@ -105,8 +106,15 @@ async fn links(operator: &Operator, visitor: &Client) {
     operator.run(&format!("link delete {}", text(&link["Uuid"])));
     let status = visitor.open(&download).await.map(|answer| answer.0);
     assert_eq!(status, Ok(StatusCode::NOT_FOUND), "the link was deleted");
-    operator.run(create);
-    operator.run("user hand-over ana --heir bob");
+    let download = format!("{}/download", text(&operator.json(create)["LinkUrl"]));
+    operator.create_user("carla");
+    for (line, status) in [
+        ("user hand-over ana --heir carla --keep-links", StatusCode::OK),
+        ("user hand-over carla --heir bob", StatusCode::NOT_FOUND),
+    ] {
+        operator.run(line);
+        assert_eq!(visitor.open(&download).await.map(|answer| answer.0), Ok(status), "{line}");
+    }
     operator.shows("link list", &["a.txt", "bob"]);
 }
 
@@ -127,6 +135,14 @@ async fn a_lock_out_is_undone(operator: &Operator) {
     operator.shows("policy show oidc-actions-policies", &["deny", "login"]);
     operator.run("policy reset oidc-actions-policies");
     operator.0.client(0).token().await.expect("the administrator signs in again");
+}
+
+fn the_archive_is_chosen_and_stopped(operator: &Operator) {
+    assert!(operator.try_run("audit archive common-files/missing").is_err(), "it is no folder");
+    operator.run("audit archive common-files");
+    operator.shows("audit archive", &["common-files"]);
+    operator.0.skep(0, &["audit", "archive", ""]).into_stdout().expect("archiving stops");
+    assert_eq!(operator.json("audit archive"), json!([]), "there is no archive");
 }
 
 async fn the_audit_names_the_operator(operator: &Operator, bob: &Client) {

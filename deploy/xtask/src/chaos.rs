@@ -11,7 +11,9 @@ pub(crate) fn run(arguments: &[String]) -> Result<ExitCode, Fault> {
     let (root, target) = (target::workspace_root(), target::target_dir()?);
     packages::ensure(&packages::TO_BUILD)?;
     let mut cargo = target::cargo()?;
-    cargo.args(["build", "--package", "skep-chaos-tests", "--features", "porcupine"]);
+    // These flags select the dependency features of the tests, so that their build is reused.
+    cargo.args(["build", "--workspace", "--examples", "--bin", "skep-chaos"]);
+    cargo.args(["--features", "skep/failpoints,skep-chaos-tests/porcupine"]);
     succeed(&mut cargo, "the chaos runner cannot be built")?;
     let mut runner = Command::new(target.join("debug/skep-chaos"));
     let mut commit = described(&root).unwrap_or_else(|_no_repository| "unknown".to_owned());

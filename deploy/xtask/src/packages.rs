@@ -32,7 +32,12 @@ pub(crate) const TO_BUILD: [DebianPackage; 2] = [
 ];
 
 /// Optional packages, without which some tests are skipped.
-pub(crate) const TO_TEST: [DebianPackage; 8] = [
+pub(crate) const TO_TEST: [DebianPackage; 9] = [
+    DebianPackage {
+        name: "curl",
+        why: "fetches join tokens in the container's entrypoint",
+        present: || on_path("curl").is_some(),
+    },
     DebianPackage {
         name: "iproute2",
         why: "connects and throttles the nodes of the chaos runs",
@@ -151,6 +156,24 @@ pub(crate) fn ensure_if_possible(wanted: &[DebianPackage]) {
             ));
         }
     }
+}
+
+/// Installs a package if Debian has at least this major version, and no password is needed.
+pub(crate) fn install_if_recent(name: &str, major_min: u32) -> Result<(), Fault> {
+    let Some(prefix) = installer() else { return Ok(()) };
+    apt_get(prefix, &["update"])?;
+    let policy = Command::new("apt-cache").args(["policy", name]).env("LC_ALL", "C").output();
+    let policy = policy.map_err(|cause| Fault::new(format!("cannot run apt-cache: {cause}")))?;
+    if candidate_major(&String::from_utf8_lossy(&policy.stdout)) < Some(major_min) {
+        return Ok(());
+    }
+    apt_get(prefix, &["install", "-y", "--no-install-recommends", name])
+}
+
+/// Reads the major version of the candidate from the output of `apt-cache policy`.
+fn candidate_major(policy: &str) -> Option<u32> {
+    let version = policy.lines().find_map(|line| line.trim().strip_prefix("Candidate: "))?;
+    version.rsplit(':').next()?.split('.').next()?.parse().ok()
 }
 
 fn missing_of(packages: &[DebianPackage]) -> Vec<DebianPackage> {
@@ -285,6 +308,12 @@ mod tests {
         for package in TO_BUILD.iter().chain(&TO_TEST) {
             assert!(package.why.len() > 20, "{}: {}", package.name, package.why);
         }
+    }
+
+    #[test]
+    fn the_major_version_ignores_the_epoch() {
+        let major = |version| candidate_major(&format!("x:\n  Candidate: {version}\n"));
+        assert_eq!(["1.29.2-3", "5:2.26.1-4", "(none)"].map(major), [Some(1), Some(2), None]);
     }
 
     #[test]

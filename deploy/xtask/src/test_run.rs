@@ -4,6 +4,7 @@
 //! quick.
 
 mod counts;
+mod deployment_tools;
 mod page;
 mod steps;
 
@@ -45,6 +46,7 @@ struct StepOutcome {
 
 /// Runs the command.
 pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
+    deployment_tools::install_missing()?;
     run_steps(&steps::of(options), options)
 }
 

@@ -17,7 +17,7 @@ use skep_placement::profile::Code;
 use std::hint::black_box;
 use std::process::ExitCode;
 
-/// The shard size of a full chunk with a 4+2 code.
+/// The shard size of a full chunk with a 4+2 erasure code.
 const SHARD_BYTES: usize = CHUNK_LENGTH_BYTES_MAX / 4;
 /// Headers per iteration. A single one takes too few instructions to measure.
 const HEADERS: u64 = 1_000;

@@ -1,8 +1,9 @@
 //! The node's side of `skep backup`: says where the groups are, and streams a snapshot of each.
 //!
 //! Groups have separate logs, so their snapshots are taken moments apart. Only changes of rights,
-//! new datasources and jobs span several groups. Invariant: if the fingerprint is the same before
-//! and after all snapshots, none of those took a step in between, and the snapshots fit together.
+//! new datasources and jobs span several groups. Invariant: if the system group's fingerprint is
+//! the same before and after all snapshots, none of these operations advanced in between, so the
+//! snapshots are consistent with each other.
 
 use std::ops::Bound;
 
@@ -58,8 +59,8 @@ fn sources(view: &SystemView, own: NodeId) -> Result<Vec<BackupSource>, StateErr
     Ok(sources)
 }
 
-/// Returns `None` while a move between datasources reveals its copy and removes its source, because
-/// it saves no position between those two steps.
+/// Returns `None` while a move between datasources makes its copy visible and removes its source.
+/// The job saves no progress between those two steps, so the fingerprint would not change.
 fn fingerprint(view: &SystemView) -> Result<Option<Bytes>, StateError> {
     let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
     digest.update(&view.rights_revision()?.to_be_bytes());

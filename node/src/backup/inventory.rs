@@ -40,7 +40,7 @@ pub(crate) struct InventoryHead {
     pub(crate) devices: Vec<DeviceRecord>,
 }
 
-/// Each further message.
+/// A page of the shard list. Every message after the first has this type.
 #[derive(Clone, Message)]
 pub(super) struct InventoryPage {
     #[prost(uint64, tag = "1")]
@@ -105,7 +105,8 @@ impl Inventories {
         Ok(())
     }
 
-    /// Makes sure that no id in a header can be drawn again.
+    /// Tracks the highest node id and revision in the shard headers, and checks the boot numbers,
+    /// so that the restored cluster never reuses an id.
     fn note_ids(&mut self, header: &ShardHeader) -> Result<(), BackupError> {
         self.last_revision = self.last_revision.max(header.revision.0);
         for id in [header.chunk.0, header.instance] {

@@ -52,7 +52,7 @@ impl MessageWriter {
     }
 }
 
-/// The reader of such a file.
+/// The reader of a message file.
 pub(super) struct MessageReader {
     path: PathBuf,
     file: File,

@@ -85,7 +85,8 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
     durable_file::create_folder(&inventories)?;
     let unfinished = inventories.join(format!("node-{node}-{made_at}.unfinished"));
     write_inventory(MessageWriter::create(unfinished.clone())?, &head, &devices).await?;
-    // The clock makes both ids newer than those of the lost cluster, whose calls are then refused.
+    // Both ids come from the clock, so they are higher than any in the lost cluster. Calls that use
+    // the old ids are then refused.
     let identity = StoredIdentity {
         cluster,
         node,
@@ -144,8 +145,9 @@ fn node_record(config: &Config, known: Option<NodeRecord>, now_micros: u64) -> N
         api_address: advertised(config.api.advertise.as_ref(), config.api.listen),
         api_scheme: config.api_scheme().to_owned(),
         rpc_address: advertised(config.rpc.advertise.as_ref(), config.rpc.listen),
-        // The node may have started any number of times since the backup, but not once a second.
-        // The second step checks this number against the name of every shard.
+        // The node may have restarted since the backup, but less than once a second, so the Unix
+        // time in seconds exceeds every boot number used. The second step of the restore checks
+        // this against the ids in every shard header.
         boot: known.boot.max(now_micros / 1_000_000),
         ..known
     }

@@ -99,7 +99,7 @@ impl StagedRestore {
     }
 
     /// Makes the restored metadata the node's own, and deletes the inventories. They become stale
-    /// when the cluster starts, and a second node must not found a cluster from them.
+    /// when the cluster starts, and a second node must not create another cluster from them.
     pub(crate) fn commit(self, backup: &Backup) -> Result<(), FileError> {
         let built = self.scratch.path().join(METADATA_FOLDER);
         let metadata = self.folder.path().join(METADATA_FOLDER);
@@ -131,7 +131,7 @@ fn plan(
         host: options.node,
         replicas: ids.zip((unused..).map(RaftId)).collect(),
         generation: Generation(unused),
-        // The sweep would delete all that was written after the backup. The operator may first
+        // The orphan sweep would delete all shards written after the backup. The operator may first
         // want to try a newer backup, or to add a disk that was overlooked.
         paused_workers: vec![WorkerName::Sweep.to_string()],
     })

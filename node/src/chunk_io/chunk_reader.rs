@@ -5,9 +5,9 @@
 //!
 //! Invariants that keep corrupt bytes from being returned:
 //! - Only shards of the instance in the chunk record are combined.
-//! - The device verifies every block. For part of a chunk, the reader verifies it again.
-//! - A whole chunk is verified against its BLAKE3 hash. On a mismatch, other combinations of
-//!   shards are tried ([`shard_search`]).
+//! - For part of a chunk, the device and the reader both verify every block's checksum.
+//! - A whole chunk is verified against its BLAKE3 hash. On a mismatch, it is read again with block
+//!   checksums, and then other combinations of shards are tried ([`shard_search`]).
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,6 +24,7 @@ use super::limits::{METADATA_DEADLINE, REFETCHES_MAX};
 use super::range_read::RangeRead;
 use super::{ChunkIoContext, instance_id, instance_record, shard_search};
 use crate::cluster_map::code;
+use crate::device_store::BlockCheck;
 
 /// An error from reading a range of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -181,13 +182,17 @@ async fn read_pieces(
     source: &ChunkSource,
     range: Range<usize>,
 ) -> Result<Vec<Bytes>, ChunkReadError> {
-    let read = RangeRead::new(shared, source, range);
-    if !read.is_whole_chunk() {
-        return read.run().await;
+    if range != (0..source.length) {
+        return RangeRead::new(shared, source, range, BlockCheck::Verify).run().await;
     }
-    let (pieces, expected) = (read.run().await?, source.blake3);
-    match run_cpu_bound(source.length, move || expected.matches(&pieces).then_some(pieces)).await {
-        Some(pieces) => Ok(pieces),
-        None => Ok(vec![shard_search::read_whole(shared, source).await?]),
+    // The hash covers every byte. Block checksums are needed only to find the damaged shard.
+    for check in [BlockCheck::Skip, BlockCheck::Verify] {
+        let pieces = RangeRead::new(shared, source, range.clone(), check).run().await?;
+        let expected = source.blake3;
+        let verify = move || expected.matches(&pieces).then_some(pieces);
+        if let Some(pieces) = run_cpu_bound(source.length, verify).await {
+            return Ok(pieces);
+        }
     }
+    Ok(vec![shard_search::read_whole(shared, source).await?])
 }

@@ -336,7 +336,8 @@ impl ChunkWrite {
         let length = u32::try_from(self.plaintext.bytes.len()).expect("a chunk is at most 4 MiB");
         let missing = missing.iter().fold(0, |mask, index| mask | 1 << index);
         let placed = ChunkRecord { code, length: u64::from(length), devices, missing };
-        // The default is older than every topology, so the group would queue the chunk.
+        // If the chunk cannot be assessed, the topology defaults to 0. That is older than every
+        // real one, so the group queues the chunk for repair.
         let (Assessment { away, below_profile, .. }, topology) = self
             .shared
             .maps

@@ -192,7 +192,12 @@ impl ContentWrite {
         let mut chunk =
             self.shared.memory.chunk_of(&self.request.actor.user, self.request.expected_length);
         let mut filling_since = None;
+        // A client that has filled every chunk in time will probably fill this one too.
+        let is_fast = self.size > 0 && self.size.is_multiple_of(full);
         loop {
+            if is_fast && !self.rest.is_empty() {
+                chunk.expect_full();
+            }
             let taken = chunk.fill(&mut self.rest).await?;
             // If the declared length ends with this chunk, read on to detect an overlong body.
             let is_done = chunk.is_full() && !(ends_full && self.rest.is_empty());

@@ -3,8 +3,8 @@
 //!
 //! Invariant: afterwards each instance has a write quorum of durable shards on devices believed to
 //! be in service. If needed, shards are rebuilt on other devices under the same instance id. If too
-//! few failure domains remain for that, the chunk is rewritten with a smaller code, or the write
-//! fails.
+//! few failure domains remain for that, the chunk is rewritten with a smaller erasure code, or the
+//! write fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -194,8 +194,8 @@ fn has_write_quorum(record: &meta::ChunkRecord, gone: u32, made: usize) -> bool 
     })
 }
 
-/// Reads a chunk from its remaining shards and stores a new instance, with a code that fits the
-/// available devices.
+/// Reads a chunk from its remaining shards and stores a new instance, with an erasure code that
+/// fits the available devices.
 async fn rewrite_chunk(
     shared: &Arc<ChunkIoContext>,
     datasource: DatasourceId,

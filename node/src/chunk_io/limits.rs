@@ -81,8 +81,8 @@ pub const GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 /// The most times a read refetches a chunk record that keeps changing.
 pub const REFETCHES_MAX: usize = 8;
 
-/// The most combinations of k shards to try after a hash mismatch. This covers every code up to
-/// 8+3, which has 165.
+/// The most combinations of k shards to try after a hash mismatch. This covers every erasure code
+/// up to 8+3, which has 165.
 pub const COMBINATIONS_MAX: usize = 512;
 
 /// The shortest lease of a reader's pin. It outlasts the election of a new leader.
@@ -94,7 +94,7 @@ pub const PIN_LEASE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long the check of a recovered group's last versions may take.
 pub const TAIL_CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// How long that check waits for a device.
+/// How long the check of a recovered group waits for a device.
 pub const TAIL_STAT_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The number of changes, or of a file's versions, that the check reads in one query.

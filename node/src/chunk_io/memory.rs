@@ -72,7 +72,13 @@ impl Memory {
     pub(super) fn chunk_of(&self, user: &User, announced: Option<u64>) -> FillingChunk {
         let is_small = announced.is_some_and(|length| length <= SMALL_REQUEST_BYTES_MAX);
         let budget = if is_small { self.small.clone() } else { self.writing.clone() };
-        FillingChunk { budget, user: user.clone(), buffer: BytesMut::new(), held: None }
+        FillingChunk {
+            budget,
+            user: user.clone(),
+            buffer: BytesMut::new(),
+            held: None,
+            is_prepaid: false,
+        }
     }
 }
 
@@ -91,6 +97,8 @@ pub(super) struct FillingChunk {
     user: User,
     buffer: BytesMut,
     held: Option<BudgetPermit<User>>,
+    /// True if `held` already covers a full chunk.
+    is_prepaid: bool,
 }
 
 impl FillingChunk {
@@ -102,11 +110,25 @@ impl FillingChunk {
         self.buffer.len() >= CHUNK_LENGTH_BYTES_MAX
     }
 
+    /// Allocates a full chunk at once if memory is plentiful, which saves copying a growing buffer.
+    pub(super) fn expect_full(&mut self) {
+        if self.held.is_none()
+            && let Some(held) = self.budget.try_take(&self.user, 2 * CHUNK_LENGTH_BYTES_MAX)
+        {
+            (self.held, self.is_prepaid) = (Some(held), true);
+            self.buffer.reserve(CHUNK_LENGTH_BYTES_MAX);
+        }
+    }
+
     /// Moves bytes from the front of `piece` until it is empty or the chunk is full.
     ///
     /// # Errors
     /// [`WriteError::TooBusy`] if there is no memory for the chunk's first byte.
     pub(super) async fn fill(&mut self, piece: &mut Bytes) -> Result<FillOutcome, WriteError> {
+        if self.is_prepaid {
+            let bytes = piece.len().min(CHUNK_LENGTH_BYTES_MAX - self.buffer.len());
+            self.buffer.extend_from_slice(&piece.split_to(bytes));
+        }
         while !self.is_full() && !piece.is_empty() {
             let bytes = piece
                 .len()

@@ -14,7 +14,7 @@ pub const DEGRADED_READS: &str = "skep_degraded_chunk_reads_total";
 pub const HEDGED_READS: &str = "skep_hedged_chunk_reads_total";
 /// Chunks stored.
 pub const CHUNKS_STORED: &str = "skep_chunks_stored_total";
-/// Chunks stored in a smaller code than the profile's.
+/// Chunks stored in a smaller erasure code than the profile's.
 pub const CHUNKS_SHRUNK: &str = "skep_chunks_shrunk_total";
 /// Chunks that this node has repaired, moved or re-encoded.
 pub const CHUNKS_REPAIRED: &str = "skep_chunks_repaired_total";

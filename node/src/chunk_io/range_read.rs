@@ -23,7 +23,7 @@ use super::metrics::{
 };
 use super::{ChunkIoContext, Damage};
 use crate::chunk_rpc::TransportError;
-use crate::device_store::{ShardBlocks, ShardKey};
+use crate::device_store::{BlockCheck, ShardBlocks, ShardKey};
 
 /// The reply to one shard read.
 struct ShardReadResult {
@@ -54,6 +54,7 @@ pub(super) struct RangeRead<'a> {
     asked_at: BTreeMap<u8, DeviceId>,
     /// The bytes received from each shard, with their offset in the shard.
     received: BTreeMap<u8, (usize, Bytes)>,
+    check: BlockCheck,
     damaged: u32,
     /// A bit mask of the shards not found on their recorded device. They count as missing unless
     /// another device has them.
@@ -71,6 +72,7 @@ impl<'a> RangeRead<'a> {
         shared: &'a Arc<ChunkIoContext>,
         source: &'a ChunkSource,
         range: Range<usize>,
+        check: BlockCheck,
     ) -> Self {
         let shard_length = shard_length(source.code, source.length);
         let ranges = shard_ranges(source.code, source.length, range.clone());
@@ -99,6 +101,7 @@ impl<'a> RangeRead<'a> {
             in_flight: Vec::new(),
             asked_at: BTreeMap::new(),
             received: BTreeMap::new(),
+            check,
             damaged: 0,
             not_found: 0,
             degraded: false,
@@ -108,8 +111,7 @@ impl<'a> RangeRead<'a> {
         }
     }
 
-    /// Returns whether the range is the whole chunk. The caller must then verify the result.
-    pub(super) fn is_whole_chunk(&self) -> bool {
+    fn is_whole_chunk(&self) -> bool {
         self.range == (0..self.source.length)
     }
 
@@ -291,11 +293,11 @@ impl<'a> RangeRead<'a> {
         self.in_flight.push((shard, bytes.clone()));
         let transport = Arc::clone(&self.shared.transport);
         let key = ShardKey { instance: self.source.instance, shard };
-        let is_whole_chunk = self.is_whole_chunk();
+        let check = self.check;
         self.asked.push(Box::pin(async move {
-            let result = match is_whole_chunk {
-                true => transport.read_unchecked(device, key, blocks).await,
-                false => transport.read(device, key, blocks).await,
+            let result = match check {
+                BlockCheck::Skip => transport.read_unchecked(device, key, blocks).await,
+                BlockCheck::Verify => transport.read(device, key, blocks).await,
             };
             ShardReadResult { shard, device, bytes, result }
         }));

@@ -3,9 +3,10 @@
 //! Invariants:
 //! - The record changes only after the shards are durable, and only by compare-and-set. So any
 //!   node may repair any chunk, at the same time as others, and may die at any step.
-//! - A repair deletes no copy of the instance that it has read. The group lists what is surplus.
-//! - A record gains a device only with a copy written for a higher revision than the record's,
-//!   which no deletion in flight can remove.
+//! - A repair never deletes shards of the existing instance. The Raft group lists surplus copies
+//!   for deletion.
+//! - A device is added to a record only if its copy of the shard has a higher revision than the
+//!   record. No deletion in flight can remove such a copy.
 //! - Shards are rebuilt only from plaintext that matches the chunk's hash.
 
 use std::collections::BTreeSet;
@@ -15,7 +16,7 @@ use bytes::Bytes;
 use futures_util::future::{join_all, try_join_all};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::assessment::Assessment;
-use skep_placement::checksum::{block_checksums, block_count};
+use skep_placement::checksum::block_count;
 use skep_placement::choose::PlacementRequest;
 use skep_placement::erasure::shard_length;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId, Revision, Stamp};
@@ -97,7 +98,7 @@ impl Chunks {
         ChunkRepair::new(&self.shared, datasource, chunk, record, 0)?.plan()
     }
 
-    /// Takes one step towards the code and the devices that the chunk's profile requires.
+    /// Runs one repair step to give the chunk the erasure code and placement its profile requires.
     ///
     /// # Errors
     /// [`RepairError`]. The chunk stays in the queue.
@@ -112,7 +113,7 @@ impl Chunks {
         let _memory = self.shared.repairs.acquire_many(record.length.div_ceil(1 << 20)).await;
         let repair = ChunkRepair::new(&self.shared, datasource, chunk, &record, 0)?;
         let (_, topology) = repair.assess(&repair.seen)?;
-        // Outdated sets would send shards to devices that they must leave again.
+        // With a stale placement, shards would go to the wrong devices and have to move again.
         if topology < record.topology || (record.missing == 0 && topology < repair.map.topology) {
             return Ok(Repaired::Waits("the placement is being updated".to_owned()));
         }
@@ -191,7 +192,8 @@ impl<'a> ChunkRepair<'a> {
     async fn copy(&self, shard: u8, to: DeviceId) -> Result<bool, RepairError> {
         let recorded = self.seen.devices.get(usize::from(shard)).copied();
         // The device may have the shard from a late write, an interrupted repair or an earlier
-        // placement. A copy for a lower revision is safe only if none was ever listed as surplus.
+        // placement. A copy older than the next revision is safe from deletion only if no copy of
+        // this instance was ever listed as surplus.
         let is_safe = |there: &ShardBlocks| {
             there.header.revision >= self.next_revision()
                 || (self.record.revision == 0 && recorded == Some(to))
@@ -201,15 +203,16 @@ impl<'a> ChunkRepair<'a> {
             (None, Some(from)) if !self.seen.lacks(shard) => self.read(shard, from).await,
             (there, _) => there,
         };
-        let Some(ShardBlocks { header, payload, .. }) = found else { return Ok(false) };
+        // The checksums travel with the copy, so the receiver notices a bit that flips on the way.
+        let Some(ShardBlocks { header, payload, checksums, .. }) = found else { return Ok(false) };
         let header = ShardHeader { pg: self.header.pg, revision: self.next_revision(), ..header };
-        let checksums = block_checksums(header.key().address(), &payload);
         self.put(to, ShardRecord { header, checksums, payload }).await?;
         Ok(true)
     }
 
     /// Handles a chunk with fewer than k readable shards, by looking for the missing ones on all
-    /// devices. A mark may be outdated, and restored metadata does not know of later moves.
+    /// devices. A shard marked as missing may still exist, and metadata restored from a backup does
+    /// not record later moves.
     async fn salvage(&self) -> Result<Repaired, RepairError> {
         let mut found = Vec::new();
         for (shard, recorded) in (0..).zip(self.seen.devices.clone()) {
@@ -258,7 +261,8 @@ impl<'a> ChunkRepair<'a> {
         })
     }
 
-    /// Writes a new instance with the given code and devices, and switches the record to it.
+    /// Writes a new instance with the given erasure code and devices, and switches the record to
+    /// it.
     async fn reencode(&self, code: Code, devices: Vec<DeviceId>) -> Result<Repaired, RepairError> {
         let placed = ChunkRecord { code, devices, missing: 0, length: self.seen.length };
         let (Assessment { away, below_profile, .. }, topology) = self.assess(&placed)?;
@@ -291,8 +295,8 @@ impl<'a> ChunkRepair<'a> {
         self.replace_by(owner, new).await
     }
 
-    /// Returns true if a device has used four fifths of its room. A smaller code takes more space,
-    /// and must leave some for clients.
+    /// Returns true if a device has used four fifths of its space. Re-encoding with a smaller k
+    /// takes more space, and some must stay free for client writes.
     fn is_short_of_space(&self, devices: &[DeviceId]) -> bool {
         let usage = self.shared.health.usage();
         let mut known = devices.iter().filter_map(|device| usage.get(device));

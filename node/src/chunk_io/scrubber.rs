@@ -5,6 +5,7 @@ use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::checksum::block_count;
 use skep_placement::choose::DeviceFailure;
+use skep_placement::chunk::ChunkChecksum;
 use skep_placement::erasure::{decode, encode, shard_length};
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId};
 use skep_placement::profile::Code;
@@ -14,12 +15,12 @@ use super::{ChunkReadError, ChunkSource, Chunks, shard_search};
 use crate::chunk_rpc::TransportError;
 use crate::device_store::ShardKey;
 
-/// The state of a chunk's shards, as bit masks. Shards that already await repair are in none.
+/// The state of a chunk's shards, as bit masks. Shards that already await repair are in no mask.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ShardFindings {
     /// The shards that pass their checksums.
     pub(crate) intact: u32,
-    /// The shards that fail them.
+    /// The shards that fail their checksums.
     pub(crate) damaged: u32,
     /// The shards that their devices do not have.
     pub(crate) absent: u32,
@@ -38,7 +39,7 @@ impl Chunks {
         record: &meta::ChunkRecord,
     ) -> Result<ShardFindings, ChunkReadError> {
         let source = ChunkSource::of_record(datasource, chunk, record)?;
-        let ChunkSource { instance, code, length, .. } = source;
+        let ChunkSource { instance, code, length, blake3, .. } = source;
         let blocks = u32::try_from(block_count(shard_length(code, length))).unwrap_or(u32::MAX);
         let failures = self.shared.health.failures();
         let read = |(shard, device): (u8, DeviceId)| {
@@ -59,8 +60,8 @@ impl Chunks {
             *mask |= (1 << shard) & !record.missing;
             shards.push(read.and_then(Result::ok).map(|blocks| blocks.payload));
         }
-        if findings.intact.count_ones() > u32::from(code.data())
-            && !run_cpu_bound(length, move || are_consistent(code, length, &shards)).await
+        if findings.intact.count_ones() >= u32::from(code.data())
+            && !run_cpu_bound(length, move || are_consistent(code, length, blake3, &shards)).await
         {
             shard_search::read_whole(&self.shared, &source).await?;
             findings.had_wrong_shard = true;
@@ -69,13 +70,19 @@ impl Chunks {
     }
 }
 
-/// Returns true if all given shards belong to one encoding. A shard that was already wrong when its
-/// checksums were computed fails only this test.
-fn are_consistent(code: Code, length: usize, shards: &[Option<Bytes>]) -> bool {
+/// Returns true if all given shards encode the recorded chunk. A shard that was already wrong when
+/// its checksums were computed fails only this test.
+fn are_consistent(
+    code: Code,
+    length: usize,
+    hash: ChunkChecksum,
+    shards: &[Option<Bytes>],
+) -> bool {
     let owned = shards.iter().map(|shard| shard.as_deref().map(<[u8]>::to_vec)).collect();
     decode(code, length, owned).is_ok_and(|payload| {
         let mut pairs = encode(code, &payload).into_iter().zip(shards);
-        pairs.all(|(right, found)| found.as_ref().is_none_or(|found| *found == right))
+        hash.matches(&[&payload])
+            && pairs.all(|(right, found)| found.as_ref().is_none_or(|found| *found == right))
     })
 }
 
@@ -89,9 +96,10 @@ mod tests {
         for code in ["1+1", "2+1", "4+2"].map(|text| text.parse::<Code>().unwrap()) {
             let check = |shards: Vec<Vec<u8>>| {
                 let shards: Vec<_> = shards.into_iter().map(|one| Some(one.into())).collect();
-                are_consistent(code, payload.len(), &shards)
+                are_consistent(code, payload.len(), ChunkChecksum::of(&payload), &shards)
             };
             assert!(check(encode(code, &payload)));
+            assert!(!check(encode(code, &vec![0; payload.len()])), "they agree on other bytes");
             for wrong in 0..usize::from(code.total()) {
                 let mut shards = encode(code, &payload);
                 shards[wrong][7] ^= 1;

@@ -100,7 +100,15 @@ fn search(
     let is_wrong = |one: &FetchedShard| {
         right.get(usize::from(one.shard)).is_none_or(|right| right.as_slice() != one.bytes.as_ref())
     };
-    let wrong = fetched.into_iter().filter(is_wrong).map(|one| (one.shard, one.device)).collect();
+    let spare = fetched.len() - usize::from(code.data());
+    let mut wrong: Vec<_> =
+        fetched.into_iter().filter(is_wrong).map(|one| (one.shard, one.device)).collect();
+    // More mismatches than spare shards means that one of the k shards used for decoding differs
+    // too. The fault is then in its padding or in this node's memory. Report no shard, because
+    // deleting them would lose the chunk.
+    if wrong.len() > spare {
+        wrong.clear();
+    }
     Some((plaintext.into(), wrong))
 }
 
@@ -220,6 +228,16 @@ mod tests {
             );
             assert_eq!(told[0].1, DeviceId(100), "{text}: with its device");
         }
+    }
+
+    #[test]
+    fn a_shard_that_the_chunk_needs_is_never_blamed() {
+        let code: Code = "2+1".parse().unwrap();
+        let mut fetched = stored(code, b"odd");
+        fetched.truncate(2);
+        fetched[1].bytes = Bytes::from_static(b"d!");
+        let (_, wrong) = search(code, 3, ChunkChecksum::of(b"odd"), fetched).unwrap();
+        assert!(wrong.is_empty(), "only the padding differs: {wrong:?}");
     }
 
     #[test]

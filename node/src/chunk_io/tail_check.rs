@@ -4,8 +4,8 @@
 //! then hide the acknowledged version before it.
 //!
 //! Invariants:
-//! - A file is reverted only if devices answer that they lack more shards of a chunk than its code
-//!   tolerates. An unreachable device proves nothing.
+//! - A file is reverted only if devices answer that they lack more shards of a chunk than its
+//!   erasure code tolerates. An unreachable device proves nothing.
 //! - A revert adds a version by compare-and-set. It deletes nothing and never hides a newer write.
 
 use std::collections::BTreeSet;

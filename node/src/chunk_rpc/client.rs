@@ -24,7 +24,7 @@ use super::server::LocalDevices;
 use super::wire::request::What;
 use super::wire::{self, Reply, Request, Status};
 use super::{NodeReport, ShardTransport, TransportError};
-use crate::device_store::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
+use crate::device_store::{BlockCheck, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
 /// Idle connections kept for each node.
 const IDLE_CONNECTIONS_MAX: usize = 32;
@@ -167,6 +167,44 @@ impl ShardClient {
             Some(error) => Err(error),
         }
     }
+
+    async fn read_with(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        blocks: Range<u32>,
+        check: BlockCheck,
+    ) -> Result<ShardBlocks, TransportError> {
+        if let Some(store) = self.local.get(device) {
+            return store
+                .read_with(key, blocks, check)
+                .await
+                .map_err(|error| local_failure(device, self.local.node(), &error.into()));
+        }
+        let name = Some(name_to_wire(key));
+        let read = wire::ReadShard {
+            device: device.0,
+            name,
+            first_block: blocks.start,
+            end_block: blocks.end,
+            skip_check: check == BlockCheck::Skip,
+        };
+        let (reply, payload) = self.ask(device, What::Read(read), Bytes::new()).await?;
+        let header = header_from_wire(reply.shard).map_err(|error| malformed(device, error))?;
+        if header.key() != key || reply.first_block != blocks.start {
+            return Err(malformed(device, "it is for a different shard or block"));
+        }
+        if check == BlockCheck::Verify {
+            verify_blocks(key.address(), reply.first_block, &payload, &reply.checksums)
+                .map_err(|error| TransportError::Corrupt { device, why: error.to_string() })?;
+        }
+        Ok(ShardBlocks {
+            header,
+            first_block: reply.first_block,
+            payload,
+            checksums: reply.checksums,
+        })
+    }
 }
 
 async fn exchange(
@@ -231,14 +269,7 @@ impl ShardTransport for ShardClient {
         key: ShardKey,
         blocks: Range<u32>,
     ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
-        Box::pin(async move {
-            let read = self.read_unchecked(device, key, blocks).await?;
-            if self.local.get(device).is_none() {
-                verify_blocks(key.address(), read.first_block, &read.payload, &read.checksums)
-                    .map_err(|error| TransportError::Corrupt { device, why: error.to_string() })?;
-            }
-            Ok(read)
-        })
+        Box::pin(self.read_with(device, key, blocks, BlockCheck::Verify))
     }
 
     fn read_unchecked(
@@ -247,32 +278,7 @@ impl ShardTransport for ShardClient {
         key: ShardKey,
         blocks: Range<u32>,
     ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
-        Box::pin(async move {
-            if let Some(store) = self.local.get(device) {
-                return store
-                    .read(key, blocks)
-                    .await
-                    .map_err(|error| local_failure(device, self.local.node(), &error.into()));
-            }
-            let name = Some(name_to_wire(key));
-            let read = wire::ReadShard {
-                device: device.0,
-                name,
-                first_block: blocks.start,
-                end_block: blocks.end,
-            };
-            let (reply, payload) = self.ask(device, What::Read(read), Bytes::new()).await?;
-            let header = header_from_wire(reply.shard).map_err(|error| malformed(device, error))?;
-            if header.key() != key || reply.first_block != blocks.start {
-                return Err(malformed(device, "it is for a different shard or block"));
-            }
-            Ok(ShardBlocks {
-                header,
-                first_block: reply.first_block,
-                payload,
-                checksums: reply.checksums,
-            })
-        })
+        Box::pin(self.read_with(device, key, blocks, BlockCheck::Skip))
     }
 
     fn stat(

@@ -19,7 +19,7 @@ use super::wire::request::What;
 use super::wire::{DeviceCondition, DeviceUsage, RepairChunk, Reply, Request, Status};
 use crate::chunk_io::{Chunks, Repaired};
 use crate::device_store::{
-    ChangeError, DeviceStore, DeviceStoreState, PutError, ReadError, ShardRecord,
+    BlockCheck, ChangeError, DeviceStore, DeviceStoreState, PutError, ReadError, ShardRecord,
 };
 
 /// The maximum number of shards in one listing reply.
@@ -156,8 +156,9 @@ impl LocalDevices {
             }
             What::Read(read) => {
                 let key = name_from_wire(read.name)?;
-                let blocks =
-                    self.device(read.device)?.read(key, read.first_block..read.end_block).await?;
+                let check = if read.skip_check { BlockCheck::Skip } else { BlockCheck::Verify };
+                let range = read.first_block..read.end_block;
+                let blocks = self.device(read.device)?.read_with(key, range, check).await?;
                 let reply = Reply {
                     shard: Some(header_to_wire(&blocks.header)),
                     first_block: blocks.first_block,

@@ -45,6 +45,11 @@ pub(super) struct RemovalArguments {
     pub(super) force: bool,
 }
 
+/// Carries out an action that moves no file data.
+pub(super) fn apply(target: &TargetNode, action: &ClusterAction) -> Result<(), CliError> {
+    target.with_admin(async |admin| send(&admin, action, ActionMode::Apply).await)
+}
+
 impl MovingArguments {
     /// Carries out an action that can be undone.
     pub(super) fn run(&self, action: &ClusterAction) -> Result<(), CliError> {

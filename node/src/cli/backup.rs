@@ -18,7 +18,7 @@ use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::clock::System;
 use crate::config::Config;
 
-/// The time for which the command tries to get snapshots that fit together.
+/// The time for which the command tries to get mutually consistent snapshots.
 const SNAPSHOTS_WAIT_MAX: Duration = Duration::from_secs(600);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -66,7 +66,7 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Takes a snapshot of every group, and repeats that until they fit together.
+/// Takes a snapshot of every group, and repeats that until they are mutually consistent.
 async fn take_snapshots(config: &Config) -> Result<(PlanBackupReply, Vec<HeldSnapshot>), CliError> {
     let admin = Admin::of(config, None)?;
     let plan =

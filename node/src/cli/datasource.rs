@@ -68,6 +68,16 @@ enum DatasourceCommand {
         #[command(flatten)]
         how: MovingArguments,
     },
+    /// Makes a datasource read-only for everybody.
+    Freeze {
+        #[command(flatten)]
+        target: TargetNode,
+        /// Name of the datasource.
+        name: String,
+        /// Makes it writable again.
+        #[arg(long)]
+        undo: bool,
+    },
     /// Lists the versioning policies with their age and size limits. Administrators can create
     /// custom policies through the API.
     Policies {
@@ -168,6 +178,10 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
         DatasourceCommand::SetProfile { name, profile, how } => {
             let (datasource, profile) = (name.clone(), profile.clone());
             how.run(&ClusterAction::SetProfile { datasource, profile })?;
+        }
+        DatasourceCommand::Freeze { target, name, undo } => {
+            let set = ClusterAction::SetFrozen { datasource: name.clone(), frozen: !undo };
+            super::action::apply(target, &set)?;
         }
         DatasourceCommand::Policies { target } => list_policies(target)?,
     }

@@ -14,7 +14,7 @@ use crate::admin_rpc::wire::StatusRequest;
 use crate::rpc_server::REMOVED;
 
 const INTERVAL: Duration = Duration::from_millis(500);
-/// The interval between lines where no bar can be drawn.
+/// The interval between progress lines if the output cannot show a progress bar.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
 const AFTER_HELP: &str = "\
@@ -77,7 +77,8 @@ pub(super) async fn follow(admin: &Admin) -> Result<(), CliError> {
         let work = match BackgroundWork::fetch(admin).await {
             Ok(work) if work.settled => break Ok(work.summary()),
             Ok(work) => work,
-            // This command has the certificate of the node that was leaving.
+            // This command authenticates with the node's certificate, which the cluster refuses
+            // once the node's removal is complete.
             Err(error) if error.to_string().contains(REMOVED) => {
                 break Ok(format!("this node {REMOVED} and can be shut down"));
             }

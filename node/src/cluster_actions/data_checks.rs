@@ -32,7 +32,7 @@ impl ActionRequest<'_> {
         meta::Removal { id, step, force: self.force, ..meta::Removal::default() }
     }
 
-    /// Returns the removal of a dead node or device, if no data depends on its `devices`.
+    /// Returns the command that removes a dead node or device, if no data depends on its `devices`.
     pub(super) async fn abandon(
         &self,
         id: u64,

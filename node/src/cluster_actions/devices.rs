@@ -133,7 +133,7 @@ impl ActionRequest<'_> {
     ) -> Result<meta::cluster_command::What, Failure> {
         let record =
             |label, weight| meta::DeviceRecord { node, label, weight, ..Default::default() };
-        // An offer creates the folder, so a command that would be refused must not get that far.
+        // Offering a folder creates it, so first check that the command would be accepted.
         self.check_command(command(record(request.path.clone(), 1), vec![0; 16].into()))?;
         let request = OfferFolderRequest { dry_run: self.mode == ActionMode::DryRun, ..request };
         let offer = timeout(OFFER_TIMEOUT, self.actions.offer(NodeId(node), request)).await;

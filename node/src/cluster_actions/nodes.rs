@@ -8,7 +8,7 @@ use skep_placement::ids::{DeviceId, NodeId};
 
 use super::{ActionRequest, conflict, prepared, size};
 
-/// The number of responding nodes with which every group has a quorum, whichever nodes vote.
+/// The size of the largest quorum that a group can need.
 const QUORUM_MAX: usize = 3;
 
 impl ActionRequest<'_> {

@@ -1,4 +1,4 @@
-//! Changes the profiles of datasources and the settings of workers.
+//! Changes the settings of datasources and workers.
 
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::PreparedAction;
@@ -14,10 +14,7 @@ impl ActionRequest<'_> {
         name: &str,
         text: &str,
     ) -> Result<PreparedAction, Failure> {
-        let datasource = self.view.datasource_by_name(name)?.ok_or_else(|| {
-            let why = format!("there is no datasource {name}; `skep datasource list` lists them");
-            Failure::new(ErrorCode::NotFound, why)
-        })?;
+        let datasource = self.datasource(name)?;
         let profile = self.actions.parse_profile(text)?;
         let set = meta::SetProfile { datasource: datasource.id, profile: Some(profile) };
         self.check_command(What::SetProfile(set).into())?;
@@ -29,6 +26,19 @@ impl ActionRequest<'_> {
         let message =
             format!("datasource {name} has the profile {text}; up to {bytes} will be re-encoded");
         Ok(prepared(What::SetProfile(set), message))
+    }
+
+    pub(super) fn set_frozen(&self, name: &str, frozen: bool) -> Result<PreparedAction, Failure> {
+        let set = meta::SetFrozen { datasource: self.datasource(name)?.id, frozen };
+        let state = if frozen { "is read-only for everybody" } else { "accepts changes" };
+        Ok(prepared(What::SetFrozen(set), format!("datasource {name} {state}")))
+    }
+
+    pub(super) fn datasource(&self, name: &str) -> Result<meta::DatasourceRecord, Failure> {
+        self.view.datasource_by_name(name)?.ok_or_else(|| {
+            let why = format!("there is no datasource {name}; `skep datasource list` lists them");
+            Failure::new(ErrorCode::NotFound, why)
+        })
     }
 }
 

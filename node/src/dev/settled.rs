@@ -32,7 +32,7 @@ pub(super) fn first_unsettled(status: &[u8], nodes: usize, devices: usize) -> Op
     late.map(|pool| format!("pool {} is not at {wanted} yet", shown(&pool["id"])))
 }
 
-/// Returns a description until the placement includes the nodes that have just joined.
+/// Returns a reason to keep waiting until the placement includes the newly joined nodes.
 pub(super) fn unplaced(status: &[u8]) -> Option<String> {
     let status = serde_json::from_slice::<Value>(status).unwrap_or_default();
     (status["settled"] != true).then(|| "its devices are not all in use yet".to_owned())

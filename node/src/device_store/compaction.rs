@@ -104,7 +104,7 @@ pub(super) struct Compactor {
 impl Compactor {
     /// Periodically compacts segments until the store closes.
     pub(super) fn run(self) {
-        let mut choice = SegmentPicker::new(self.segment_bytes);
+        let mut choice = SegmentPicker::new(self.segment_bytes, self.worker.queue_part(0));
         while self.wait(self.interval).is_ok() {
             while self.shared.failure().is_none() {
                 match self.work(&mut choice) {
@@ -216,7 +216,7 @@ impl Compactor {
                     return Ok(None);
                 }
                 self.shared.report_corrupt(header.shard.key(), location);
-                or_damaged(segment.read_unverified(offset))?
+                or_damaged(segment.read_unverified(offset, 0, u32::MAX))?
             }
         };
         Ok(found.map(|RecordBlocks { header, payload, checksums }| {

@@ -42,7 +42,7 @@ impl std::fmt::Display for DeviceIdentity {
     }
 }
 
-/// The identity file of format 2.
+/// The identity file in the current format.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct DeviceIdentityFile {
@@ -150,7 +150,7 @@ fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
         return Err(OpenError::Format { folder: folder.to_owned(), found: format });
     }
     let stored: DeviceIdentityFile =
-        serde_json::from_str(&text).map_err(|_not_format_2| damaged())?;
+        serde_json::from_str(&text).map_err(|_malformed| damaged())?;
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }

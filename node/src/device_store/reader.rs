@@ -13,7 +13,7 @@ use super::metrics;
 use super::record::RecordKind;
 use super::requests::ReaderRequest;
 use super::segment::{RecordBlocks, RecordFault};
-use super::shard::{ShardBlocks, ShardKey};
+use super::shard::{BlockCheck, ShardBlocks, ShardKey};
 use super::shared::DeviceContext;
 
 /// The request queue shared by all reader threads.
@@ -31,9 +31,9 @@ pub(super) fn run(shared: &DeviceContext, queue: &ReadQueue) {
 /// Serves one request. The reply is dropped if the caller is gone.
 fn answer(shared: &DeviceContext, request: ReaderRequest) {
     match request {
-        ReaderRequest::Read { key, blocks, answer } => {
+        ReaderRequest::Read { key, blocks, check, answer } => {
             if !answer.is_closed() {
-                let _gone = answer.send(read(shared, key, &blocks));
+                let _gone = answer.send(read(shared, key, &blocks, check));
             }
         }
         ReaderRequest::Stat { key, answer } => {
@@ -59,6 +59,7 @@ fn read(
     shared: &DeviceContext,
     key: ShardKey,
     blocks: &Range<u32>,
+    check: BlockCheck,
 ) -> Result<ShardBlocks, ReadError> {
     let mut entry = look_up(shared, key)?.ok_or(ReadError::NotFound)?;
     loop {
@@ -66,7 +67,7 @@ fn read(
         if blocks.start >= count || blocks.start >= blocks.end {
             return Err(ReadError::OutOfRange { blocks: count });
         }
-        let fault = match read_entry(shared, &entry, blocks) {
+        let fault = match read_entry(shared, &entry, blocks, check) {
             Ok(found) => {
                 shared.count(
                     &shared.counts.blocks_read,
@@ -113,9 +114,14 @@ pub(super) fn read_entry(
     shared: &DeviceContext,
     entry: &IndexEntry,
     blocks: &Range<u32>,
+    check: BlockCheck,
 ) -> Result<RecordBlocks, RecordFault> {
     let segment = shared.segments.get(entry.location.segment)?;
-    let found = segment.read_record(entry.location.offset, blocks.start, blocks.end)?;
+    let offset = entry.location.offset;
+    let found = match check {
+        BlockCheck::Verify => segment.read_record(offset, blocks.start, blocks.end)?,
+        BlockCheck::Skip => segment.read_unverified(offset, blocks.start, blocks.end)?,
+    };
     let is_ours = found.header.kind == RecordKind::Shard
         && found.header.device == shared.identity.device
         && found.header.shard == entry.header;

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 use super::compaction::CompactionStep;
 use super::errors::{ChangeError, PutError, ReadError};
-use super::shard::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
+use super::shard::{BlockCheck, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
 /// A reply channel. The receiver may already be gone.
 pub(super) type ReplySender<T> = oneshot::Sender<T>;
@@ -67,6 +67,7 @@ pub(super) enum ReaderRequest {
     Read {
         key: ShardKey,
         blocks: Range<u32>,
+        check: BlockCheck,
         answer: ReplySender<Result<ShardBlocks, ReadError>>,
     },
     Stat {

@@ -233,6 +233,19 @@ impl Segment {
         first: u32,
         end: u32,
     ) -> Result<RecordBlocks, RecordFault> {
+        let found = self.read_unverified(offset, first, end)?;
+        verify_blocks(found.header.shard.key().address(), first, &found.payload, &found.checksums)
+            .map_err(|mismatch| RecordFault::Block(mismatch.block))?;
+        Ok(found)
+    }
+
+    /// Reads like [`Self::read_record`], but does not verify the blocks.
+    pub(super) fn read_unverified(
+        &self,
+        offset: u64,
+        first: u32,
+        end: u32,
+    ) -> Result<RecordBlocks, RecordFault> {
         let header = self.read_header(offset)?;
         let table = self.read_table(offset, &header)?;
         let end = end.min(header.shard.blocks());
@@ -248,21 +261,6 @@ impl Segment {
             .read_vec_at(length, payload_at)
             .map_err(missing_is(RecordFault::Block(first)))?;
         let checksums = decode_table(&table[4 * first as usize..4 * end as usize]);
-        match verify_blocks(header.shard.key().address(), first, &payload, &checksums) {
-            Ok(()) => Ok(RecordBlocks { header, payload, checksums }),
-            Err(mismatch) => Err(RecordFault::Block(mismatch.block)),
-        }
-    }
-
-    /// Reads a whole record without verifying its payload.
-    pub(super) fn read_unverified(&self, offset: u64) -> Result<RecordBlocks, RecordFault> {
-        let header = self.read_header(offset)?;
-        let checksums = decode_table(&self.read_table(offset, &header)?);
-        let mut payload = vec![0; header.shard.payload_length as usize];
-        let payload_at = offset + header.payload_at(self.header.class);
-        self.file
-            .read_exact_at(&mut payload, payload_at)
-            .map_err(missing_is(RecordFault::Block(0)))?;
         Ok(RecordBlocks { header, payload, checksums })
     }
 

@@ -15,6 +15,15 @@ pub struct ShardRecord {
     pub payload: Bytes,
 }
 
+/// Says whether a read compares the blocks with their checksums.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BlockCheck {
+    /// A damaged block fails the read.
+    Verify,
+    /// Damaged blocks are returned. The caller must verify the hash of the whole chunk.
+    Skip,
+}
+
 /// Verified blocks read from a stored shard.
 #[derive(Clone, Debug)]
 pub struct ShardBlocks {

@@ -23,7 +23,7 @@ use super::options::DeviceOptions;
 use super::reader::read_entry;
 use super::record::encode_table;
 use super::requests::WriterRequest;
-use super::shard::{ShardHeader, ShardKey, ShardRecord};
+use super::shard::{BlockCheck, ShardHeader, ShardKey, ShardRecord};
 use super::shared::DeviceContext;
 
 /// An error that stops all writes to this device.
@@ -258,7 +258,7 @@ impl DeviceWriter {
         if !same_content(&known.header, &record.header) || known.table_checksum != table_checksum {
             return Err(PutError::Conflict);
         }
-        match read_entry(&self.shared, known, &(0..known.header.blocks())) {
+        match read_entry(&self.shared, known, &(0..known.header.blocks()), BlockCheck::Verify) {
             Ok(stored) if stored.checksums == record.checksums => Ok(true),
             Ok(_other_bytes) => Err(PutError::Conflict),
             Err(fault) if fault.is_damage() => Ok(false),
@@ -354,8 +354,8 @@ fn refuse(request: WriterRequest, reason: &str, batch: &mut WriterBatch) {
     }
 }
 
-/// Returns whether two headers describe the same shard. Group and revision may differ, because a
-/// shard can move away and back.
+/// Returns whether two headers describe the same shard. Placement group and revision may differ,
+/// because a shard can move away and back.
 fn same_content(stored: &ShardHeader, sent: &ShardHeader) -> bool {
     let group_of_sent = ShardHeader { pg: sent.pg, revision: sent.revision, ..*stored };
     group_of_sent == *sent

@@ -59,7 +59,7 @@ pub(crate) fn check_unused(folder: &Path) -> Result<(), FolderRefusal> {
     }
 }
 
-/// Checks that a folder is writable or can be created, and is apart from those in `taken`.
+/// Checks that a folder is writable or can be created, and does not overlap those in `taken`.
 pub(super) fn check_place(folder: &Path, taken: &[PathBuf]) -> Result<(), FolderRefusal> {
     if !folder.is_absolute() || folder.components().any(|part| part == Component::ParentDir) {
         return Err(FolderRefusal::NotAbsolute);

@@ -40,7 +40,7 @@ pub(crate) struct DiskWatcher {
     actions: ClusterActions,
     local: LocalDevices,
     worker: WorkerHandle,
-    /// The devices whose folders were last seen without them.
+    /// The devices that were missing from their folders at the last check.
     absent: BTreeMap<DeviceId, AbsentDisk>,
     /// The time of the last attempt to rebuild each device's index.
     reindexed: BTreeMap<DeviceId, Instant>,
@@ -135,7 +135,7 @@ impl DiskWatcher {
         let sight = self.actions.disks.run(move |disks| look(disks, &seen, id)).await;
         match sight {
             FolderSight::Device => {
-                // A device that was there all the time has failed for another reason.
+                // Reopen only a device that was absent. Otherwise it failed for another reason.
                 if self.absent.remove(&id).is_some() {
                     self.open(entry, id).await;
                 }
@@ -202,7 +202,8 @@ impl DiskWatcher {
     }
 }
 
-/// Takes over the accepted offers. Returns each folder, and whether it lacks an identity file.
+/// Records the ids that the cluster has assigned to offered folders. Returns each folder, and
+/// whether it lacks an identity file.
 fn survey(disks: &Disks) -> Vec<(DeviceFolder, bool)> {
     let id_of = |nonce| disks.metadata.system_stale().device_by_nonce(nonce).ok().flatten();
     if let Err(error) = disks.list().accept_offers(id_of) {

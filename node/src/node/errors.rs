@@ -1,6 +1,9 @@
 //! Errors that prevent a node from starting or force it to stop.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use skep_placement::ids::NodeId;
 
 use crate::device_folders::DeviceFoldersError;
 use crate::device_store::OpenError;
@@ -42,6 +45,21 @@ pub enum NodeStartError {
         address: SocketAddr,
         /// The underlying error.
         source: std::io::Error,
+    },
+    /// Another process was found running as this node.
+    #[error(
+        "this data folder is a copy of node {node}, which was found running at {address}. To add a \
+         node, empty this data folder and its devices, and run `skep join`. To move the node, stop \
+         it and copy all its folders again, into empty ones. The file {} records this refusal",
+        mark.display()
+    )]
+    Copied {
+        /// The node that the folder belongs to.
+        node: NodeId,
+        /// The RPC address of the other process.
+        address: String,
+        /// The file that keeps the folder from starting later.
+        mark: PathBuf,
     },
     /// Any other failure, with a message for the user.
     #[error("{0}")]

@@ -5,13 +5,13 @@ use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
 use skep_placement::ids::NodeId;
-use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
 use crate::chunk_io::Chunks;
 use crate::chunk_rpc::server::LocalDevices;
 use crate::rpc_server::ShardConnectionHandler;
+use crate::tls::socket::BufferedSocket;
 
 /// Serves shards once it is given the devices.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl ShardConnectionHandler for DeferredShardHandler {
     fn serve(
         &self,
         peer: NodeId,
-        connection: TlsStream<TcpStream>,
+        connection: TlsStream<BufferedSocket>,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         let devices = self.devices.get().cloned();
@@ -54,7 +54,7 @@ impl ShardConnectionHandler for Arc<DeferredShardHandler> {
     fn serve(
         &self,
         peer: NodeId,
-        connection: TlsStream<TcpStream>,
+        connection: TlsStream<BufferedSocket>,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         self.as_ref().serve(peer, connection, stop)

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use skep_api::app::{App, AppOptions, AppParts};
+use skep_api::limits::ERRAND_INTERVAL;
 use skep_api::server::ServerOptions;
 use skep_api::service::jobs::worker::Worker;
 use skep_placement::ids::BootNumber;
@@ -159,7 +160,8 @@ impl StartingNode {
         };
         let app = App::new(parts, options);
         self.tasks.spawn("mail", app.service().clone().deliver_mail(self.tasks.stopping()));
-        self.tasks.spawn("errands", app.clone().run_errands(self.tasks.stopping()));
+        self.tasks
+            .spawn("errands", app.clone().run_errands(ERRAND_INTERVAL, self.tasks.stopping()));
         self.tasks.spawn(
             "jobs",
             Worker::new(app.service().clone(), base.identity.node).run(self.tasks.stopping()),
@@ -189,7 +191,10 @@ impl StartingNode {
             maps: storage.maps.clone(),
             health: storage.health.clone(),
             peers: base.peers.clone(),
+            growth: tokio::sync::watch::Sender::new(None),
         };
+        let data_dir = base.config.node.data_dir.clone();
+        self.tasks.spawn("growth", status.clone().measure_growth(data_dir, self.tasks.stopping()));
         self.tasks
             .spawn("replica comparison", status.clone().compare_replicas(self.tasks.stopping()));
         let actions = ClusterActions {

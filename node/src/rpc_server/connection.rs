@@ -9,17 +9,17 @@ use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use skep_api::budget::BudgetPermit;
 use skep_placement::ids::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Connected;
 
 use super::JOINER_TIME_MAX;
+use crate::tls::socket::BufferedSocket;
 
 /// A TLS connection that is aborted at a forced shutdown or, if the peer has no certificate, after
 /// [`JOINER_TIME_MAX`].
 pub struct RpcConnection {
-    stream: TlsStream<TcpStream>,
+    stream: TlsStream<BufferedSocket>,
     peer: Option<NodeId>,
     /// Completes when the connection must be aborted. It stays ready when it is polled again.
     cut: MaybeDone<BoxFuture<'static, ()>>,
@@ -35,7 +35,7 @@ impl std::fmt::Debug for RpcConnection {
 impl RpcConnection {
     pub(super) fn of_node(
         node: NodeId,
-        stream: TlsStream<TcpStream>,
+        stream: TlsStream<BufferedSocket>,
         slot: BudgetPermit<IpAddr>,
         cut: &CancellationToken,
     ) -> Self {
@@ -48,7 +48,7 @@ impl RpcConnection {
     }
 
     pub(super) fn of_joiner(
-        stream: TlsStream<TcpStream>,
+        stream: TlsStream<BufferedSocket>,
         slot: BudgetPermit<IpAddr>,
         cut: &CancellationToken,
     ) -> Self {

@@ -75,7 +75,7 @@ impl ShardConnectionHandler for Arc<Echo> {
     fn serve(
         &self,
         peer: NodeId,
-        mut connection: TlsStream<TcpStream>,
+        mut connection: TlsStream<BufferedSocket>,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         self.0.lock().unwrap().push(peer);

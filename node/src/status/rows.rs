@@ -18,6 +18,8 @@ use crate::cluster_map::{ClusterMap, DatasourceMap, code};
 pub(super) const LEAVING: &str = "leaving";
 /// The clock offset above which a node does not lead if another node can.
 const CLOCK_OFF_MS_MAX: u64 = 2_000;
+/// The number of removed nodes that the status names.
+const REMOVED_NODES_MAX: usize = 20;
 
 /// Splits the totals into inline data, whole copies and erasure-coded data.
 fn classes(totals: &meta::GroupTotals) -> (StoredClass, StoredClass, StoredClass) {
@@ -37,6 +39,12 @@ pub(super) fn is_below_profile(placed: &meta::PlacedChunk, profile: Profile) -> 
     let Some(record) = &placed.record else { return false };
     let wanted = Code::for_chunk(profile, u64::from(record.length));
     record.below_profile || record.code.as_ref().and_then(code) != Some(wanted)
+}
+
+pub(super) fn removed_nodes(system: &SystemView) -> Vec<String> {
+    let newest_first = system.nodes().unwrap_or_default().into_iter().rev();
+    let removed = newest_first.filter(|node| node.state() == meta::NodeState::Removed);
+    removed.map(|node| node.name).take(REMOVED_NODES_MAX).collect()
 }
 
 pub(super) fn node_row(node: meta::NodeRecord, alive: bool) -> NodeStatus {
@@ -160,6 +168,10 @@ pub(super) fn group_row(
         lag: report
             .map(|report| report.lags.iter().map(|lag| lag.entries).max().unwrap_or(report.lag))
             .unwrap_or_default(),
+        term: report.map_or(0, |report| report.term),
+        entries_since_snapshot: report
+            .map_or(0, |report| report.last_log_index.saturating_sub(report.snapshot_index)),
+        preferred_leader: Some(group.preferred_leader).filter(|node| *node != 0),
         applied: report.map(|report| report.applied_index).unwrap_or_default(),
     }
 }
@@ -183,6 +195,7 @@ pub(super) fn datasource_row(
         quota_bytes: record.quota_bytes,
         quota_entries: record.quota_entries,
         policy,
+        frozen: record.frozen,
         ..row
     }
 }

@@ -45,7 +45,7 @@ impl StatusSource {
     }
 }
 
-/// Derives the progress and the two verdicts of a status whose rows are complete.
+/// Computes the progress, `full_redundancy` and `settled` from the rest of the status.
 pub(super) fn sum_up(
     status: &mut ClusterStatus,
     map: &ClusterMap,
@@ -54,7 +54,7 @@ pub(super) fn sum_up(
     let is_whole = |DatasourceCounters { totals, .. }: &DatasourceCounters| {
         map.is_scanned(totals) && totals.damaged_chunks + totals.silent_chunks == 0
     };
-    // The count of silent chunks lags, so a device that has just failed must count by itself.
+    // The count of chunks on unresponsive devices lags, so check the device states as well.
     let is_missed = |device: &DeviceStatus| {
         matches!(&*device.state, "silent" | "failed")
             && map.view.state(DeviceId(device.id)).keeps_places()

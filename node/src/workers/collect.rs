@@ -142,7 +142,8 @@ impl CollectWorker {
         is_gone.then(|| instance_record(instance))
     }
 
-    /// Returns true if a shard listed at the stamp `since` is deleted or left to the sweep.
+    /// Deletes a shard that was listed for deletion at the stamp `since`. Returns true if it was
+    /// deleted, or is left to the orphan sweep because its device is lost or the wait was too long.
     pub(super) async fn delete_shard(
         &self,
         device: DeviceId,

@@ -1,8 +1,8 @@
 //! Adapts pools to the cluster's devices.
 //!
 //! On the leader of the system group, the worker marks devices as out when they have been silent
-//! for the grace period, resolves the `auto` profile and updates the set of each placement group.
-//! The [scan](super::scan) then finds the data that must follow.
+//! for the grace period, resolves the `auto` profile and updates the device set of each placement
+//! group. The [scan](super::scan) then finds the data that must move.
 //!
 //! Invariant: a set is proposed with the epoch it was computed from, and is rejected if that epoch
 //! has changed.
@@ -32,7 +32,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// together cause only one change.
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
 
-/// The worker that updates placement sets when devices change.
+/// The worker that updates the device sets of placement groups when devices change.
 #[derive(Debug)]
 pub struct PlacementWorker {
     metadata: Metadata,
@@ -66,9 +66,13 @@ impl PlacementWorker {
             if map.topology != topology {
                 (topology, since) = (map.topology, Instant::now());
             }
+            let leads = self.metadata.is_leader(GroupId::SYSTEM).await;
+            let outdated = map.pools.values().filter(|pool| pool.topology != map.topology).count();
+            let waiting = if leads { outdated + self.marks(&map).len() } else { 0 };
+            self.worker.set_queue(waiting as u64);
             if since.elapsed() >= SETTLED_AFTER
                 && !self.worker.is_paused()
-                && self.metadata.is_leader(GroupId::SYSTEM).await
+                && leads
                 && let Err(error) = self.adapt(map).await
             {
                 tracing::warn!(%error, "failed to update the placement; will retry");
@@ -102,7 +106,8 @@ impl PlacementWorker {
         Ok(())
     }
 
-    /// Returns the devices that have used up their grace period, or are out and answer again.
+    /// Returns the commands that mark devices as out after their grace period, or as back in when
+    /// they respond again.
     fn marks(&self, map: &ClusterMap) -> Vec<meta::SetDeviceOut> {
         let overdue = self.silent.for_at_least(self.grace);
         let marks = map.view.devices().filter_map(|device| {
@@ -149,9 +154,9 @@ fn changes(
 ) -> Vec<meta::PgChange> {
     let change = |(index, pg): (u32, &PlacementGroup)| {
         let current = &pg.acting;
-        // Recompute the set from scratch if the code changed (every chunk is re-encoded anyway) or
-        // the set was never full (it holds no complete chunks). Keeping positions would leave a
-        // device at the same position in every group.
+        // Recompute the set from scratch if the erasure code changed (every chunk is re-encoded
+        // anyway) or the set was never full (it holds no complete chunks). Keeping positions would
+        // leave a device at the same position in every group.
         let is_kept =
             profile.code == sets.profile.code && current.len() == usize::from(profile.code.total());
         let acting = match is_kept {

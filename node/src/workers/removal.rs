@@ -19,14 +19,15 @@ use crate::cluster_actions::{ChunkScope, ClusterActions};
 use crate::cluster_map::ClusterMap;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The time after which shards that no record names count as orphans rather than as uploads.
+/// The time after which unreferenced shards count as orphaned, not as part of a running upload.
 const ORPHANED_AFTER: Duration = Duration::from_secs(120);
 
 /// The worker that completes removals.
 pub(crate) struct RemovalWorker {
     actions: ClusterActions,
     worker: WorkerHandle,
-    /// The time since which no record has named a leaver, by the stamp of its removal.
+    /// For each leaving node or device, the time since which no chunk record has referenced it. The
+    /// key is the stamp at which its removal began.
     unused_since: BTreeMap<u64, Instant>,
 }
 
@@ -106,7 +107,7 @@ impl RemovalWorker {
             chunk.device_ids().iter().any(|device| devices.contains(device))
         };
         for pool in map.datasources.values().filter_map(|source| map.pools.get(&source.pool)) {
-            // A set keeps a device for which there is no substitute, and new chunks still go there.
+            // A placement group keeps a device that has no substitute, and still writes to it.
             if pool.groups.iter().flat_map(|set| &set.acting).any(|id| devices.contains(id)) {
                 return Ok(true);
             }

@@ -40,7 +40,7 @@ const BACK_OFF_MAX: Duration = Duration::from_secs(10);
 pub enum Lane {
     /// The chunks that lack shards, most endangered first.
     Repair,
-    /// The chunks that only need other devices or another code.
+    /// The chunks that only need other devices or another erasure code.
     Move,
 }
 

@@ -4,7 +4,7 @@
 //! most 100,000 per second. The group stores the position, and a new leader continues there.
 //!
 //! Invariant: the scan is begun in the group before the first record is read. From then on, the
-//! group itself queues whatever is still placed for an older topology.
+//! group itself queues every new chunk record that was placed for an older topology.
 
 use std::time::Duration;
 
@@ -27,8 +27,10 @@ pub(super) const PAUSE: Duration = Duration::from_millis(10);
 
 /// Scans the datasources that this node leads, until the future is dropped.
 pub async fn run(metadata: Metadata, maps: ClusterMaps, mut backlog: watch::Receiver<Backlog>) {
+    let mut queue = metadata.worker(WorkerName::Placement).queue_part(0);
     while backlog.changed().await.is_ok() {
         let led = backlog.borrow().clone();
+        queue.set(led.values().filter(|totals| !maps.current().is_scanned(totals)).count());
         for (datasource, totals) in led {
             if !maps.current().is_scanned(&totals)
                 && let Err(error) = scan(&metadata, &maps, datasource).await
@@ -73,7 +75,7 @@ async fn scan(
     Ok(())
 }
 
-/// Returns what a record must be told, or `None` if it is up to date.
+/// Returns the update that a chunk record needs, or `None` if it is up to date.
 fn finding(
     map: &ClusterMap,
     datasource: DatasourceId,

@@ -26,13 +26,14 @@ use crate::cluster_map::ClusterMaps;
 
 /// The interval at which the worker looks for work that is due.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The maximum number of chunks between two records of the position.
+/// The maximum number of chunks that are checked before the position is saved again.
 const STEP_CHUNKS_MAX: u32 = 256;
 /// The time after which a step takes no further chunk.
 const STEP_TIME_MAX: Duration = Duration::from_secs(2);
 /// The time for which a pass waits for a device, which may only be restarting.
 const OUTAGE_WAIT_MAX: Duration = Duration::from_secs(60);
-/// A pass skips chunks begun this much later than itself, so that it ends under any write load.
+/// A pass skips chunks whose write began at least this long after the pass did, so that it ends
+/// under any write load.
 const CLOCK_MARGIN_MICROS: u64 = 60_000_000;
 
 /// The worker that checks stored shards.
@@ -91,11 +92,18 @@ impl ScrubWorker {
         let worker = self.metadata.worker(WorkerName::ReplicaCheck);
         loop {
             sleep(INTERVAL).await;
+            let mut due = Vec::new();
             for group in self.datasources().into_iter().map(GroupId::from).chain([GroupId::SYSTEM])
             {
-                if !worker.is_paused()
-                    && let Some((schedule, record)) = self.led(group).await
+                if let Some((schedule, record)) = self.led(group).await
                     && schedule.is_comparison_due(&record)
+                {
+                    due.push((group, schedule));
+                }
+            }
+            worker.set_queue(due.len() as u64);
+            for (group, schedule) in due {
+                if !worker.is_paused()
                     && let Err(error) =
                         compare_replicas(&self.metadata, group, schedule.request).await
                 {
@@ -233,8 +241,8 @@ fn count(result: &'static str, shards: u32) -> u64 {
     shards.into()
 }
 
-/// Makes all replicas of a group hash and compare their rows. `request` is the request that this
-/// serves, or 0.
+/// Makes all replicas of a group hash and compare their rows. `request` is the stamp of the scrub
+/// request that caused this, or 0.
 pub(crate) async fn compare_replicas(
     metadata: &Metadata,
     group: GroupId,

@@ -1,8 +1,8 @@
 //! Frees the copies of live instances that their records no longer name.
 //!
 //! Invariants:
-//! - A copy is deleted only after every voter has the command that listed it, so a recovery from
-//!   any voter finds its shards.
+//! - A copy is deleted only after every voter has the command that put it on the surplus list, so a
+//!   recovery from any voter finds its shards.
 //! - A deletion names that command's index, and the device keeps a copy that was written for a
 //!   higher revision. So a deletion may arrive at any time, even after the shard has moved back.
 
@@ -60,8 +60,8 @@ impl CollectWorker {
 
 /// Lists a stray copy as surplus, such as one on a device that returned after it was rebuilt.
 ///
-/// If the recorded device lacks the shard, the stray copy may be the only one. It is then kept, and
-/// the chunk is queued for repair.
+/// If the recorded copy is absent or damaged, the stray copy may be the only one. It is then kept,
+/// and the chunk is queued for repair.
 pub(super) async fn release_stray(
     group: GroupCalls<'_>,
     transport: &dyn ShardTransport,
@@ -71,12 +71,13 @@ pub(super) async fn release_stray(
 ) -> Result<(), ProposeError> {
     let (chunk, instance) = (Some(header.chunk.0.into()), Some(header.instance.into()));
     let (shard, revision) = (u32::from(header.shard), stray.revision);
-    let what = match transport.stat(DeviceId(stray.recorded_device), header.key()).await {
+    let recorded = DeviceId(stray.recorded_device);
+    let what = match transport.read(recorded, header.key(), 0..header.blocks()).await {
         Ok(_stored) => {
             let copy = Some(meta::ShardCopy { instance, shard, device: device.0 });
             What::ReleaseCopy(meta::ReleaseCopy { chunk, copy, revision })
         }
-        Err(TransportError::NotFound(_)) => {
+        Err(TransportError::NotFound(_) | TransportError::Corrupt { .. }) => {
             let (missing, revision) = (1 << shard, Some(revision));
             What::ReportDamage(meta::ReportDamage { chunk, instance, missing, revision })
         }

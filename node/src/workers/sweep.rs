@@ -55,11 +55,17 @@ impl SweepWorker {
     pub async fn run(mut self, raft: Metadata, stop: CancellationToken) {
         self.worker = raft.worker(WorkerName::Sweep);
         while stop.run_until_cancelled(tokio::time::sleep(self.orphan_after)).await.is_some() {
-            let datasources: Vec<DatasourceId> =
+            let mut datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
+            datasources.retain(|id| raft.watch_leader(GroupId::from(*id)).borrow().leads);
+            let mut left = datasources.len() as u64;
+            self.worker.set_queue(left);
             for datasource in datasources {
+                if self.worker.is_paused() {
+                    break;
+                }
                 let work = async {
-                    if !self.worker.is_paused() && raft.is_leader(GroupId::from(datasource)).await {
+                    if raft.is_leader(GroupId::from(datasource)).await {
                         let _busy = self.worker.busy();
                         self.sweep(datasource).await
                     } else {
@@ -81,6 +87,8 @@ impl SweepWorker {
                     }
                     None => return,
                 }
+                left -= 1;
+                self.worker.set_queue(left);
             }
         }
     }

@@ -38,6 +38,7 @@ mod placement;
 mod policy;
 mod policy_group;
 mod prune;
+mod purge;
 mod put_file;
 mod recover_group;
 mod recycle;
@@ -173,6 +174,7 @@ fn content(transaction: &mut Transaction<'_>, command: &ContentCommand) -> Resul
         What::SurplusDeleted(command) => surplus::deleted(transaction, command),
         What::TakeContentsApart(command) => collect::take_apart(transaction, command),
         What::DeletesDone(command) => collect::deletes_done(transaction, command),
+        What::PurgeDeleted(command) => purge::apply(transaction, command),
         What::PinContent(command) => collect::pin(transaction, command),
         What::CountSilent(command) => repair::count_silent(transaction, command),
     }

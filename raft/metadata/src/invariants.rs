@@ -361,6 +361,9 @@ impl InvariantChecker<'_> {
                 .unwrap_or_default()
                 .bytes);
         }
+        if let Some(size) = record.purged_size {
+            return Ok(size);
+        }
         let number = crate::keys::Descending(record.last_version);
         Ok(read::expect(self.state, &VersionKey { entry, number })?.size)
     }

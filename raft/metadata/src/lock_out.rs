@@ -1,7 +1,7 @@
 //! Tests whether a command would shut its author out of the security policies.
 //!
-//! The command is applied to a scratch copy of the state, and the gate is asked there. So one test
-//! covers changes of rules, of roles and of the author's own account.
+//! The command is applied to a scratch copy of the state, and the policies are evaluated on that
+//! copy. So one test covers changes of rules, of roles and of the author's own account.
 //!
 //! Invariant: after each such change, an administrator who could change the rules still can.
 
@@ -21,7 +21,7 @@ use crate::system_view::SystemView;
 use crate::wire::meta::v1::identity_command::What;
 use crate::wire::meta::v1::{self, Batch, Command, IdentityCommand, RequestFacts};
 
-/// The calls that lead to the rules: method, path and purpose.
+/// The API calls that an administrator needs to edit the policies: method, path and purpose.
 const WAY_BACK: [(&str, &str, &str); 6] = [
     ("POST", "/a/frontend/session", "sign in"),
     ("GET", "/login", "sign in"),
@@ -39,6 +39,7 @@ pub fn is_risky(command: &Command) -> bool {
             identity_command(command),
             Some(
                 What::PutUser(_)
+                    | What::SaveUser(_)
                     | What::PutRole(_)
                     | What::DeleteRole(_)
                     | What::SetRoles(_)

@@ -63,7 +63,7 @@ pub fn undo(
 }
 
 /// Returns the step that recreates the missing folders above `path`, as successors of `former`.
-/// That has one id for each name before the last.
+/// `former` has one id for each name in `path` except the last.
 pub fn recreate_parents(
     path: &EntryPath,
     former: &[Bytes],

@@ -50,6 +50,8 @@ mod past_model;
 mod people;
 #[path = "state_machine/policies.rs"]
 mod policies;
+#[path = "state_machine/purge.rs"]
+mod purge;
 #[path = "state_machine/quota_model.rs"]
 mod quota_model;
 #[path = "state_machine/quotas.rs"]

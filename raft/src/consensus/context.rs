@@ -57,7 +57,7 @@ pub(crate) struct Context {
     pub(crate) forwards: Forwards,
     /// The streams that carry small calls to other nodes.
     pub(crate) lines: Arc<Lines>,
-    /// Becomes true when incoming lines must close.
+    /// Becomes true when incoming lines (multiplexed call streams) must close.
     pub(crate) lines_end: watch::Sender<bool>,
     /// The applied index of the local system replica.
     pub(crate) system_applied: watch::Sender<u64>,
@@ -78,6 +78,8 @@ pub(crate) struct Context {
     leadership: Mutex<BTreeMap<GroupId, watch::Sender<Leadership>>>,
     /// The last known leader of each group, for groups without a local replica.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
+    /// The node that answered the last query for each such group.
+    pub(crate) answered_by: Mutex<BTreeMap<GroupId, NodeId>>,
     /// The highest boot number seen in calls from each node.
     boots: Mutex<BTreeMap<NodeId, BootNumber>>,
 }
@@ -126,6 +128,7 @@ impl Context {
             replicas: RwLock::default(),
             leadership: Mutex::default(),
             leaders: Mutex::default(),
+            answered_by: Mutex::default(),
             boots: Mutex::default(),
         }
     }
@@ -143,7 +146,7 @@ impl Context {
         }
         match Directory::read(&view) {
             Ok(directory) => self.set_directory(directory),
-            // The failed read has raised the alarm. The old map serves until the rebuild.
+            // The failed read has raised the damage alarm. Keep the old map until the rebuild.
             Err(error) => tracing::error!(%error, "cannot read the cluster map"),
         }
     }
@@ -162,7 +165,7 @@ impl Context {
         self.replica(key.group).filter(|replica| replica.id == key.raft)
     }
 
-    /// Returns the alarm of a local placement.
+    /// Returns the damage alarm of a local placement.
     pub(crate) fn alarm(&self, group: GroupId, raft: RaftId) -> DamageAlarm {
         DamageAlarm { key: GroupKey { group, raft }, all: self.damaged.clone() }
     }

@@ -43,8 +43,8 @@ pub(crate) fn justifies_parallel_send(sizes: impl ExactSizeIterator<Item = usize
     sizes.len() >= FURTHER_COMMANDS_MIN || sizes.sum::<usize>() >= FURTHER_BYTES_MIN
 }
 
-/// The maximum payload of a call on a line. Larger calls get their own RPC, so that they do not
-/// delay others.
+/// The maximum payload of a call on a line (the multiplexed stream to a peer). Larger calls get
+/// their own RPC, so that they do not delay others.
 pub const LINE_CALL_BYTES_MAX: usize = 64 * 1024;
 
 /// The maximum number of calls waiting to be written to a line.
@@ -90,6 +90,9 @@ pub const READERS_TURNS_MAX: usize = 8;
 
 /// The timeout of one read id call, after which the leader is looked up again.
 pub const READ_ID_ATTEMPT: Duration = Duration::from_millis(1_000);
+
+/// The time after which an unanswered query is also sent to another replica.
+pub const QUERY_HEDGE_AFTER: Duration = Duration::from_secs(1);
 
 /// The timeout of one proposal call, after which the leader is looked up again. The session ensures
 /// that the retry does not apply the command twice.
@@ -200,6 +203,8 @@ pub const RELEASE_DEADLINE: Duration = Duration::from_secs(5);
 pub const RELEASE_PAUSE: Duration = Duration::from_millis(5);
 /// The maximum number of rows that one pruning step deletes.
 pub const PRUNED_ROWS_MAX: u32 = 1_000;
+/// The maximum number of due rows of one kind that are counted for the pruning worker's queue.
+pub const DUE_ROWS_COUNTED_MAX: usize = 10_000;
 /// The maximum number of commands with which one sweep prunes the audit log.
 pub const META_PRUNE_STEPS_MAX: u32 = 500;
 /// The maximum number of consecutive steps of one kind, before other sweeps get a turn.
@@ -225,8 +230,8 @@ pub const DAMAGED_START_DEADLINE: Duration = Duration::from_secs(60);
 pub const REJOIN_PAUSE: Duration = Duration::from_millis(200);
 /// The time for which a replica waits for its peers to hash their states.
 pub const COMPARISON_DEADLINE: Duration = Duration::from_secs(6 * 3_600);
-/// The minimum interval between two attempts to move a group's leader for an even load.
+/// The minimum interval between two attempts to move a group's leader to balance the load.
 pub const LEADER_MOVE_PAUSE: Duration = Duration::from_secs(60);
-/// The maximum lag in entries of a voter that takes over for an even load. Commands wait while it
-/// catches up.
+/// The maximum lag in entries of a voter that is made leader to balance the load. Commands wait
+/// while it catches up.
 pub const SUCCESSOR_LAG_MAX: u64 = 16;

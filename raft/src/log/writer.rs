@@ -29,7 +29,7 @@ use super::{Salt, limits, metrics as names};
 enum WriterAction {
     /// Requests are queued.
     Batch,
-    /// The log is idle, and no later batch proves the last one yet.
+    /// The log is idle, and no later batch proves yet that the last one is durable.
     Settle,
     /// The log has failed, or it is closing and the queue is empty.
     Stop,
@@ -45,7 +45,7 @@ pub(crate) struct LogWriter {
     pub(crate) durable: DurableState,
     pub(crate) segment: OpenLogSegment,
     pub(crate) next_number: u64,
-    /// No later batch proves the last one yet.
+    /// True if no later batch proves yet that the last one is durable.
     pub(crate) unproven: bool,
 }
 
@@ -303,8 +303,8 @@ impl LogWriter {
     pub(crate) fn remove_oldest(&mut self) -> Result<(), LogError> {
         while let Some(oldest) = self.durable.removable() {
             assert!(oldest < self.segment.number, "cannot unlink the active segment {oldest}");
-            // Memory drops an entry before its removal is durable, so it never needs a segment that
-            // the durable state has released.
+            // An entry leaves the in-memory log before its removal is durable, so the in-memory log
+            // never needs a segment that the durable state has released.
             let in_use = self.shared.memory().has_log_starting_in(oldest);
             assert!(!in_use, "cannot unlink segment {oldest}: it still has live entries");
             let name = segment::name(oldest);

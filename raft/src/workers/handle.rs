@@ -31,6 +31,7 @@ struct WorkerFacts {
     meter: RateMeter,
     busy: usize,
     queue: u64,
+    queue_parts: usize,
     done: u64,
     progress: Progress,
     errors: u64,
@@ -45,6 +46,41 @@ pub struct Busy(WorkerHandle);
 impl Drop for Busy {
     fn drop(&mut self) {
         self.0.facts().busy -= 1;
+    }
+}
+
+/// A guard that counts one item in a worker's queue until it is dropped.
+#[derive(Debug)]
+#[must_use = "the item is queued only while the guard lives"]
+pub struct QueuePlace(WorkerHandle);
+
+impl Drop for QueuePlace {
+    fn drop(&mut self) {
+        let mut facts = self.0.facts();
+        facts.queue = facts.queue.saturating_sub(1);
+    }
+}
+
+/// The items that one of a worker's tasks has left. They count as queued until it is dropped.
+#[derive(Debug)]
+#[must_use = "the items are queued only while the part lives"]
+pub struct QueuePart {
+    worker: WorkerHandle,
+    items: usize,
+}
+
+impl QueuePart {
+    /// Replaces the number of items.
+    pub fn set(&mut self, items: usize) {
+        let mut facts = self.worker.facts();
+        facts.queue_parts = facts.queue_parts - self.items + items;
+        self.items = items;
+    }
+}
+
+impl Drop for QueuePart {
+    fn drop(&mut self) {
+        self.set(0);
     }
 }
 
@@ -102,6 +138,18 @@ impl WorkerHandle {
         self.facts().queue = items;
     }
 
+    /// Adds items to the queue of a worker that has several tasks, such as one for each device.
+    pub fn queue_part(&self, items: usize) -> QueuePart {
+        self.facts().queue_parts += items;
+        QueuePart { worker: self.clone(), items }
+    }
+
+    /// Counts one more waiting item while the guard lives.
+    pub fn enqueue(&self) -> QueuePlace {
+        self.facts().queue += 1;
+        QueuePlace(self.clone())
+    }
+
     /// Reports the bytes that this node has left to do. With 0, the next work starts a new total.
     pub fn set_remaining(&self, bytes: u64) {
         let mut facts = self.facts();
@@ -137,7 +185,7 @@ impl WorkerHandle {
         WorkerReport {
             name: self.0.name,
             state,
-            queue: facts.queue,
+            queue: facts.queue + facts.queue_parts as u64,
             done: facts.done,
             rate_per_second: if is_running { facts.meter.per_second(now) } else { 0 },
             limit_per_second: Some(self.limit(facts.settings)).filter(|limit| *limit > 0),
@@ -150,7 +198,7 @@ impl WorkerHandle {
     pub(super) fn configure(&self, settings: WorkerSettings) {
         let mut facts = self.facts();
         if facts.settings != settings {
-            // A wait that a lower limit has caused must not outlast that limit.
+            // Reset the throttle, so that a delay computed under the old limit no longer applies.
             (facts.settings, facts.throttle) = (settings, Throttle::default());
             self.0.configured.notify_waiters();
         }

@@ -58,6 +58,8 @@ workers! {
     Damage = "damage", Items, 0;
     /// Removes expired versions, history, uploads and contents from the metadata.
     Pruning = "pruning", Items, 0;
+    /// Purges permanently deleted files early while the disks are full.
+    Purge = "purge", Items, 0;
     /// Copies each day of the audit log to its archive.
     AuditArchive = "audit-archive", Items, 0;
     /// Deletes the shards that no content needs any more.
@@ -72,6 +74,8 @@ workers! {
     Mail = "mail", Items, 0;
     /// Keeps the search index up to date.
     Search = "search", Items, 0;
+    /// Makes the thumbnails that people ask for.
+    Thumbnails = "thumbnails", Items, 0;
     /// Turns changes into notices.
     Activity = "activity", Items, 0;
     /// Finds shares that have stopped working.

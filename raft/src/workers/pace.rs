@@ -12,7 +12,7 @@ const WINDOW: Duration = Duration::from_secs(10);
 /// The period whose work is kept as one sample.
 const SAMPLE: Duration = Duration::from_secs(1);
 
-/// A rate limit under which each piece of work delays the next, so that no piece is too large.
+/// A rate limiter that admits work of any size, and then delays the next piece in proportion.
 #[derive(Debug, Default)]
 pub(super) struct Throttle {
     free_at: Option<Instant>,

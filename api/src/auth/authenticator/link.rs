@@ -1,7 +1,7 @@
 //! The sessions and passwords of link visitors, who have no account.
 //!
-//! A session is sealed and given to the visitor instead of being stored, so strangers cannot fill
-//! the system group. It names the link's revision, so a new password ends it on every node.
+//! A session is encrypted and given to the visitor instead of being stored, so strangers cannot
+//! fill the system group. It names the link's revision, so a new password ends it on every node.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::{Authenticator, SignInMethod, SignedIn};
 use crate::auth::attempts::{Pace, network};
-use crate::auth::remembered::AccountRevision;
+use crate::auth::remembered::{AccountRevision, Asked};
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -25,7 +25,7 @@ use crate::service::Service;
 const TOKEN_PREFIX: &str = "link.";
 const PURPOSE: &str = "link session";
 
-/// One visitor's stay on one link.
+/// One visitor's session on one public link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LinkSession {
     pub(crate) link: RecordId,
@@ -106,15 +106,15 @@ impl Authenticator {
         // No account has a slash in its login.
         let login = format!("link/{id}");
         let account = AccountRevision { phc: &link.password_phc, revision: link.revision };
-        let is_remembered = || {
+        let is_remembered = |asked: Asked| {
             self.attempts.check(&login, remote, Instant::now())?;
-            Ok::<bool, Failure>(self.remembered.knows(account, password, Instant::now()))
+            Ok::<bool, Failure>(self.remembered.knows(account, password, asked, Instant::now()))
         };
-        if is_remembered()? {
+        if is_remembered(Asked::BeforeQueue)? {
             return Ok(());
         }
         let _turn = self.queues.turn(network(remote)).await?;
-        if is_remembered()? {
+        if is_remembered(Asked::InTurn)? {
             return Ok(());
         }
         if self.attempts.begin(&login, remote, Instant::now())? == Pace::AfterPause {

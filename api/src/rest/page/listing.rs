@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use axum::body::Body;
+use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::response::IntoResponse;
 use futures_util::{StreamExt, stream};
@@ -20,6 +21,7 @@ use crate::rest::tree::is_writable;
 use crate::rest::wire::{RestRequest, RestResult, answer, log, seconds};
 use crate::service::listing::{FolderReader, ListRequest};
 use crate::service::metadata::VisibleNotes;
+use crate::service::people::malformed;
 use crate::service::recent_changes::RecentChanges;
 use crate::service::tree::{entry_id, is_folder};
 
@@ -29,19 +31,25 @@ use crate::service::tree::{entry_id, is_folder};
 pub(crate) struct ListingQuery {
     at: String,
     folders: Option<String>,
+    count: Option<String>,
+    skip: u32,
+    limit: Option<u32>,
 }
 
 /// Streams a folder's members as lines of JSON.
 ///
-/// The first line is `{Folder: row, CanEdit, Root}`. Each further line is an array of rows, and the
-/// last is `{End: true}` or a restError. A row is `[uuid, name, is folder, bytes, mtime, etag,
-/// notes]`.
+/// The first line is `{Folder: row, CanEdit, Root, Total}`. Each further line is an array of rows,
+/// and the last is `{End: true}` or a restError. A row is `[uuid, name, is folder, bytes, mtime,
+/// etag, notes]`. Rows are in byte order of their names.
 #[utoipa::path(
     get, path = "/a/skep/list/{path}", tag = "page", operation_id = "list_compactly",
     params(
         ("path" = String, Path, description = "slug/dir"),
         ("at" = Option<String>, Query, description = "the instant: RFC 3339 or Unix time"),
-        ("folders" = Option<String>, Query, description = "if present, files are left out")
+        ("folders" = Option<String>, Query, description = "if present, files are left out"),
+        ("count" = Option<String>, Query, description = "if present, Total counts the members"),
+        ("skip" = Option<u32>, Query, description = "the number of members to skip"),
+        ("limit" = Option<u32>, Query, description = "the maximum number of members")
     ),
     responses(
         (status = 200, content_type = "application/x-ndjson", body = String),
@@ -50,22 +58,26 @@ pub(crate) struct ListingQuery {
 )]
 pub(crate) async fn list(
     Path(path): Path<String>,
-    Query(query): Query<ListingQuery>,
+    query: Result<Query<ListingQuery>, QueryRejection>,
     request: RestRequest,
 ) -> RestResult {
     let caller = request.caller().await?;
+    let Query(query) = query.map_err(|rejection| malformed(rejection.body_text()))?;
     let proof = caller.at_instant::<ReadTree>(&path.parse()?, &query.at)?;
     let place = proof.subject().clone();
     let kind = query.folders.map(|_| EntryKind::Folder);
-    let wanted = ListRequest { kind, with_meta: kind.is_none(), ..ListRequest::default() };
+    let (skip, limit, count_total) = (query.skip, query.limit, query.count.is_some());
+    let wanted = ListRequest { skip, limit, kind, with_meta: kind.is_none(), count_total };
     let slot = caller.app().open_feed(caller.user())?;
-    let mut reader = caller.service().open_folder(proof, wanted, caller.context()).await?;
+    let mut reader =
+        caller.service().open_folder(proof, wanted, caller.context()).await?.charged()?;
     let mut notes = caller.visible_notes();
     notes.only(&mut reader.folder)?;
     let head = line(&json!({
         "Folder": row(&reader.folder, place.path().last().unwrap_or_default()),
         "CanEdit": !place.is_top_level() && is_writable(&caller, &place),
         "Root": (!place.is_top_level()).then(|| place.root_path().to_string()),
+        "Total": count_total.then_some(reader.total),
     }));
     let pages = stream::unfold(Some((reader, notes, slot)), |open| async move {
         let (mut reader, mut notes, slot) = open?;

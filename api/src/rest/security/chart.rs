@@ -94,7 +94,7 @@ pub(crate) async fn chart_audit(request: RestRequest) -> RestResult {
     }
     let mut links = vec![ChartLink { rel: "PREV", ref_time: start.saturating_sub(1), count }];
     if end <= now {
-        // The middle of a bucket is safe from the unequal lengths of months and years.
+        // Start from the middle of a bucket, because months and years vary in length.
         let middle = results[count - 1].start.midpoint(end);
         links.push(ChartLink { rel: "NEXT", ref_time: middle + (end - start), count });
     }

@@ -295,7 +295,8 @@ impl RuleMessage {
     }
 }
 
-/// Replaces the login in `user:<login>` with the id, so that a later namesake inherits nothing.
+/// Replaces the login in `user:<login>` with the id, so that a later user with that login inherits
+/// nothing.
 fn with_id(view: &SystemView, subject: String) -> Result<String, Failure> {
     let user = match subject.strip_prefix("user:") {
         Some(login) if is_plain_login(login) => view.user_by_login(login)?,

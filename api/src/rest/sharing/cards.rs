@@ -1,4 +1,4 @@
-//! Builds the card of a share as one caller may see it.
+//! Builds the card of a share (its name, description and members) as one caller may see it.
 //!
 //! Invariant: only the owner and administrators get the address of a link, because the address
 //! alone gives access.

@@ -80,7 +80,7 @@ fn subject_of(caller: &Caller, sent: &str) -> Result<Option<Subjects>, Failure> 
     Ok(Some(Subjects::of(caller.view(), &viewer.user_named(name)?)?))
 }
 
-/// Returns the workspaces that may belong in the list. Only the list of everybody's needs a scan.
+/// Returns the workspaces that may belong in the list. Only listing all users' shares needs a scan.
 async fn candidates(
     caller: &Caller,
     subject: Option<&Subjects>,

@@ -154,7 +154,7 @@ fn insert_all(set: &mut DocumentSet, mut postings: BlockSegmentPostings) {
     }
 }
 
-/// A class, a value that orders the class, and the document. Greater is better.
+/// A priority class, a sort key within that class, and the document. Greater is better.
 type MatchRank = (u8, u64, DocAddress);
 
 /// Keeps the best of all offered documents.

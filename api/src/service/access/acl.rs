@@ -267,7 +267,8 @@ fn add_row(grant: &mut GrantRecord, row: &AclRow) {
     });
 }
 
-/// Removes a row. Rights that a policy has limited go with it, instead of losing their limit.
+/// Removes a row. Removing a policy row also removes the rights that it limited, which would
+/// otherwise become unconditional.
 fn remove_row(grant: &mut GrantRecord, row: &AclRow) {
     let removed = if row.action == AclAction::Policy { bits::ALL } else { row.action.bits() };
     change_rights(grant, row, |rights| {

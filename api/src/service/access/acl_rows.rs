@@ -91,7 +91,7 @@ impl AclFilter {
         // Listings show a root under the id of its workspace.
         let is_named_root =
             || row.inner.is_none() && self.nodes.contains(&row.workspace.to_string());
-        // A row also restricts the entries that have taken the place of its own.
+        // A row also restricts its entry after a restore or move has given that a new id.
         let is_related = || {
             row.inner.as_ref().is_some_and(|(_, entry)| {
                 let mut named = self.nodes.iter().filter_map(|node| node.parse::<EntryId>().ok());

@@ -170,6 +170,7 @@ impl Narrator<'_> {
             }
             Cause::FileRule(name) => format!("Under the rule {name}, one may {rights}{at}."),
             Cause::DefaultPermission => format!("All internal users may {rights} by default."),
+            Cause::Frozen => "The datasource is frozen, so nobody may write.".to_owned(),
             Cause::Ownership => format!("The owner may {rights}."),
             Cause::Link => format!("Visitors of the link may {rights}."),
             Cause::NoGrant => "No role has been given any rights.".to_owned(),

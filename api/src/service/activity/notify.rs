@@ -1,5 +1,6 @@
 //! Tells people about a share. The share is in the system group and inboxes are not, so a node that
-//! dies in between leaves the share unannounced. Its members still find it among their workspaces.
+//! dies between the two writes leaves the share unannounced. Its members still find it among their
+//! workspaces.
 
 use std::collections::BTreeSet;
 

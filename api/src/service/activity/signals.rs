@@ -1,8 +1,8 @@
 //! Wakes the sockets whose room or inbox may have changed.
 //!
 //! A group keeps a small table of stamps, in which each message and notice raises one slot. All
-//! sockets of a node share one reading of it, so writing files costs one query per node and pause,
-//! however many sockets are open.
+//! sockets of a node share one read of the table, so a busy group costs each node one query per
+//! `SIGNAL_PAUSE`, however many sockets are open.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -42,7 +42,8 @@ impl Signals {
 }
 
 impl Service {
-    /// Waits until a slot differs from `seen`, and returns its value. Outlasts a missing leader.
+    /// Waits until a slot differs from `seen`, and returns its value. Keeps waiting while the group
+    /// has no leader.
     ///
     /// # Cancel safety
     /// No change is lost if the future is dropped.

@@ -67,7 +67,8 @@ async fn advance(service: &Service, datasource: DatasourceId) -> Result<bool, Fa
     take_step(service, datasource, What::PutActivities(PutActivities {})).await
 }
 
-/// Proposes one step when the worker may. Returns true if more steps are needed.
+/// Proposes one step once the worker's pause and rate limit allow it. Returns true if more steps
+/// are needed.
 async fn take_step(
     service: &Service,
     datasource: DatasourceId,
@@ -80,7 +81,8 @@ async fn take_step(
     Ok(!done.cursor.is_empty())
 }
 
-/// Each view is read after the rows that it judges, so it cannot mistake new objects for deleted.
+/// Removes the rows of deleted objects. The system view is read after the rows, so that a new
+/// object is not mistaken for a deleted one.
 async fn sweep(service: &Service, datasource: DatasourceId) -> Result<(), Failure> {
     let fresh_view = || service.metadata().system(Instant::now() + limits::METADATA_WAIT);
     let mut after = Some(RoomId::default());

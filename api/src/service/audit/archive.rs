@@ -1,7 +1,7 @@
 //! Copies the audit log to a folder, as one CSV file for each day in UTC that has lines.
 //!
-//! Invariant: the archive's progress is recorded after the file is committed, and no line beyond
-//! it is dropped for its age. After a crash the same file is written again.
+//! Invariant: the archive's progress is recorded after the file is committed, and no line expires
+//! before it is archived. After a crash the same file is written again.
 
 use futures_util::TryStreamExt;
 use skep_metadata::state::rights::bits;
@@ -47,8 +47,14 @@ pub(crate) async fn write_next_day(app: &App, worker: &WorkerHandle) -> Result<b
     let today =
         start_of_day(service.now_micros().saturating_sub(limits::AUDIT_ARCHIVE_DELAY_MICROS));
     let archive = service.metadata().system_stale().audit_archive()?;
-    let Some(archive) = archive.filter(|archive| archive.until < today) else { return Ok(false) };
-    if !service.metadata().is_leader(GroupId::SYSTEM).await {
+    let leads = service.metadata().is_leader(GroupId::SYSTEM).await;
+    let Some(archive) = archive.filter(|archive| leads && archive.until < today) else {
+        worker.set_queue(0);
+        return Ok(false);
+    };
+    let created_at = service.metadata().system_stale().cluster()?.unwrap_or_default().created_at;
+    worker.set_queue(today.saturating_sub(archive.until.max(created_at)).div_ceil(DAY_MICROS));
+    if worker.is_paused() {
         return Ok(false);
     }
     worker.admit(1).await;

@@ -1,7 +1,7 @@
 //! Exports audit lines as CSV or XLSX, oldest first.
 //!
-//! Invariants: the export is in the audit log before its first byte is sent. A failure breaks the
-//! download off, so that nobody takes a part for the whole.
+//! Invariants: the export is in the audit log before its first byte is sent. A failure aborts the
+//! download, so that a partial export never looks complete.
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
@@ -154,7 +154,16 @@ fn cells_of(record: AuditRecord) -> [String; 20] {
 }
 
 /// Keeps a spreadsheet from running a text as a formula. Strangers choose some of these texts.
-fn harmless(text: String) -> String {
+fn harmless(mut text: String) -> String {
+    // Where spreadsheets split CSV at semicolons, a cell can begin in the middle of a text.
+    for separator in [';', '\t', '\r', '\n'] {
+        if text.contains(separator) {
+            for start in ['=', '+', '-', '@', '"'] {
+                text =
+                    text.replace(&format!("{separator}{start}"), &format!("{separator}'{start}"));
+            }
+        }
+    }
     if text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']) { format!("'{text}") } else { text }
 }
 

@@ -17,8 +17,8 @@ use tokio::time::Instant;
 
 use crate::{limits, metrics};
 
-/// The lines that wait on this node. Each group has its own room, so reads, which go to the groups
-/// of their files, cannot crowd out refusals, which go to the system group.
+/// The lines that wait on this node. Each group has its own bounded queue, so reads, which go to
+/// the groups of their files, cannot crowd out refusals, which go to the system group.
 #[derive(Debug)]
 pub(crate) struct AuditQueue {
     metadata: Metadata,
@@ -26,7 +26,7 @@ pub(crate) struct AuditQueue {
     /// Held during a write, so that a holder who finds the queue empty knows that no write is in
     /// flight.
     writing: tokio::sync::Mutex<()>,
-    /// Wakes the writer early when a group's room is filling up.
+    /// Wakes the writer early when a group's queue is filling up.
     filling: tokio::sync::Notify,
 }
 

@@ -1,8 +1,9 @@
 //! Parses searches of the audit log, in the part of Bleve's query syntax that clients send:
 //! `+UserName:"bob" +Ts:>1700000000 -Outcome:done`.
 //!
-//! A term with `+` must match and one with `-` must not. Of the unsigned terms for one field, one
-//! must match. Anything else is refused, because an ignored filter would mislead the auditor.
+//! A term with `+` must match and one with `-` must not. If a field has terms without a sign, at
+//! least one of them must match. Anything else is refused, because an ignored filter would mislead
+//! the auditor.
 
 use std::collections::BTreeMap;
 

@@ -8,6 +8,7 @@ use super::{VisibleRoot, below_root, place_of_uuid, roots};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
 use crate::error_code::Failure;
+use crate::limits;
 use crate::service::place::Place;
 use crate::service::tree::StatRequest;
 
@@ -64,7 +65,7 @@ impl<'a> EntryFinder<'a> {
         Ok(Self { caller, roots })
     }
 
-    /// Returns `None` if the entry does not exist or is hidden from the caller.
+    /// Returns `None` if the entry does not exist, is hidden, or has too long a path.
     pub(crate) async fn find(
         &self,
         datasource: DatasourceId,
@@ -72,7 +73,7 @@ impl<'a> EntryFinder<'a> {
     ) -> Result<Option<ReadableEntry>, Failure> {
         let context = self.caller.context().continued();
         let mut tried = None;
-        // A path misses its entry if that is renamed meanwhile, so look until it holds still.
+        // A concurrent rename makes the lookup by path fail, so retry until the path is stable.
         loop {
             let located = self.caller.service().locate(datasource, id, &context).await?;
             let Some((names, ancestors)) = located.as_ref().filter(|_| located != tried) else {
@@ -81,6 +82,7 @@ impl<'a> EntryFinder<'a> {
             for root in &self.roots {
                 if root.place.datasource() == datasource
                     && let Some(below) = below_root(&root.place, root.base, id, names, ancestors)
+                    && below.iter().map(String::len).sum::<usize>() <= limits::PATH_BYTES
                 {
                     let place = root.place.with_path(root.place.path().descendant(below)?);
                     let found = ReadableEntry::at(self.caller, place).await?;

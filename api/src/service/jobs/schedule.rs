@@ -11,7 +11,8 @@ use skep_placement::ids::RecordId;
 use super::{JobKind, job_id};
 use crate::limits;
 
-/// One user's jobs of one sort. Those that only need to be marked as done do not wait for copies.
+/// A queue of one user's jobs. Jobs that only need to be marked as done have a separate queue, so
+/// that they do not wait for copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct JobLane {
     user: RecordId,

@@ -248,7 +248,8 @@ impl<'a> StagedCopy<'a> {
     }
 
     /// Refuses to stage a member of a recycle bin if it would lose the protection of the folder
-    /// that it was deleted from. Its group restores that only in a folder named like a bin.
+    /// that it was deleted from. The Raft group restores that protection only in a folder named
+    /// like a bin.
     fn refuse_recycled(&self, names: &[String]) -> Result<(), Failure> {
         let is_move = self.endpoints.removal.is_some();
         let folder = match names {

@@ -165,12 +165,19 @@ impl Worker {
             }),
         ];
         for what in sweeps {
-            let command = command_of(Actor::default(), 0, what, &cluster_context("sweep"));
-            let deadline = Instant::now() + limits::METADATA_WAIT;
-            if let Err(error) =
-                self.service.metadata().propose(GroupId::SYSTEM, command, deadline).await
-            {
-                tracing::info!(%error, "old jobs and tokens were not deleted; will retry later");
+            // Full steps are repeated for as long as the deadline allows.
+            let context = cluster_context("sweep");
+            while Instant::now() < context.deadline() {
+                let command = command_of(Actor::default(), 0, what.clone(), &context);
+                let deadline = Instant::now() + limits::METADATA_WAIT;
+                match self.service.metadata().propose(GroupId::SYSTEM, command, deadline).await {
+                    Ok(step) if step.done.count >= u64::from(limits::HOUSEKEEPING_STEP) => {}
+                    Ok(_) => break,
+                    Err(error) => {
+                        tracing::info!(%error, "old jobs and tokens will be deleted later");
+                        break;
+                    }
+                }
             }
         }
     }

@@ -141,7 +141,8 @@ fn set(user: &mut UserRecord, name: &str, value: &str) -> Result<(), Failure> {
             user.set_profile(profile);
             user.admin = profile == UserProfile::Admin;
             if is_internal(user) {
-                // The former owner could otherwise take over a colleague who has not signed in yet.
+                // The former owner could otherwise take over the account of a colleague who has not
+                // signed in yet.
                 user.owner.clear();
             }
         }

@@ -29,7 +29,8 @@ impl Viewer {
         for mut row in sent {
             if !object.rows.contains(&row) {
                 require(may_edit, "Policies")?;
-                // Conditions cost everybody time, and could probe the requests of others.
+                // Conditions slow down everybody's requests, and could probe the requests of
+                // others.
                 require(row.conditions_json.is_empty() || self.is_admin(), "JsonConditions")?;
                 row.subject = self.stored_subject(&row.subject)?;
                 if ObjectAction::EditRules.is_in(&row) && !object.is_managed_by(&self.subjects) {

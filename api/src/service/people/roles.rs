@@ -172,7 +172,8 @@ pub(super) fn replacement(
 }
 
 /// Returns the roles to show in a user's record. Others see only the teams that they can change.
-/// Roles that apply automatically are left out, because a client would send them back as given.
+/// Roles that apply automatically are left out, because a client would send them back as explicitly
+/// assigned roles.
 pub(crate) fn shown(viewer: &Viewer, user: &UserRecord) -> Result<Vec<RoleHolder>, Failure> {
     let id = record_id(&user.id);
     let sees_all = viewer.is_admin() || viewer.user.id == user.id;

@@ -50,7 +50,9 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
     // Refuse what can be refused before the new password is hashed, which is expensive.
     plan.command(&viewer)?;
     if !viewer.is_admin() && plan.stored(&viewer)?.is_none() {
-        service.creations.count(caller.user())?;
+        // Each attempt reveals whether a login is free.
+        let refusal = "you have tried to create too many users; try again later";
+        service.creations.count(caller.user(), refusal)?;
     }
     if let Some(password) = form.password.clone() {
         plan.password_phc = authenticator.passwords().hash(password, service.random()).await?;

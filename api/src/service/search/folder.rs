@@ -56,7 +56,7 @@ impl SearchedFolder {
         SearchScope { top: self.key, left_out }
     }
 
-    /// Returns the subtrees in which a layer grants no right to read.
+    /// Returns the subtrees in which one layer of the caller's rights grants no right to read.
     fn unreadable_in(&self, layer: &Layer) -> HiddenSubtrees {
         let mut subtrees = HiddenSubtrees::default();
         let alone = Reach { layers: vec![layer.clone()], ..Reach::default() };
@@ -96,7 +96,8 @@ impl SearchedFolder {
     }
 
     fn result(&self, hit: &SearchHit, found: LocateAnswer) -> Option<(Entry, Place)> {
-        // The whole chain is compared, because the folder may have left the workspace meanwhile.
+        // The whole chain of ancestors is compared, because the folder may have left the workspace
+        // meanwhile.
         if !chain_of(&found).starts_with(&self.chain) {
             return None;
         }

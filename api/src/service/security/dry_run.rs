@@ -76,8 +76,8 @@ impl Service {
     }
 }
 
-/// Rebuilds the request behind a line. Returns `None` if it never came before the gate, or if its
-/// user or link no longer exists.
+/// Rebuilds the request behind a line. Returns `None` if the security policies never checked it, or
+/// if its user or link no longer exists.
 fn request_of(view: &SystemView, line: &AuditRecord) -> Result<Option<(Person, Facts)>, Failure> {
     let request = line.origin.as_ref().and_then(|origin| origin.facts.clone());
     let Some(request) = request.filter(|request| !request.path.is_empty()) else { return Ok(None) };

@@ -144,6 +144,7 @@ async fn selected_roots(
         if cell.owner() != caller.user() {
             return Err(forbidden("only the owner of a cell can add items to it"));
         }
+        let _may_share = authorize(caller, ShareOperation::Create(WorkspaceScope::Room))?;
         resolved.push(roots::resolve(caller, selected).await?);
     }
     all.retain(|root| {

@@ -69,7 +69,7 @@ impl Service {
     }
 
     /// Removes the count of a deleted link. The command carries the new revision of rights, so a
-    /// download that was decided before the deletion cannot start the count again.
+    /// download that was authorized before the deletion cannot start the count again.
     pub(super) async fn forget_downloads(&self, link: &WorkspaceRecord, context: &RequestContext) {
         let context = context.aside().once().continued();
         let forgotten = async {

@@ -123,7 +123,8 @@ async fn password_phc(
     }
 }
 
-/// Returns the end of a new link that has none. It is a whole second, as clients send it back.
+/// Returns the expiry time for a new link that has none. It is a whole second, as clients send it
+/// back.
 fn default_end(rules: &SharingRules, now: u64) -> u64 {
     let days = [rules.link_days_default, rules.link_days_max].into_iter().find(|days| *days != 0);
     days.map_or(0, |days| after_days(now - now % 1_000_000, days))

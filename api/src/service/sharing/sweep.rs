@@ -1,8 +1,8 @@
 //! Tells owners when a share has stopped working: its item was deleted or moved away, or the owner
 //! has lost the right to it.
 //!
-//! Access never depends on this sweep, because each request is decided by itself. The owner is
-//! told before the share is marked, so a crash can repeat a notice.
+//! Access never depends on this sweep, because each request is authorized separately. The owner is
+//! told before the share is marked as broken, so a crash can repeat a notice.
 
 use skep_metadata::state::rights::{self, Cause, Facts, Identity, Question, Target, bits};
 use skep_metadata::system_view::SystemView;
@@ -26,9 +26,9 @@ use crate::service::{Service, command_of};
 pub(crate) async fn run(service: &Service) {
     let mut after = RecordId::default();
     loop {
-        if service.metadata().is_leader(GroupId::SYSTEM).await
-            && let Err(failure) = check_page(service, &mut after).await
-        {
+        if !service.metadata().is_leader(GroupId::SYSTEM).await {
+            service.metadata().worker(WorkerName::Shares).set_queue(0);
+        } else if let Err(failure) = check_page(service, &mut after).await {
             tracing::debug!(%failure, "the remaining shares will be checked later");
             service.metadata().worker(WorkerName::Shares).failed(failure);
         }
@@ -40,6 +40,9 @@ async fn check_page(service: &Service, after: &mut RecordId) -> Result<(), Failu
     let view = service.metadata().system_stale();
     let page = view.workspaces_after(*after, limits::SHARES_SWEPT)?;
     let worker = service.metadata().worker(WorkerName::Shares);
+    let mut left =
+        page.iter().filter(|share| share.scope() != WorkspaceScope::Admin).count() as u64;
+    worker.set_queue(left);
     for share in &page {
         // The view would be stale after a wait, so the next round continues here.
         if share.scope() != WorkspaceScope::Admin && !worker.try_admit(1) {
@@ -49,6 +52,8 @@ async fn check_page(service: &Service, after: &mut RecordId) -> Result<(), Failu
         if share.scope() != WorkspaceScope::Admin {
             check(service, &view, share).await?;
             worker.done(1);
+            left -= 1;
+            worker.set_queue(left);
         }
     }
     if page.len() < limits::SHARES_SWEPT {

@@ -36,7 +36,8 @@ fn is_drop_box(place: &Place) -> bool {
 }
 
 impl Service {
-    /// Tells the owner of a link about an upload, and hides the number that the file may have got.
+    /// Tells the owner of a link about an upload, and hides the number that may have been added to
+    /// make the file's name unique.
     pub(crate) async fn after_visitor_upload(&self, place: &Place, entry: &mut Entry) {
         place.name().unwrap_or_default().clone_into(&mut entry.name);
         if self.visitors().begins_batch(place.id()) {

@@ -1,4 +1,5 @@
-//! The bounded tables in which a node keeps track of link visitors. Losing them loses no count.
+//! The bounded tables in which a node keeps track of link visitors. Download counts are replicated,
+//! and do not depend on these tables.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

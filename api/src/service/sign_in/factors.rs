@@ -126,7 +126,7 @@ impl Service {
         }
     }
 
-    /// Tells a user by mail if the second step has just been closed.
+    /// Tells a user by mail if too many wrong codes have just locked the second factor.
     async fn warn_of_pause(
         &self,
         user: RecordId,

@@ -4,6 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
@@ -66,13 +68,14 @@ impl Service {
         &self,
         proof: AccountProof,
         view: &SystemView,
+        lifetime: Duration,
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
         // An access token must not be able to renew itself.
         let session = proof.who().token(view)?.filter(|token| token.kind() == TokenKind::Session);
         let session = session.ok_or_else(ticket::ended)?;
         steps::check_renewable(view, proof.subject().0)?;
-        let access = self.draw_in(&session, TokenKind::Access, limits::ACCESS_LIFETIME, context);
+        let access = self.draw_in(&session, TokenKind::Access, lifetime, context);
         self.store_token(&proof, access, context).await
     }
 

@@ -1,7 +1,7 @@
-//! Draws and stores the tokens and tickets of a session.
+//! Generates and stores the tokens and tickets of a session.
 //!
 //! These commands carry no idempotency key: secrets are not stored, so no answer can be replayed,
-//! and each guess of a code must count.
+//! and each guess of a one-time code must count.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ impl DrawnToken {
 }
 
 impl Service {
-    /// Draws a token or ticket in the same session as `parent`.
+    /// Generates a token or ticket in the same session as `parent`.
     pub(super) fn draw_in(
         &self,
         parent: &TokenRecord,

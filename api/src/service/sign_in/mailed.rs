@@ -100,7 +100,7 @@ impl Service {
         self.spend(&proof, ticket, &[], password_phc, context).await.map(drop)
     }
 
-    /// Draws a ticket and writes its mail. Returns `None` if the user has no valid address.
+    /// Generates a ticket and writes its mail. Returns `None` if the user has no valid address.
     fn ticket_mail(
         &self,
         settings: &MailSettings,

@@ -31,7 +31,7 @@ pub(crate) struct ClientTokens {
 }
 
 impl Service {
-    /// Spends a code or a refresh token.
+    /// Spends an authorization code or a refresh token.
     pub(crate) async fn exchange(
         &self,
         proof: AccountProof,
@@ -60,7 +60,7 @@ impl Service {
         Ok(ClientTokens { access: access.secret, refresh, id_token })
     }
 
-    /// Spends a code of the web page's client, and opens a session.
+    /// Spends an authorization code of the web page's client, and opens a session.
     pub(crate) async fn open_session_by_code(
         &self,
         proof: AccountProof,

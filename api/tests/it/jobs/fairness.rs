@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use serde_json::json;
 use skep_api::limits;
+use skep_metadata::system_view::JobFilter;
 
 use super::{begin, end_of, run};
 use crate::harness::Node;
@@ -29,5 +30,19 @@ async fn one_users_stuck_jobs_do_not_delay_anothers() {
         assert_eq!(end_of(&node, &admin, &job).await["Status"], "Finished");
     }
     worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deletions_cannot_fill_the_queue_of_jobs() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let delete = json!({"Nodes": [{"Path": "common-files/dir"}], "RemovePermanently": true});
+    for _ in 0..=limits::JOBS_PER_USER {
+        node.mkdir("common-files/dir").await;
+        assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &delete).await.status, 200);
+    }
+    let jobs = node.metadata.system_stale().jobs(&JobFilter::default()).expect("the jobs are read");
+    assert_eq!(jobs.len(), limits::JOBS_PER_USER);
     node.stop().await;
 }

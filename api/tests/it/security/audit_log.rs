@@ -43,6 +43,10 @@ async fn changes_of_rights_are_recorded_with_both_values() {
     office.call("PUT /a/user/bob", &json!({"Attributes": {"profile": "admin"}})).await;
     let details = column(&office.logs("+MsgId:43").await, "/Detail");
     assert_eq!(details, ["before: bob is standard; after: bob is admin"]);
+    let with_password = json!({"Attributes": {"profile": "standard"}, "Password": "another one"});
+    office.call("PUT /a/user/bob", &with_password).await;
+    let details = column(&office.logs("+MsgId:43").await, "/Detail");
+    assert_eq!(details[0], "before: bob is admin; after: bob is standard");
     office.expect(&office.admin, &[("MKCOL ~/d", 201)]).await;
     let (owner, members) = (&office.admin.token, [(office.bob.id.as_str(), "r")]);
     let cell = office.node.create_cell(owner, "Plans", &["common-files/d"], &members).await;
@@ -171,7 +175,7 @@ async fn charts_count_by_the_calendar() {
 async fn exports_are_complete_harmless_and_audited() {
     let office = Office::start().await;
     let folder =
-        |number| json!({"Path": format!("common-files/{number},\"x"), "Type": "COLLECTION"});
+        |number| json!({"Path": format!("common-files/{number},\"x;=1"), "Type": "COLLECTION"});
     let folders: Vec<Value> = (0..300).map(folder).collect();
     office.call("POST /a/tree/create", &json!({"Nodes": folders})).await;
     let mut asked = json!({"Query": "+Ts:>1 +MsgId:11", "Format": "CSV"});
@@ -180,7 +184,7 @@ async fn exports_are_complete_harmless_and_audited() {
     let file = office.attempt("POST /a/log/audit/export", &asked).await.body;
     let rows: Vec<_> = csv::Reader::from_reader(&file[..]).records().map(Result::unwrap).collect();
     assert_eq!(rows.len(), 300);
-    assert_eq!((&rows[299][4], &rows[299][11]), ("common-files/299,\"x", "'=tester"));
+    assert_eq!((&rows[299][4], &rows[299][11]), ("common-files/299,\"x;'=1", "'=tester"));
 
     asked["Format"] = json!("XLSX");
     let file = office.attempt("POST /a/log/audit/export", &asked).await.body;

@@ -162,6 +162,7 @@ async fn administrators_cannot_take_a_role_that_locks_them_out() {
     office.call("PUT /a/user/roles/bob", &roles).await;
     office.expect(&office.bob, &[("GET /a/user/bob", 403)]).await;
     assert_eq!(office.attempt("PUT /a/user/roles/admin", &roles).await.status, 403);
+    assert_eq!(office.attempt("PUT /a/user/admin", &roles).await.status, 403);
     let automatic = json!({"Label": "On leave", "AutoApplies": ["admin"]});
     assert_eq!(office.attempt(&format!("PUT /a/role/{role}"), &automatic).await.status, 403);
     office.node.stop().await;

@@ -89,6 +89,46 @@ async fn archives_that_nobody_reads_hold_little_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_paths_and_long_lists_are_refused_before_they_are_processed() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    for below in ["/a".repeat(300), format!("/{}", "a".repeat(250)).repeat(20)] {
+        let answer = node.dav("GET", &format!("/dav/common-files{below}"), &[], "").await;
+        assert!(answer.text().contains("a path has at most"), "{}", answer.status);
+    }
+    for (depth, count) in [(250, 3_000), (1, limits::BATCH_STEPS + 1)] {
+        let step = json!({"Type": "DELETE", "Path": format!("missing{}", "/a".repeat(depth))});
+        let batch = json!({"Operations": vec![step; count]});
+        assert_eq!(node.rest(&token, "POST", "/a/tree/batch", &batch).await.status, 413);
+    }
+    let parameters = json!({"nodes": vec!["missing"; 2_000], "target": "missing"});
+    let job = json!({"JsonParameters": parameters.to_string()});
+    assert_eq!(node.rest(&token, "PUT", "/a/jobs/user/copy", &job).await.status, 400);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_paths_shorten_the_pages_of_the_feed_without_a_gap() {
+    let node = Node::start().await;
+    let (admin, feed) = (node.admin().await, "/a/changes?workspace=common-files");
+    let deep = format!("common-files{}", format!("/{}", "a".repeat(250)).repeat(15));
+    let step = |name: usize| json!({"Type": "CREATE_FOLDER", "Path": format!("{deep}/{name}"), "Recursive": true});
+    node.call_as(&admin, "POST", "/a/tree/batch", json!({"Operations": [step(0)]})).await;
+    let mut page = node.call_as(&admin, "GET", feed, Value::Null).await;
+    let steps: Vec<Value> = (1..=40).map(step).collect();
+    node.call_as(&admin, "POST", "/a/tree/batch", json!({"Operations": steps})).await;
+    let mut changes = 0;
+    for more in [true, false] {
+        let url = format!("{feed}&position={}", page["Position"].as_str().unwrap());
+        page = node.call_as(&admin, "GET", &url, Value::Null).await;
+        assert_eq!(page["More"], more);
+        changes += page["Changes"].as_array().unwrap().len();
+    }
+    assert_eq!(changes, 40);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_document_whose_members_overlap_is_not_unpacked() {
     let (node, folder) = (Node::start().await, tempfile::TempDir::new().unwrap());
     for copies in [0, 20] {

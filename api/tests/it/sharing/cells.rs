@@ -18,6 +18,10 @@ async fn a_member_reads_the_files_but_does_not_learn_where_they_are() {
     assert_eq!(card.json()["ACLs"][&office.ana.id]["Label"], "Ana Keller");
     assert_eq!(card.json()["RootNodes"][0]["Path"], cell.slug);
     assert!(!card.text().contains("personal-files"), "{}", card.text());
+    for (person, rights) in [(&office.bob, "read"), (&office.ana, "read,write")] {
+        let state = office.send(person, "GET", "/a/graph/state/all").await.json();
+        assert_eq!(state["WorkspacesAccesses"][&cell.uuid], rights, "{state}");
+    }
     office.close().await;
 }
 

@@ -288,3 +288,29 @@ async fn a_minisite_token_opens_its_link_and_nothing_else() {
     assert_eq!(node.rest(&forged, "POST", "/a/tree/stats", &members).await.status, 401);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_namespace_is_not_repeated_for_each_property() {
+    let office = Office::open().await;
+    let path = format!("{}/dav/", office.link(PLANS, json!({})).await.url);
+    let names: String = (0..400).map(|number| format!("<n:a{number}/>")).collect();
+    for (length, status) in [(60, 207), (20_000, 400)] {
+        let uri = "n".repeat(length);
+        let xml = format!("<propfind xmlns='DAV:' xmlns:n='{uri}'><prop>{names}</prop></propfind>");
+        let answer = office.node.visit("PROPFIND", &path, &[("depth", "0")], &xml).await;
+        assert_eq!(answer.status.as_u16(), status);
+    }
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_path_does_not_make_a_huge_page() {
+    let office = Office::open().await;
+    let deep = vec!["-".repeat(250); 190].join("/");
+    let link = office.link(PLANS, json!({})).await;
+    for below in [format!("/browse/{deep}"), format!("/browse/{deep}/file")] {
+        let answer = office.stranger("GET", &link, &below).await;
+        assert!(answer.body.len() < 25_000 && answer.text().contains("a path has at most"));
+    }
+    office.close().await;
+}

@@ -289,3 +289,32 @@ async fn unread_watches_and_mentions_are_mailed_once_as_far_as_they_are_visible(
     worker.stop().await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_timers_mail_notices_over_tls_and_archive_the_audit_log() {
+    let Some((smtp, node)) = SmtpServer::secured_by("tls").await else { return };
+    let (admin, ana) = (node.admin().await, with_mailbox(&node, "ana").await);
+    let (worker, errands) = (node.start_worker(), node.start_errands());
+    node.mkdir("common-files/a").await;
+    let folder = node.stat(&admin.token, "common-files/a").await["Uuid"].take();
+    let watch = json!({"ObjectType": "NODE", "ObjectId": folder, "Events": ["change"]});
+    node.call_as(&ana, "POST", "/a/activity/subscribe", watch).await;
+    node.call_as(&admin, "PUT", "/a/skep/audit/archive", json!({"Path": "common-files"})).await;
+    node.write("common-files/a/plan", "text").await;
+    node.eventually("the notice", async || {
+        let unread = json!({"UnreadCountOnly": true});
+        let count = node.call_as(&ana, "POST", "/a/activity/stream", unread).await;
+        count["totalItems"].as_u64() > Some(0)
+    })
+    .await;
+    node.skip_seconds(601).await;
+    node.eventually("the mail", async || smtp.has_received("created plan")).await;
+    node.skip_seconds(25 * 3_600).await;
+    node.eventually("the archive", async || {
+        node.names(&ana.token, "common-files").await.iter().any(|name| name.starts_with("audit-"))
+    })
+    .await;
+    errands.stop().await;
+    worker.stop().await;
+    node.stop().await;
+}

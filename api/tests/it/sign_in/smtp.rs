@@ -59,6 +59,11 @@ impl SmtpServer {
         Some((Self { process, log, settings }, node))
     }
 
+    /// Returns true if a mail with this text has arrived.
+    pub(super) fn has_received(&self, text: &str) -> bool {
+        std::fs::read_to_string(self.log.path()).expect("the log exists").contains(text)
+    }
+
     /// Lets the node send all mail that is due, and returns what has arrived since the last call.
     pub(super) async fn receive(&self, node: &Node) -> Vec<Value> {
         while node.app.service().deliver_next_mail().await.expect("the queue advances") {}

@@ -2,13 +2,16 @@
 <script lang="ts">
   import { query } from '../core/api';
   import { liveResource } from '../core/changes.svelte';
-  import { formatWhen } from '../core/format';
+  import { formatWhen, plural } from '../core/format';
   import { announce } from '../core/live.svelte';
   import { folderUrl, itemUrl } from '../core/router.svelte';
   import type { Schema } from '../core/schema';
+  import { labelOf, parentOf } from '../files/item';
   import { t } from '../language/language';
+  import { activityText } from '../language/server';
   import Avatar from '../ui/Avatar.svelte';
   import Loaded from '../ui/Loaded.svelte';
+  import { grouped, type Activity } from './groups';
 
   const PAGE_SIZE = 50;
   interface Props {
@@ -37,19 +40,33 @@
     type === 'Link' ? '/links' : href.includes('/') ? itemUrl(href) : folderUrl(href);
 </script>
 
+{#snippet when(time: string)}<span class="detail">
+    {formatWhen(Date.parse(time) / 1000)}
+  </span>{/snippet}
+
+{#snippet link({ actor, object, summary, updated }: Activity)}
+  <a class="anywhere" href={object.href || object.type === 'Link' ? urlOf(object) : undefined}>
+    {activityText(summary, actor.name, object.name)}{@render when(updated)}
+  </a>
+{/snippet}
+
 <Loaded resource={feed}>
   {#snippet children(items)}
     <ul class="people">
-      {#each items as { id, actor, object, summary, updated }}
+      {#each grouped(items) as group}
+        {const { actor, object, updated } = $derived(group[0])}
+        {const files = $derived(new Set(group.map(({ object }) => object.id)).size)}
         <li>
           <Avatar name={actor.name || '?'} size="m" />
-          <a
-            class="grow anywhere"
-            href={object.href || object.type === 'Link' ? urlOf(object) : undefined}
-          >
-            {summary}<span class="detail">{formatWhen(Date.parse(updated) / 1000)}</span>
-          </a>
-          {#if unread.has(id)}<span class="count">{t`new`}</span>{/if}
+          <svelte:element this={files > 1 ? 'details' : 'div'} class="grow">
+            {#if files > 1}<summary class="anywhere">
+                {t`${actor.name} changed ${plural(files, 'file')} in ${labelOf(parentOf(object.href!))}`}{@render when(
+                  updated,
+                )}
+              </summary>{/if}
+            {#each group as activity}{@render link(activity)}{/each}
+          </svelte:element>
+          {#if group.some(({ id }) => unread.has(id))}<span class="count">{t`new`}</span>{/if}
         </li>
       {:else}<li class="soft">{offset ? t`There is nothing older.` : empty}</li>{/each}
     </ul>
@@ -69,7 +86,17 @@
 
 <style>
   li {
+    align-items: start;
     padding-block: var(--s2);
+  }
+  summary {
+    cursor: pointer;
+  }
+  a {
+    display: block;
+  }
+  a:not(:first-child) {
+    margin-block-start: var(--s2);
   }
   a[href]:hover {
     color: var(--accent-text);

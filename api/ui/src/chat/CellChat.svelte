@@ -1,21 +1,32 @@
 <script lang="ts">
-  import { get } from '../core/api';
-  import { liveResource } from '../core/changes.svelte';
   import type { Workspace } from '../core/session.svelte';
+  import type { Change } from '../files/time/history.svelte';
   import { t } from '../language/language';
-  import type { Cell } from '../sharing/shares';
+  import { attach } from './attachments';
   import Conversation from './Conversation.svelte';
 
-  let { workspace }: { workspace: Workspace } = $props();
+  interface Props {
+    workspace: Workspace;
+    changes: Change[];
+    /** The folder that receives attachments, if the person may add files. */
+    folder?: string;
+  }
+  let { workspace, changes, folder }: Props = $props();
 
   const id = $derived(workspace.id);
-  const card = liveResource((signal) => get<Cell>(`/a/share/cell/${id}`, { signal }));
 </script>
 
-{#if card.value?.Chat === false}<p class="scroll soft">{t`The chat of this cell is turned off.`}</p>
-{:else}{#key id}<Conversation
+{#if workspace.hasChat}
+  {#key id}
+    <Conversation
       type="WORKSPACE"
       {id}
+      {changes}
       prompt={t`Message ${workspace.label}`}
       empty={t`Say hello. Write @ and a username to notify somebody.`}
-    />{/key}{/if}
+      onattach={folder ? (files) => attach(files, { cell: id, folder }) : undefined}
+    />
+  {/key}
+{:else}
+  <p class="scroll soft">{t`The chat of this cell is turned off.`}</p>
+{/if}

@@ -1,34 +1,80 @@
 <script lang="ts">
   import { messageOf } from '../core/api';
-  import { formatDate, formatTime } from '../core/format';
+  import { formatDate, formatList, formatTime } from '../core/format';
   import { session } from '../core/session.svelte';
+  import type { Change } from '../files/time/history.svelte';
   import { t } from '../language/language';
   import Avatar from '../ui/Avatar.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Problem from '../ui/Problem.svelte';
+  import { chooseFiles } from '../upload/choose';
+  import Attachment from './Attachment.svelte';
+  import { attachedPath } from './attachments';
+  import ChangeLines from './ChangeLines.svelte';
   import MessageText from './MessageText.svelte';
   import { isTooLong, Room, type Message, type RoomType } from './room.svelte';
+  import { markRead } from './unread.svelte';
 
   const NEAR_END_PX = 60;
+  const ONLINE_POLL_MS = 10_000;
+
   interface Props {
     type: RoomType;
     id: string;
     prompt: string;
     empty: string;
+    changes?: Change[];
+    onattach?: (files: FileList) => void;
   }
-  let { type, id, prompt, empty }: Props = $props();
+  let { type, id, prompt, empty, changes = [], onattach }: Props = $props();
 
   // A reloaded item with the same id must not reopen the room.
   const roomId = $derived(id);
   const room = $derived(new Room(type, roomId));
+  const attached = $derived(new Set(room.messages.map(({ Message }) => attachedPath(Message))));
   let text = $state('');
   let log: HTMLElement;
   let isAtEnd = true;
+  let visibilityState = $state<DocumentVisibilityState>();
+  const isCellInView = $derived(type === 'WORKSPACE' && visibilityState === 'visible');
 
   $effect(() => room.open());
   $effect(() => {
-    if (room.messages.length + room.outbox.length && isAtEnd) log.scrollTop = log.scrollHeight;
+    if (room.messages.length + room.outbox.length + changes.length && isAtEnd)
+      log.scrollTop = log.scrollHeight;
   });
+
+  $effect(() => {
+    if (isCellInView) markRead(id, Number(room.messages.at(-1)?.Position ?? 0));
+  });
+  $effect(() => {
+    if (!isCellInView || !room.isJoined) return;
+    room.askWhoIsOnline();
+    const timer = setInterval(() => room.askWhoIsOnline(), ONLINE_POLL_MS);
+    return () => clearInterval(timer);
+  });
+
+  /** Returns the changes between a message and the next. A message's position is its stamp. */
+  function changesAfter(index: number) {
+    const from = Number(room.messages[index].Position);
+    const to = Number(room.messages[index + 1]?.Position ?? Infinity);
+    return changes.filter(
+      ({ Stamp, To }) => Stamp > from && Stamp <= to && !attached.has(To ?? ''),
+    );
+  }
+
+  function ondragover(event: DragEvent) {
+    if (onattach && event.dataTransfer?.types.includes('Files')) event.preventDefault();
+  }
+
+  function takeFiles(event: DragEvent | ClipboardEvent) {
+    const data = 'dataTransfer' in event ? event.dataTransfer : event.clipboardData;
+    // Office programs add a picture to copied text.
+    if (!onattach || !data?.files.length || (event.type === 'paste' && data.getData('text')))
+      return;
+    event.preventDefault();
+    onattach(data.files);
+  }
 
   const dateOf = (message?: Message) => message && formatDate(Number(message.Timestamp));
 
@@ -40,6 +86,12 @@
   }
 </script>
 
+<svelte:document bind:visibilityState />
+
+{#if type === 'WORKSPACE'}
+  {const names = $derived(room.isJoined ? formatList(room.online) : '')}
+  <p class="online small soft clip">{names && t`Online: ${names}`}</p>
+{/if}
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard must be able to scroll it) -->
 <div
   class="scroll chat"
@@ -47,6 +99,8 @@
   aria-label={t`Messages`}
   tabindex="0"
   bind:this={log}
+  {ondragover}
+  ondrop={takeFiles}
   onscroll={() => (isAtEnd = log.scrollHeight - log.scrollTop - log.clientHeight < NEAR_END_PX)}
 >
   {#if room.hasOlder}<button class="btn btn-s" onclick={() => room.loadOlder()}>
@@ -54,13 +108,14 @@
     </button>{/if}
   {#each room.messages as message, index (message.Uuid)}
     {const name = $derived(message.Info.AuthorName || message.Author)}
+    {const path = $derived(attachedPath(message.Message))}
     {#if dateOf(message) !== dateOf(room.messages[index - 1])}<span class="day">
         {dateOf(message)}
       </span>{/if}
     <div class="msg">
       <Avatar {name} size="m" />
       <p class="by"><b>{name}</b><span>{formatTime(Number(message.Timestamp))}</span></p>
-      <MessageText text={message.Message} />
+      {#if path}<Attachment {path} />{:else}<MessageText text={message.Message} />{/if}
       {#if room.canModerate || message.Info.AuthorUuid === session.user.id}<span class="delete">
           <IconButton
             icon="bin"
@@ -70,6 +125,7 @@
           />
         </span>{/if}
     </div>
+    <ChangeLines changes={changesAfter(index)} />
   {:else}
     {#if room.hasOlder === false && !room.outbox.length}<p class="small soft">{empty}</p>{/if}
   {/each}
@@ -85,7 +141,7 @@
   {/each}
   <Problem error={isTooLong(text) ? t`This message is too long. Split it in two.` : room.error} />
 </div>
-<form class="say" onsubmit={send}>
+<form class="say" onsubmit={send} {ondragover} ondrop={takeFiles} onpaste={takeFiles}>
   <textarea
     rows="1"
     aria-label={prompt}
@@ -93,10 +149,21 @@
     bind:value={text}
     onkeydown={(event) =>
       event.key === 'Enter' && !event.shiftKey && !event.isComposing && send(event)}></textarea>
+  {#if onattach}<IconButton
+      icon="plus"
+      label={t`Attach files`}
+      onclick={() => chooseFiles(onattach)}
+    />{/if}
   <IconButton icon="send" label={t`Send`} type="submit" />
 </form>
 
 <style>
+  .online {
+    flex: none;
+    block-size: 1lh;
+    margin: -10px 18px var(--s1);
+    pointer-events: none;
+  }
   .msg {
     position: relative;
   }

@@ -36,6 +36,8 @@ export class Room {
   hasOlder = $state<boolean>();
   canModerate = $state(false);
   isJoined = $state(false);
+  /** The names of the other members who are online. */
+  online = $state.raw<string[]>([]);
   error = $state<string>();
 
   #room: { Type: RoomType; RoomTypeObject: string };
@@ -63,6 +65,10 @@ export class Room {
 
   join() {
     this.#send('JOIN', { Room: this.#room, Position: this.#position });
+  }
+
+  askWhoIsOnline() {
+    this.#send('ONLINE', { Room: this.#room });
   }
 
   loadOlder() {
@@ -102,6 +108,9 @@ export class Room {
         [this.isJoined, this.canModerate, this.error] = [true, frame.Room.CanModerate, undefined];
         if (this.hasOlder === undefined) this.loadOlder();
         this.outbox.forEach((outgoing) => this.deliver(outgoing));
+        break;
+      case 'ONLINE':
+        this.online = frame.Names;
         break;
       case 'HISTORY':
         this.hasOlder = Boolean(frame.More);

@@ -1,4 +1,5 @@
 import { t } from '../language/language';
+import { refusalText } from '../language/server';
 
 /** The body of a refusal. */
 export interface RestError {
@@ -31,6 +32,7 @@ export const hasCode = (error: unknown, ...codes: string[]) =>
 /** Returns a sentence for people. A leading path keeps its spelling. */
 export function messageOf(error: unknown): string {
   if (error instanceof TypeError) return t`The server can't be reached. Check your connection.`;
-  const text = error instanceof Error ? error.message : String(error);
+  const message = error instanceof Error ? error.message : String(error);
+  const text = error instanceof ApiError ? refusalText(error.code, message) : message;
   return text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/[.]?$/, '.');
 }

@@ -14,6 +14,7 @@ export interface Workspace {
   isPersonal: boolean;
   canEdit: boolean;
   skipRecycle: boolean;
+  hasChat: boolean;
 }
 
 const RETRY_MS = 5000;

@@ -23,6 +23,7 @@ export async function refreshWorkspaces() {
     isPersonal: sent.IsPersonal,
     canEdit: sent.CanEdit,
     skipRecycle: sent.SkipRecycle,
+    hasChat: sent.HasChat,
   })).sort((a, b) => a.label.localeCompare(b.label));
   // An unchanged workspace keeps its identity, so that screens that depend on it do not reload.
   const known = new Map(session.workspaces.map((old) => [JSON.stringify(old), old]));

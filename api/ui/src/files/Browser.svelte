@@ -14,6 +14,7 @@
   import ItemList from './list/ItemList.svelte';
   import type { Listing } from './listing';
   import type { Order } from './order';
+  import type { Paging } from './paging';
   import Panel from './panel/Panel.svelte';
   import { panel } from './panel/state.svelte';
   import Preview from './preview/Preview.svelte';
@@ -24,6 +25,7 @@
     items: Item[];
     order?: Order;
     listing?: Listing;
+    paging?: Paging;
     isLoading?: boolean;
     isStale?: boolean;
     column?: string;
@@ -41,6 +43,7 @@
     items,
     order = $bindable(),
     listing,
+    paging,
     isLoading,
     isStale,
     column = t`Location`,
@@ -129,10 +132,11 @@
 
 <main class="main" aria-busy={isLoading} {@attach dropTarget(writable)}>
   {@render children()}
-  {#if items.length > 0}
+  {#if items.length > 0 || paging}
     <ItemList
       {label}
       {items}
+      {paging}
       {selection}
       {isStale}
       {column}

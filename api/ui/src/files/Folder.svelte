@@ -7,13 +7,14 @@
 <script lang="ts">
   import CellChat from '../chat/CellChat.svelte';
   import { hasCode } from '../core/api';
-  import { formatTime } from '../core/format';
+  import { formatNumber, formatTime } from '../core/format';
   import { isTyping } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
-  import { folderUrl, itemUrl, navigate } from '../core/router.svelte';
+  import { folderUrl, itemUrl, navigate, route } from '../core/router.svelte';
   import type { Workspace } from '../core/session.svelte';
   import { t } from '../language/language';
   import CellHeader from '../sharing/CellHeader.svelte';
+  import { searchBox } from '../shell/search-box.svelte';
   import Avatar from '../ui/Avatar.svelte';
   import Empty from '../ui/Empty.svelte';
   import Icon from '../ui/Icon.svelte';
@@ -36,7 +37,9 @@
     type Item,
   } from './item';
   import MissingFolder from './MissingFolder.svelte';
+  import { indexOfName, type Paging } from './paging';
   import { panel } from './panel/state.svelte';
+  import { expectedItems } from './pending';
   import { stepwise } from './stepwise.svelte';
   import { folderHistory } from './time/history.svelte';
   import PastBar from './time/PastBar.svelte';
@@ -55,12 +58,24 @@
   const listing = $derived(folder.listing);
   const isBin = $derived(listing ? isInBin(listing) : nameOf(path) === RECYCLE_BIN);
   const isMissing = $derived(hasCode(folder.error, 'not-found', 'parent-not-found'));
+  const paging: Paging | undefined = $derived.by(() => {
+    const stretch = listing?.stretch;
+    return (
+      stretch && {
+        ...stretch,
+        sought: filter || (route.query.get('item') ?? ''),
+        show: (index) => folder.showAround(index),
+        find: (name, signal) => indexOfName({ path, at, total: stretch.total }, name, signal),
+      }
+    );
+  });
+  const expected = $derived(listing ? expectedItems(listing) : []);
   const all = stepwise(() =>
-    sorting(listing?.items ?? [], { ...kept.order, isMixed: !preferences.foldersFirst }),
+    sorting(paging ? [] : expected, { ...kept.order, isMixed: !preferences.foldersFirst }),
   );
   const shown = stepwise(() => {
     if (at) return filtering(all.items, onlyChanges ? history.since : undefined);
-    const wanted = folded(filter);
+    const wanted = folded(filter || searchBox.text);
     const matches = (item: Item) =>
       keyOf(item).includes(wanted) ||
       (item.notes?.['usermeta-tags'] && folded(tagsOf(item).join()).includes(wanted));
@@ -89,7 +104,8 @@
 
 <Browser
   label={labelOf(path)}
-  items={shown.items}
+  items={paging ? expected : shown.items}
+  {paging}
   {listing}
   {isLoading}
   isColumnNarrow={!at && !isBin}
@@ -120,6 +136,9 @@
   {/if}
   {#if !isMissing}<Problem error={folder.error} retry={() => folder.refresh()} />{/if}
 
+  {#if paging}<p class="group">
+      {t`With ${formatNumber(paging.total)} items, this folder is sorted only by name, capitals first. You can select only the items near those on the screen.`}
+    </p>{/if}
   {#if folder.error && listing && folder.listedAt}<p class="group">
       {t`As of ${formatTime(folder.listedAt)}`}
     </p>{/if}
@@ -146,6 +165,7 @@
       <Empty
         icon="filter"
         title={at ? t`None of these items has changed` : t`No name or tag matches`}
+        text={searchBox.text && t`Press Enter to search everywhere.`}
       />
     {:else if isBin && (isMissing || !folder.error)}
       <Empty
@@ -187,7 +207,11 @@
           <h2 class="grow">{t`Chat`}</h2>
           <IconButton small icon="close" label={t`Hide chat`} onclick={toggleChat} />
         </header>
-        <CellChat {workspace} />
+        <CellChat
+          {workspace}
+          changes={history.changes}
+          folder={listing?.canEdit && !isBin ? path : undefined}
+        />
       </aside>
     {/if}
   {/snippet}

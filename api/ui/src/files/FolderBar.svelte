@@ -59,7 +59,7 @@
   {#if canEdit && isBin}
     <button
       class="btn btn-bad"
-      disabled={!listing?.items.length}
+      disabled={!listing?.items.length || !!listing.stretch}
       onclick={() =>
         report(t`The items couldn't be deleted`, () => confirmDeletion(listing!.items))}
     >
@@ -77,8 +77,10 @@
   <label class="search">
     <Icon small name="filter" />
     <input
-      aria-label={t`Filter names and tags`}
-      placeholder={t`Filter ${listing ? plural(listing.items.length, 'item') : ''}`}
+      aria-label={listing?.stretch ? t`Jump to a name` : t`Filter names and tags`}
+      placeholder={listing?.stretch
+        ? t`Jump to a name`
+        : t`Filter ${listing ? plural(listing.items.length, 'item') : ''}`}
       bind:value={filter}
       bind:this={input}
     />

@@ -1,10 +1,12 @@
 <script lang="ts">
-  import { plural } from '../core/format';
+  import { formatNumber, plural } from '../core/format';
+  import { debounced } from '../core/forms';
+  import { resource } from '../core/resource.svelte';
   import { navigate, route } from '../core/router.svelte';
+  import type { Schema } from '../core/schema';
   import { session } from '../core/session.svelte';
   import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
-  import Chip from '../ui/Chip.svelte';
   import Empty from '../ui/Empty.svelte';
   import Icon from '../ui/Icon.svelte';
   import Problem from '../ui/Problem.svelte';
@@ -32,7 +34,24 @@
       : undefined,
   );
   const items = $derived(found.value?.items ?? []);
-  const count = $derived(plural(items.length, 'result'));
+  // Counting reads many more results, so it follows the search instead of delaying it.
+  const counted = resource(async (signal) => {
+    const Query = found.value?.Query;
+    if (!Query) return;
+    const wanted = { Query, Size: 1, WithCounts: true };
+    return (await debounced<Schema<'restSearchResults'>>('/a/search/nodes', wanted, signal)).Counts;
+  });
+  const counts = $derived(counted.error ? undefined : counted.value);
+  const atLeast = (count = 0) => `${formatNumber(count)}${counts?.HasMore ? '+' : ''}`;
+  const summary = $derived.by(() => {
+    const shown = plural(items.length, 'result');
+    if (items.length < RESULTS_MAX) return shown;
+    return counts ? t`The first ${shown} of ${atLeast(counts.All)}` : t`The first ${shown}`;
+  });
+
+  /** Adds the count to an option. Once its filter is set, the results say nothing about the others. */
+  const withCount = (filter: string, label: string, count?: number) =>
+    counts && !route.query.get(filter) ? `${label} (${atLeast(count)})` : label;
 
   const search = (changed: object) =>
     navigate(`/search?${new URLSearchParams({ ...Object.fromEntries(route.query), ...changed })}`, {
@@ -68,10 +87,10 @@
       >
         <option value="">{t`Everywhere`}</option>
         {#each session.workspaces as { slug, label } (slug)}<option value={slug}>
-            {label}
+            {withCount('in', label, counts?.Workspaces[slug])}
           </option>{/each}
       </select>
-      {#each Object.entries(FILTERS) as [name, { label, options }] (name)}
+      {#each Object.entries(FILTERS) as [name, { label, options, count }] (name)}
         <select
           class={['chip', route.query.get(name) && 'chip-on']}
           aria-label={label}
@@ -80,12 +99,18 @@
           <option value="">
             {label}
           </option>{#each Object.entries(options) as [value, text] (value)}<option {value}>
-              {text}
+              {withCount(name, text, counts ? count(value, counts) : 0)}
             </option>{/each}
         </select>{/each}
-      {#if tag}<Chip icon="tag" label={tag} onremove={() => search({ tag: '' })} />{/if}
+      <input
+        class={['chip', tag && 'chip-on']}
+        aria-label={t`Tag`}
+        placeholder={t`Tag`}
+        size="8"
+        bind:value={() => tag ?? '', (tag) => search({ tag })}
+      />
       <span class="small soft" role="status">
-        {items.length === RESULTS_MAX ? t`The first ${count}` : count}
+        {summary}
       </span>
     </div>
     {#if found.value?.isIncomplete}<p class="note note-top is-warn">
@@ -108,7 +133,10 @@
   .filters-line {
     padding: 0 18px var(--s2);
   }
-  select {
+  .chip::placeholder {
+    color: var(--text);
+  }
+  .chip {
     field-sizing: content;
     max-inline-size: 200px;
     min-block-size: 28px;

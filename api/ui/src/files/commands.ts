@@ -59,7 +59,7 @@ export function commandsFor(items: Item[], context: CommandContext): Command[][]
 
 function lookCommands(items: Item[], { listing, open }: CommandContext): Command[] {
   const [item, isOne] = [items[0], items.length === 1];
-  const isEverything = !isOne && items.length === listing?.items.length;
+  const isEverything = !isOne && items.length === listing?.items.length && !listing.stretch;
   return [
     { label: t`Open`, icon: 'folder', when: isOne && item.isFolder, run: () => open(item) },
     {

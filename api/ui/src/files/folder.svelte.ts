@@ -1,6 +1,6 @@
 import { ApiError } from '../core/api';
 import { watchFolder } from './changes';
-import { list, stat, type Listing } from './listing';
+import { list, stat, STRETCH_ITEMS, WHOLE_ITEMS_MAX, type Listing } from './listing';
 
 /** Above this size, a folder's ETag is compared before it is listed again just in case. */
 const LARGE_ITEMS = 2000;
@@ -17,11 +17,24 @@ export class LiveFolder {
   /** The time of the last complete listing, in Unix seconds. */
   listedAt = $state(0);
   refresh = async () => {};
+  /** The start of the stretch that is wanted, if the folder is very large. */
+  #skip = 0;
+  #isStretchQueued = false;
+
+  /** Loads the stretch around an index. Calls that arrive during a request share the next one. */
+  showAround(index: number) {
+    const skip = Math.max(0, index - STRETCH_ITEMS / 2);
+    if (skip === this.#skip) return;
+    this.#skip = skip;
+    if (!this.#isStretchQueued) void this.refresh();
+    this.#isStretchQueued = true;
+  }
 
   /** Starts showing a folder, and returns the function that stops it. */
   follow(path: string, at: string) {
     const stopping = new AbortController();
     const { signal } = stopping;
+    this.#skip = 0;
     let running = this.#load(path, at, signal, true);
     this.refresh = () => (running = running.then(() => this.#load(path, at, signal, false)));
     const stop = watchFolder(path, async (isCertain) => {
@@ -39,7 +52,15 @@ export class LiveFolder {
     return this.listing.folder.etag !== (await stat(path).catch(() => undefined))?.etag;
   }
 
+  async #listStretch(path: string, at: string, signal: AbortSignal) {
+    const range = { skip: this.#skip, limit: STRETCH_ITEMS };
+    const listing = await list(path, { at, signal, range });
+    // The folder may have shrunk.
+    if (listing.stretch!.total > Math.max(WHOLE_ITEMS_MAX, range.skip)) return listing;
+  }
+
   async #load(path: string, at: string, signal: AbortSignal, isFirst: boolean) {
+    this.#isStretchQueued = false;
     let drawnAt = -Infinity;
     // Each drawing sorts all rows, so the first ones are drawn at once and further ones rarely.
     const onRows = (partial: Listing) => {
@@ -49,7 +70,9 @@ export class LiveFolder {
     };
     if (isFirst) [this.isLoading, this.error] = [true, undefined];
     try {
-      const listing = await list(path, { at, signal, onRows });
+      const stretch =
+        !isFirst && this.listing?.stretch && (await this.#listStretch(path, at, signal));
+      const listing = stretch || (await list(path, { at, signal, onRows, mayPage: true }));
       signal.throwIfAborted();
       [this.listing, this.error] = [listing, undefined];
       this.listedAt = Date.now() / 1000;

@@ -4,25 +4,49 @@ import { BY_NAME, sorted } from './order';
 
 type Row = [string, string, number, number, number, string, Record<string, string>];
 
+/** A folder with more items is read one stretch at a time. */
+export const WHOLE_ITEMS_MAX = 200_000;
+export const STRETCH_ITEMS = 1000;
+
+/** The place of some items in a folder of `total` items. */
+export interface Stretch {
+  skip: number;
+  total: number;
+}
+
 export interface Listing {
   folder: Item;
   items: Item[];
   canEdit: boolean;
   /** The folder that holds the recycle bin. A list of several roots has none. */
   root: string | null;
+  /** This is set if `items` are only a part of the folder. */
+  stretch?: Stretch;
+  requestedAtMs: number;
 }
 
 interface ListOptions {
   at?: string;
   onlyFolders?: boolean;
+  /** Stops after the first stretch if the folder is very large. */
+  mayPage?: boolean;
+  range?: { skip: number; limit: number };
   signal?: AbortSignal;
   /** Receives the listing each time that it has grown. */
   onRows?: (partial: Listing) => void;
 }
 
-/** Lists a folder without its recycle bin. An interrupted stream starts over on another node. */
-export function list(path: string, { at = '', onlyFolders, signal, onRows }: ListOptions = {}) {
-  const url = `/a/skep/list/${encodePath(path)}?at=${encodeURIComponent(at)}`;
+/**
+ * Lists a folder. The recycle bin is left out, except from a stretch, whose indexes must be those
+ * of the server. An interrupted stream starts over on another node.
+ */
+export function list(path: string, options: ListOptions = {}) {
+  const { at = '', onlyFolders, mayPage, range, signal, onRows } = options;
+  const requestedAtMs = performance.now();
+  let url = `/a/skep/list/${encodePath(path)}?at=${encodeURIComponent(at)}`;
+  if (onlyFolders) url += '&folders';
+  if (mayPage || range) url += '&count';
+  if (range) url += `&skip=${range.skip}&limit=${range.limit}`;
   const itemOf = ([id, name, folder, size, modified, etag, notes]: Row): Item => ({
     id,
     path: `${path}/${name}`,
@@ -35,22 +59,25 @@ export function list(path: string, { at = '', onlyFolders, signal, onRows }: Lis
     notes,
     at,
   });
-  return retrying('GET', onlyFolders ? `${url}&folders` : url, { signal }, async (response) => {
+  return retrying('GET', url, { signal }, async (response) => {
     let listing!: Listing;
     for await (const line of linesOf(response)) {
       if (Array.isArray(line)) {
         const items = line.map(itemOf);
-        listing.items.push(
-          ...items.filter(({ name }) => name !== RECYCLE_BIN || path !== listing.root),
-        );
-        onRows?.(listing);
+        const hidesBin = path === listing.root && !listing.stretch;
+        listing.items.push(...items.filter(({ name }) => name !== RECYCLE_BIN || !hidesBin));
+        if (!listing.stretch) onRows?.(listing);
+        else if (!range && listing.items.length >= STRETCH_ITEMS) return listing;
       } else if (line.Folder) {
         listing = {
           folder: { ...itemOf(line.Folder), path },
           items: [],
           canEdit: line.CanEdit,
           root: line.Root,
+          requestedAtMs,
         };
+        if (range || line.Total > WHOLE_ITEMS_MAX)
+          listing.stretch = { skip: range?.skip ?? 0, total: line.Total };
       } else if (line.End) return listing;
       else throw new ApiError(Number(line.Code), line);
     }
@@ -61,10 +88,14 @@ export function list(path: string, { at = '', onlyFolders, signal, onRows }: Lis
 async function* linesOf(response: Response) {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
-  for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
-    const lines = (rest + piece.value).split('\n');
-    rest = lines.pop()!;
-    for (const line of lines) yield JSON.parse(line);
+  try {
+    for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
+      const lines = (rest + piece.value).split('\n');
+      rest = lines.pop()!;
+      for (const line of lines) yield JSON.parse(line);
+    }
+  } finally {
+    reader.cancel().catch(() => {});
   }
 }
 

@@ -18,7 +18,7 @@ export function liveSearch(conditions: () => object | undefined) {
       { Query, Size: RESULTS_MAX },
       signal,
     );
-    return { items: Results.map(itemOfNode), isIncomplete: Incomplete };
+    return { items: Results.map(itemOfNode), isIncomplete: Incomplete, Query };
   });
   $effect(() => watchFolder('', found.refresh, 3000));
   $effect(() => {

@@ -1,9 +1,9 @@
 // Changes to files and folders. Each marks its rows while it runs, and throws if it is refused.
 
-import { SvelteSet } from 'svelte/reactivity';
 import { hasCode, pause, post, put, query } from '../core/api';
 import { confirm, toast } from '../core/overlays.svelte';
 import type { Schema } from '../core/schema';
+import { workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
 import { changed } from './changes';
 import {
@@ -17,24 +17,26 @@ import {
   type Item,
 } from './item';
 import { ifMissing, list, stat } from './listing';
+import { whileSaving, type Forecast } from './pending';
 
 const PATHS_PER_REQUEST = 1000;
 const JOB_POLL_MS = 300;
 
-const running = new SvelteSet<{ ids: Set<string>; text: string }>();
+const leaves: Forecast = () => undefined;
 
-/** Returns the text for a change to this item that is still running. */
-export const pendingText = (item: Item) => [...running].find(({ ids }) => ids.has(item.id))?.text;
-
-async function change(items: Item[], text: string, send: (some: Item[]) => Promise<unknown>) {
-  const mark = { ids: new Set(items.map(({ id }) => id)), text };
-  running.add(mark);
+async function change(
+  items: Item[],
+  text: string,
+  send: (some: Item[]) => Promise<unknown>,
+  forecast?: Forecast,
+) {
   try {
-    for (let from = 0; from < items.length; from += PATHS_PER_REQUEST) {
-      await send(items.slice(from, from + PATHS_PER_REQUEST));
-    }
+    await whileSaving(items, { text, forecast }, async () => {
+      for (let from = 0; from < items.length; from += PATHS_PER_REQUEST) {
+        await send(items.slice(from, from + PATHS_PER_REQUEST));
+      }
+    });
   } finally {
-    running.delete(mark);
     new Set(items.map(({ path }) => parentOf(path) || path)).forEach(changed);
   }
 }
@@ -61,10 +63,16 @@ export async function createFolder(Path: string, Recursive = false) {
   changed(Path);
 }
 
-export const rename = (item: Item, name: string) =>
-  change([item], t`Renaming…`, () =>
-    batch([{ Type: 'MOVE', Path: item.path, Target: `${parentOf(item.path)}/${name}` }]),
+export function rename(item: Item, name: string) {
+  const target = `${parentOf(item.path)}/${name}`;
+  return change(
+    [item],
+    t`Renaming…`,
+    () => batch([{ Type: 'MOVE', Path: item.path, Target: target }]),
+    // Until the server agrees, the new path may be that of another item.
+    (old, isConfirmed) => ({ ...old, name, key: '', path: isConfirmed ? target : old.path }),
   );
+}
 
 export async function move(chosen: Item[], target: string) {
   const items = chosen.filter(({ path }) => parentOf(path) !== target);
@@ -72,21 +80,26 @@ export async function move(chosen: Item[], target: string) {
   const steps = (some: Item[]) =>
     some.map(({ path, name }) => ({ Type: 'MOVE', Path: path, Target: `${target}/${name}` }));
   let [canUndo, isWanted] = [true, true];
-  await change(items, t`Moving…`, (some) =>
-    batch(steps(some)).catch(async (error) => {
-      // A batch stays within one datasource. A job does not have to.
-      if (!hasCode(error, 'across-datasources')) throw error;
-      const text = t`${labelOf(target)} is stored separately, so only current versions move.`;
-      if (canUndo)
-        isWanted = await confirm({
-          title: t`Move ${describe(items)}?`,
-          text,
-          action: t`Move without older versions`,
-        });
-      canUndo = false;
-      if (isWanted)
-        await runJob('move', { nodes: some.map(pathInTime), target, targetParent: true });
-    }),
+  await change(
+    items,
+    t`Moving…`,
+    (some) =>
+      batch(steps(some)).catch(async (error) => {
+        // A batch stays within one datasource. A job does not have to.
+        if (!hasCode(error, 'across-datasources')) throw error;
+        const text = t`${labelOf(target)} is stored separately, so only current versions move.`;
+        if (canUndo)
+          isWanted = await confirm({
+            title: t`Move ${describe(items)}?`,
+            text,
+            action: t`Move without older versions`,
+          });
+        canUndo = false;
+        if (isWanted)
+          await runJob('move', { nodes: some.map(pathInTime), target, targetParent: true });
+      }),
+    // A move to another workspace may need a question and a long job.
+    workspaceOf(target) === workspaceOf(items[0].path) ? leaves : undefined,
   );
   if (!isWanted) return;
   changed(target);
@@ -106,8 +119,11 @@ export async function copy(items: Item[], target: string) {
 }
 
 const remove = (items: Item[], RemovePermanently: boolean) =>
-  change(items, t`Deleting…`, (some) =>
-    batch(some.map(({ path }) => ({ Type: 'DELETE', Path: path, RemovePermanently }))),
+  change(
+    items,
+    t`Deleting…`,
+    (some) => batch(some.map(({ path }) => ({ Type: 'DELETE', Path: path, RemovePermanently }))),
+    leaves,
   );
 
 export async function recycle(items: Item[], root: string) {
@@ -160,15 +176,22 @@ export async function freePath(path: string, isFolder = false) {
 
 /** Sets a note, or removes it if `value` is empty or false. */
 export const setNote = (items: Item[], Namespace: string, value: string | boolean) =>
-  change(items, t`Saving…`, (some) =>
-    put('/a/user-meta/update', {
-      Operation: value ? 'PUT' : 'DELETE',
-      MetaDatas: some.map(({ id }) => ({
-        NodeUuid: id,
-        Namespace,
-        JsonValue: JSON.stringify(value),
-      })),
-    }),
+  change(
+    items,
+    t`Saving…`,
+    (some) =>
+      put('/a/user-meta/update', {
+        Operation: value ? 'PUT' : 'DELETE',
+        MetaDatas: some.map(({ id }) => ({
+          NodeUuid: id,
+          Namespace,
+          JsonValue: JSON.stringify(value),
+        })),
+      }),
+    // Nobody should rely on a lock that they do not have yet.
+    Namespace === 'content_lock'
+      ? undefined
+      : (item) => ({ ...item, notes: { ...item.notes, [Namespace]: JSON.stringify(value) } }),
   );
 
 export async function restoreVersion(item: Item) {

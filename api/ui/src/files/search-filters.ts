@@ -2,14 +2,21 @@
 
 import { formatBytes } from '../core/format';
 import { nowSeconds } from '../core/forms';
+import type { Schema } from '../core/schema';
 import { t } from '../language/language';
 import { EXTENSIONS } from './item';
+
+export type Counts = Schema<'skepSearchCounts'>;
 
 interface Filter {
   label: string;
   options: Record<string, string>;
   conditions(value: string): object;
+  count(value: string, counts: Counts): number | undefined;
 }
+
+const extensionsOf = (kind: string) =>
+  EXTENSIONS[kind as keyof typeof EXTENSIONS]?.split(' ') ?? [];
 
 export const FILTERS: Record<string, Filter> = {
   kind: {
@@ -25,9 +32,11 @@ export const FILTERS: Record<string, Filter> = {
       archive: t`Archives`,
     },
     conditions: (kind) =>
+      kind === 'folder' ? { Type: 'COLLECTION' } : { Extension: extensionsOf(kind).join() },
+    count: (kind, { Folders, Extensions }) =>
       kind === 'folder'
-        ? { Type: 'COLLECTION' }
-        : { Extension: EXTENSIONS[kind as keyof typeof EXTENSIONS]?.replaceAll(' ', ',') },
+        ? Folders
+        : extensionsOf(kind).reduce((sum, extension) => sum + (Extensions[extension] ?? 0), 0),
   },
   days: {
     label: t`Changed`,
@@ -38,6 +47,7 @@ export const FILTERS: Record<string, Filter> = {
       365: t`In the last year`,
     },
     conditions: (days) => ({ MinDate: nowSeconds() - Number(days) * 86_400 }),
+    count: (days, { Days }) => Days[days],
   },
   size: {
     label: t`Size`,
@@ -45,5 +55,6 @@ export const FILTERS: Record<string, Filter> = {
       [1e6, 1e8, 1e9].map((bytes) => [bytes, t`At least ${formatBytes(bytes)}`]),
     ),
     conditions: (MinSize) => ({ MinSize }),
+    count: (bytes, { Sizes }) => Sizes[bytes],
   },
 };

@@ -28,6 +28,8 @@ Object.assign(document.documentElement, { lang: language, dir: isRightToLeft ? '
 
 export function setLanguage(tag: string) {
   remember('language', tag);
+  // The pages that the server renders follow this cookie.
+  document.cookie = `skep_language=${tag}; Path=/; Max-Age=31536000; SameSite=Lax`;
   location.reload();
 }
 

@@ -65,14 +65,25 @@
         bind:value={() => filter.search, (search) => show({ search })}
       />
     </label>
+    <div class="line wrap alphabet" role="group" aria-label={t`Jump to a name`}>
+      {#each 'abcdefghijklmnopqrstuvwxyz' as letter (letter)}
+        <button
+          class="btn-icon btn-icon-s small"
+          aria-pressed={filter.after === letter}
+          onclick={() => show({ after: letter })}
+        >
+          {letter.toUpperCase()}
+        </button>
+      {/each}
+    </div>
     <Loaded resource={page}>
       {#snippet children({ Contacts, Next, Externals })}
         <Table
           label={t`Contacts`}
           columns={[t`Name`, t`Details`, t`Shared cells`]}
           rows={Contacts}
-          empty={filter.search
-            ? t`Nobody matches “${filter.search}”.`
+          empty={filter.search || filter.after.length === 1
+            ? t`Nobody matches “${filter.search || filter.after.toUpperCase()}”.`
             : t`You can’t see anybody here yet.`}
         >
           {#snippet cells(contact)}
@@ -106,3 +117,9 @@
         onclose={() => (chosenId = undefined)}
       />{/key}{/if}
 </Shell>
+
+<style>
+  .alphabet {
+    gap: 0;
+  }
+</style>

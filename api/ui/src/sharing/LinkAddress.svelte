@@ -34,6 +34,11 @@
   <button class="btn" type="button" onclick={() => copyText(addressOf(link))}>
     <Icon name="copy" />{t`Copy`}
   </button>
+  {#if 'share' in navigator}<IconButton
+      icon="share"
+      label={t`Share with an app`}
+      onclick={() => navigator.share({ url: addressOf(link) }).catch(() => {})}
+    />{/if}
   <IconButton
     icon="qr"
     label={t`Show QR code`}

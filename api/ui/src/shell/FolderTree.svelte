@@ -6,6 +6,7 @@
 </script>
 
 <script lang="ts">
+  import type { Snippet } from 'svelte';
   import { resource } from '../core/resource.svelte';
   import { folderUrl, route } from '../core/router.svelte';
   import { watchFolder } from '../files/changes';
@@ -16,7 +17,13 @@
   import Icon from '../ui/Icon.svelte';
   import FolderTree from './FolderTree.svelte';
 
-  let { path, label, icon = 'folder' }: { path: string; label: string; icon?: string } = $props();
+  interface Props {
+    path: string;
+    label: string;
+    icon?: string;
+    children?: Snippet;
+  }
+  let { path, label, icon = 'folder', children }: Props = $props();
 
   const here = $derived(route.parts[0] === 'f' ? route.parts.slice(1).join('/') : '');
   const at = $derived(isWithin(here, path.split('/')[0]) ? (route.query.get('at') ?? '') : '');
@@ -36,7 +43,7 @@
     aria-current={isCurrent ? 'page' : undefined}
     {@attach dropTarget(path, () => expanded.add(path))}
   >
-    <Icon name={icon} class="kind-{icon}" /><bdi class="clip">{label}</bdi>
+    <Icon name={icon} class="kind-{icon}" /><bdi class="clip">{label}</bdi>{@render children?.()}
   </a>
   <button
     class="twist"

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { liveResource } from '../core/changes.svelte';
   import { toggled } from '../core/forms';
   import { live } from '../core/live.svelte';
   import { connection } from '../core/nodes.svelte';
@@ -10,11 +11,21 @@
   import { iconOfWorkspace, RECYCLE_BIN } from '../files/item';
   import { t } from '../language/language';
   import ShareDialog from '../sharing/ShareDialog.svelte';
+  import { isLink, listShares, membersOf } from '../sharing/shares';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
+  import CellBadge from './CellBadge.svelte';
   import FolderTree from './FolderTree.svelte';
   import Usage from './Usage.svelte';
 
+  const CELLS_MAX = 200;
+
+  const hasCells = $derived(session.workspaces.some(({ isCell }) => isCell));
+  const members = liveResource(async (signal) => {
+    if (!hasCells) return;
+    const { shares } = await listShares({ ShareType: 'CELLS', Limit: CELLS_MAX }, signal);
+    return new Map(shares.map((cell) => [cell.Uuid, isLink(cell) ? 0 : membersOf(cell).length]));
+  });
   const root = $derived(workspaceOf(shown.root) ? shown.root : session.workspaces[0]?.slug);
   const isOpen = (section: string) => !preferences.closedSections.includes(section);
 </script>
@@ -32,7 +43,12 @@
 {#snippet trees(isCell: boolean)}
   <ul>
     {#each session.workspaces.filter((one) => one.isCell === isCell) as workspace (workspace.id)}
-      <FolderTree path={workspace.slug} label={workspace.label} icon={iconOfWorkspace(workspace)} />
+      <FolderTree path={workspace.slug} label={workspace.label} icon={iconOfWorkspace(workspace)}>
+        {#if isCell}<CellBadge
+            cell={workspace.id}
+            members={members.value?.get(workspace.id)}
+          />{/if}
+      </FolderTree>
     {/each}
   </ul>
 {/snippet}

@@ -11,6 +11,7 @@
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Places from './Places.svelte';
+  import { searchBox } from './search-box.svelte';
   import Shortcuts from './Shortcuts.svelte';
 
   interface Props {
@@ -30,6 +31,10 @@
     document.documentElement.dataset.open = isSideOpen ? 'side' : '';
   });
 
+  $effect(() => {
+    if (route.path) searchBox.text = '';
+  });
+
   function onkeydown(event: KeyboardEvent) {
     if (event.key === 'Escape') isSideOpen = false;
     if (isTyping(event)) return;
@@ -41,7 +46,7 @@
 
   function onsubmit(event: SubmitEvent) {
     event.preventDefault();
-    navigate(`/search?q=${encodeURIComponent(search!.value)}`);
+    navigate(`/search?q=${encodeURIComponent(searchBox.text)}`);
   }
 
   function closeSide(event: MouseEvent) {
@@ -111,7 +116,13 @@
     {#if route.parts[0] !== 'search'}
       <form class="search" role="search" {onsubmit}>
         <Icon name="search" small />
-        <input type="search" aria-label={t`Search`} placeholder={t`Search`} bind:this={search} />
+        <input
+          type="search"
+          aria-label={t`Search`}
+          placeholder={t`Search`}
+          bind:value={searchBox.text}
+          bind:this={search}
+        />
         <kbd aria-hidden="true">/</kbd>
       </form>
       <a class="btn-icon only-phone" href="/search" aria-label={t`Search everywhere`}>

@@ -78,14 +78,14 @@
       <span class="grow clip">
         <b class="strong" role="status">
           {totals.active
-            ? uploads.isPaused
+            ? uploads.isPaused || totals.arePaused
               ? t`Paused`
               : t`Uploading`
             : groups.length
               ? t`${plural(totals.done, 'file')} uploaded`
               : t`Unfinished uploads`}
         </b>
-        {#if totals.active && !uploads.isPaused && bytesPerSecond > 0}
+        {#if totals.active && !uploads.isPaused && !totals.arePaused && bytesPerSecond > 0}
           <span class="soft tiny">
             {t`${formatBytes(bytesPerSecond)}/s · ${formatDuration(
               (totals.bytes - totals.sentBytes) / bytesPerSecond,

@@ -4,15 +4,17 @@ import { createFolder } from '../files/operations';
 import { t } from '../language/language';
 import { uploads } from './queue.svelte';
 
-export function chooseUploads(folder: string, what: 'files' | 'folder') {
+export function chooseFiles(take: (files: FileList) => void, what: 'files' | 'folder' = 'files') {
   const input = document.createElement('input');
   Object.assign(input, { type: 'file', multiple: true, webkitdirectory: what === 'folder' });
-  input.onchange = () => {
-    for (const file of input.files!)
-      uploads.add(file, folder, file.webkitRelativePath || file.name);
-  };
+  input.onchange = () => take(input.files!);
   input.click();
 }
+
+export const chooseUploads = (folder: string, what: 'files' | 'folder') =>
+  chooseFiles((files) => {
+    for (const file of files) uploads.add(file, folder, file.webkitRelativePath || file.name);
+  }, what);
 
 export async function uploadDropped({ items }: DataTransfer, folder: string) {
   const failed: string[] = [];

@@ -18,6 +18,8 @@ export interface Upload {
   state: 'queued' | 'running' | 'conflict' | 'failed' | 'done' | 'cancelled';
   existing?: Item;
   needsFreeName?: boolean;
+  isPaused?: boolean;
+  onDone?: (path: string) => void;
   error?: unknown;
 }
 
@@ -28,15 +30,33 @@ class UploadQueue {
   #running = new Map<Upload, AbortController>();
   #timer: number | undefined;
 
-  add(file: File, folder: string, below: string) {
+  add(
+    file: File,
+    folder: string,
+    below: string,
+    options?: Pick<Upload, 'needsFreeName' | 'onDone'>,
+  ) {
     const transfer = new Transfer(file, `${folder}/${below}`);
-    this.#all.push({ transfer, group: `${folder}/${below.split('/')[0]}`, state: 'queued' });
+    this.#all.push({
+      transfer,
+      group: `${folder}/${below.split('/')[0]}`,
+      state: 'queued',
+      ...options,
+    });
     this.#advance();
   }
 
   togglePause() {
     this.isPaused = !this.isPaused;
     this.#running.forEach((stopping) => stopping.abort());
+    this.#advance();
+  }
+
+  setPaused(some: Upload[], isPaused: boolean) {
+    for (const upload of some) {
+      upload.isPaused = isPaused;
+      if (isPaused) this.#running.get(upload)?.abort();
+    }
     this.#advance();
   }
 
@@ -65,7 +85,8 @@ class UploadQueue {
     while (!this.isPaused && this.#running.size < RUNNING_MAX) {
       const busy = [...this.#running.keys()].map(({ transfer }) => transfer.path);
       const next = this.#all.find(
-        ({ state, transfer }) => state === 'queued' && !busy.includes(transfer.path),
+        ({ state, isPaused, transfer }) =>
+          state === 'queued' && !isPaused && !busy.includes(transfer.path),
       );
       if (!next) break;
       void this.#run(next);
@@ -92,6 +113,7 @@ class UploadQueue {
       upload.existing = await transfer.run(stopping.signal);
       outcome = upload.existing ? 'conflict' : 'done';
       changed(transfer.path);
+      if (!upload.existing) upload.onDone?.(transfer.path);
     } catch (error) {
       upload.error = error;
       outcome = stopping.signal.aborted ? 'queued' : 'failed';
@@ -124,6 +146,8 @@ export function totalsOf(some: Upload[]) {
     failed,
     done: done.length,
     active: queued.length + running.length,
+    arePaused:
+      running.length === 0 && queued.length > 0 && queued.every(({ isPaused }) => isPaused),
     bytes,
     sentBytes,
     percent,

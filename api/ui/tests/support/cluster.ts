@@ -18,6 +18,8 @@ export class Cluster {
   #file: ClusterFile = JSON.parse(readFileSync(this.#path, 'utf8'));
   readonly nodes = this.#file.nodes;
   readonly admin = this.#file.admin;
+  /** Additional variables for the nodes that `start` starts. */
+  environment: Record<string, string> = {};
 
   /** Kills a node with SIGKILL and waits until its port is closed. */
   async kill(index: number) {
@@ -34,7 +36,10 @@ export class Cluster {
       const { pid, config } = this.nodes[index]!;
       if (pid) continue;
       const log = openSync(join(dirname(config), 'log.txt'), 'a');
-      const child = spawn(binary(), ['node', '--config', config], { stdio: ['ignore', log, log] });
+      const child = spawn(binary(), ['node', '--config', config], {
+        stdio: ['ignore', log, log],
+        env: { ...process.env, ...this.environment },
+      });
       closeSync(log);
       child.unref();
       this.#record(index, child.pid!);

@@ -22,7 +22,8 @@ export async function folderWith(client: Client, files: Record<string, string> =
   return folder;
 }
 
-export const names = (page: Page) => page.getByRole('grid').locator('.file');
+/** Finds the names in the list, once the server has answered all of the page's changes. */
+export const names = (page: Page) => page.locator('[role=grid][aria-busy=false] .file');
 export const row = (page: Page, name: string) =>
   page.getByRole('row').filter({ has: page.getByTitle(name, { exact: true }) });
 export const button = (within: Pick<Page, 'getByRole'>, name: string) =>

@@ -8,10 +8,15 @@ import { join } from 'node:path';
 import { Cluster, binary, waitUntil } from './cluster';
 
 export default async function start() {
-  if (process.env.SKEP_CLUSTER) return;
-  const port = process.env.SKEP_TEST_PORT ?? String(await freePorts());
+  if (!process.env.SKEP_CLUSTER) return startCluster(3, process.env.SKEP_TEST_PORT);
+}
+
+/** Starts nodes in up to three zones, points SKEP_CLUSTER at them, and returns how to undo it. */
+export async function startCluster(nodes: number, port?: string) {
+  const earlier = process.env.SKEP_CLUSTER ?? '';
+  port ??= String(await freePorts(nodes));
   const folder = mkdtempSync(join(tmpdir(), 'skep-browser-'));
-  const layout = ['--nodes', '3', '--zones', '3', '--devices-per-node', '2'];
+  const layout = ['--nodes', `${nodes}`, '--zones', `${Math.min(nodes, 3)}`, '--devices-per-node', '2'];
   const dev = spawn(binary(), ['dev', ...layout, '--dir', folder, '--port', port], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
@@ -26,17 +31,18 @@ export default async function start() {
   return async () => {
     const cluster = new Cluster();
     for (const index of cluster.nodes.keys()) await cluster.kill(index);
+    process.env.SKEP_CLUSTER = earlier;
     dev.kill();
     await exited;
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   };
 }
 
-/** Returns the first of three free ports below the range that the kernel hands out. */
-async function freePorts(): Promise<number> {
+/** Returns the first of several free ports below the range that the kernel hands out. */
+async function freePorts(length: number): Promise<number> {
   for (;;) {
     const first = 10_000 + Math.floor(Math.random() * 5_000);
-    const free = await Promise.all([first, first + 1, first + 2].map(isFree));
+    const free = await Promise.all(Array.from({ length }, (_, index) => isFree(first + index)));
     if (free.every(Boolean)) return first;
   }
 }

@@ -32,7 +32,7 @@ pub(super) fn in_log(host: &mut Host, random: &mut StdRng) -> Result<u64, String
     flip(&files, METADATA_FLIPS, random).map_err(text)
 }
 
-/// Hits the replicas and the device's index. It kills the node first, to empty its block cache.
+/// Corrupts the replicas and the device's index. It kills the node first, to empty its block cache.
 pub(super) fn in_rocksdb(host: &mut Host, random: &mut StdRng) -> Result<u64, String> {
     host.kill();
     let folders = [host.metadata_folder().join("groups"), host.device_folder().join("index")];

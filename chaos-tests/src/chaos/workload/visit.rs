@@ -1,4 +1,4 @@
-//! One client's read and change of one key, and how answers become history.
+//! One client's read and change of one key, and the recording of their results in the history.
 //!
 //! A refused change is left out of the history. If it has an effect anyway, a later read shows a
 //! number that nobody wrote, and the history is not linearizable.
@@ -19,7 +19,8 @@ use crate::client::{Client, Outcome, outcome};
 
 /// The time after which a client gives up, and the outcome of its request is unknown.
 pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(10);
-/// A key with this many unknown outcomes is only read, because each one doubles the search.
+/// A key with this many unknown outcomes is only read, because each one doubles the work of the
+/// linearizability check.
 const UNKNOWN_MAX: usize = 5;
 /// The size at which a set stops growing.
 const MEMBERS_MAX: usize = 8;

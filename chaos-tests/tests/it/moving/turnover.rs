@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::Value;
 use skep_chaos_tests::client::{Client, Outcome};
@@ -13,25 +13,18 @@ use skep_chaos_tests::wait::{INTERVAL, wait_for};
 
 use super::{FILE_BYTES, FILES, LIMIT, of_devices, store, until};
 
-/// A request that failed, with the times at which it began and ended.
-type FailedRequest = (Instant, Instant, String);
-
 /// Writes new files and reads old ones, without retries. Returns all files and the failures.
-async fn work(
-    client: Client,
-    old: Vec<Oracle>,
-    stop: Arc<AtomicBool>,
-) -> (Oracle, Vec<FailedRequest>) {
+async fn work(client: Client, old: Vec<Oracle>, stop: Arc<AtomicBool>) -> (Oracle, Vec<String>) {
     let (mut oracle, mut failures) = (Oracle::from_seed(1 << 32), Vec::new());
     for (round, file) in old.iter().cycle().enumerate() {
-        let (begun, path) = (Instant::now(), format!("/common-files/new-{round}"));
+        let path = format!("/common-files/new-{round}");
         let outcome = oracle.put(&client, &path, [FILE_BYTES, 10_000][round % 2]).await;
         if outcome != Outcome::Acknowledged {
-            failures.push((begun, Instant::now(), format!("{outcome:?}")));
+            failures.push(format!("{path}: {outcome:?}"));
         }
         if let Some(mismatch) = file.first_mismatch(&client, Duration::ZERO).await {
             assert!(mismatch.is_refused, "{mismatch:?}");
-            failures.push((begun, Instant::now(), mismatch.why));
+            failures.push(mismatch.why);
         }
         if stop.load(Ordering::Relaxed) {
             break;
@@ -91,14 +84,7 @@ async fn a_fourth_node_fills_and_the_first_is_lost_for_good() {
     };
     until("the fourth node to fill", || cluster.status(0), has_its_share).await;
 
-    let killed = Instant::now();
     cluster.destroy(0);
-    let is_led = |status: &Value, _: &[u64]| {
-        let mut groups = status["groups"].as_array().into_iter().flatten();
-        groups.all(|group| group["leader"].as_u64().is_some_and(|leader| leader != 1))
-    };
-    until("new leaders", || cluster.status(1), is_led).await;
-    let elected = Instant::now();
     wait_for("the removal", LIMIT, async || {
         cluster.skep(1, &["node", "remove", "1", "--yes"]).into_stdout()
     })
@@ -107,10 +93,8 @@ async fn a_fourth_node_fills_and_the_first_is_lost_for_good() {
         |status: &Value, shards: &[u64]| status["full_redundancy"] == true && shards.len() == 3;
     until("full redundancy", || cluster.status(1), is_whole).await;
     stop.store(true, Ordering::Relaxed);
-    let (oracle, mut failures) = working.await.unwrap();
-    // On a busy machine an election can outlast a request. The long run does not allow even that.
-    failures.retain(|(begun, ended, _)| is_long_run() || *ended < killed || *begun > elected);
-    assert_eq!(failures, []);
+    let (oracle, failures) = working.await.unwrap();
+    assert!(failures.is_empty(), "{failures:?}");
 
     let is_safe = |status: &Value, shards: &[u64]| {
         let mut groups = status["groups"].as_array().into_iter().flatten();
@@ -139,7 +123,7 @@ async fn six_nodes_reencode_to_four_plus_two() {
     grow(&mut cluster, 3).await;
     stop.store(true, Ordering::Relaxed);
     let (oracle, failures) = working.await.unwrap();
-    assert_eq!(failures, []);
+    assert!(failures.is_empty(), "{failures:?}");
     until("the last shards", || cluster.status(0), |status, _| status["settled"] == true).await;
     cluster.kill(4);
     cluster.kill(5);

@@ -4,6 +4,7 @@
 //! optimised, because they search millions of states.
 
 use super::counts::TestCounts;
+use super::deployment_tools;
 use super::page::PageStep;
 use crate::cli::TestOptions;
 use crate::fault::Fault;
@@ -114,6 +115,8 @@ pub(crate) fn cargo(
 ) -> Result<bool, Fault> {
     let mut command = target::cargo()?;
     command.args(arguments).env("SKEP_SKIPPED_LOG", skipped_log);
+    // Changing `PATH` itself could make cargo rerun build scripts.
+    command.env("SKEP_TOOLS_PATH", deployment_tools::search_path()?);
     count_tests(command, options, counts)
 }
 

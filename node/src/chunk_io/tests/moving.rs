@@ -9,7 +9,7 @@ use skep_placement::ids::DeviceId;
 
 use super::collecting::{collect, gateway, sweep};
 use super::local_group::{LocalGroup, put};
-use super::rig::{DATASOURCE, Rig, Settings, chunk_of, large, map, read_to_end};
+use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, chunk_of, large, map, read_to_end};
 use crate::chunk_io::{Repaired, content_command};
 
 /// A file of one chunk, which starts on the devices 1, 2 and 3 of six.
@@ -49,7 +49,8 @@ impl MovingFile {
         self.group.file("f").chunks.remove(0).record.unwrap().revision
     }
 
-    /// Frees what the voters allow, and returns the devices that still hold a shard.
+    /// Deletes the old copies listed up to the log index `replicated`, and returns the devices that
+    /// still hold a shard.
     async fn free(&self, replicated: u64) -> Vec<u64> {
         collect(&self.rig, &self.group, replicated).await;
         self.rig.devices.stored().iter().map(|(device, _)| device.0).collect()
@@ -98,6 +99,17 @@ async fn the_sweep_frees_the_copy_of_a_move_that_was_never_recorded() {
     file.forget_moves();
     sweep(&file.rig, &file.group, DATASOURCE).await;
     assert_eq!(file.free(u64::MAX).await, [1, 2, 3]);
+}
+
+#[tokio::test]
+async fn the_sweep_keeps_a_stray_copy_if_the_recorded_one_is_damaged() {
+    let mut file = MovingFile::new().await;
+    file.move_to([1, 2, 4]).await;
+    file.forget_moves();
+    file.rig.devices.set(DeviceId(3), DeviceFault::Corrupt);
+    sweep(&file.rig, &file.group, DATASOURCE).await;
+    assert_eq!(file.free(u64::MAX).await, [1, 2, 3, 4]);
+    assert_eq!(file.group.file("f").chunks.remove(0).record.unwrap().missing, 0b100);
 }
 
 #[tokio::test]

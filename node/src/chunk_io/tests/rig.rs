@@ -46,6 +46,8 @@ pub(super) enum DeviceFault {
     Silent,
     /// The node is unreachable.
     Down,
+    /// Shards are listed, but fail their checksums.
+    Corrupt,
 }
 
 #[derive(Debug, Default)]
@@ -135,7 +137,7 @@ impl Devices {
                 node: NodeId(device.0),
                 why: "injected fault".into(),
             }),
-            None => Ok(()),
+            Some(DeviceFault::Corrupt) | None => Ok(()),
         }
     }
 }
@@ -166,12 +168,11 @@ impl ShardTransport for Devices {
             self.state().reads.push((device, key.shard));
             self.notify();
             self.fault(device).await?;
-            let record = self
-                .state()
-                .shards
-                .get(&(device, key))
-                .cloned()
-                .ok_or(TransportError::NotFound(device))?;
+            if self.state().faults.get(&device) == Some(&DeviceFault::Corrupt) {
+                return Err(TransportError::Corrupt { device, why: "injected fault".into() });
+            }
+            let record = self.state().shards.get(&(device, key)).cloned();
+            let record = record.ok_or(TransportError::NotFound(device))?;
             let at = |block: u32| {
                 (usize::try_from(block).unwrap() * CHECKSUM_BLOCK_LENGTH_BYTES)
                     .min(record.payload.len())
@@ -421,10 +422,8 @@ impl Rig {
     /// Takes a device down and marks it as down in the gateway.
     pub(super) fn fail(&self, device: DeviceId) {
         self.devices.set(device, DeviceFault::Down);
-        self.health.note(
-            device,
-            &TransportError::Unreachable { node: NodeId(device.0), why: "injected fault".into() },
-        );
+        let (node, why) = (NodeId(device.0), "injected fault".into());
+        self.health.note(device, &TransportError::Unreachable { node, why });
     }
 
     pub(super) async fn damage(&mut self) -> Damage {

@@ -86,7 +86,7 @@ impl RestTarget {
         self.call(call, body).map(|answer| self.report(&answer, done))
     }
 
-    /// Prints the answer or the sentence.
+    /// Prints `answer` if JSON output was requested, and otherwise `sentence`.
     pub(in crate::cli) fn report(&self, answer: &Value, sentence: &str) {
         output::line(if self.json { format!("{answer:#}") } else { sentence.to_owned() });
     }

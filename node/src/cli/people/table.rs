@@ -19,8 +19,8 @@ pub(super) fn print(rows: &[Value], columns: &[Column], if_empty: &str) {
     output::table(&header, rows.iter().map(cells).collect(), if_empty);
 }
 
-/// Formats any value. Control characters are replaced, because strangers choose some of the texts
-/// and could otherwise send commands to the terminal.
+/// Formats any value. Control characters are replaced, because untrusted users choose some of the
+/// texts and could otherwise send commands to the terminal.
 pub(super) fn text(value: &Value) -> String {
     match value {
         Value::Null => String::new(),

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Instant;
 
+use skep_raft::workers::QueuePart;
+
 use super::plan::CompactionPlan;
 use crate::device_store::limits::{COMPACTION_RETRY_PAUSE, RECLAIMED_BYTES_MIN};
 use crate::device_store::segment::SegmentClass;
@@ -45,14 +47,17 @@ pub(super) struct SegmentPicker {
     tombstones: BTreeMap<u64, Tombstones>,
     /// The time of each segment's last failed compaction.
     failed: BTreeMap<u64, Instant>,
+    /// The segments that are worth compacting.
+    queue: QueuePart,
 }
 
 impl SegmentPicker {
-    pub(super) fn new(segment_bytes: u64) -> Self {
+    pub(super) fn new(segment_bytes: u64, queue: QueuePart) -> Self {
         Self {
             reclaimed_min: RECLAIMED_BYTES_MIN.min(segment_bytes / 8),
             tombstones: BTreeMap::new(),
             failed: BTreeMap::new(),
+            queue,
         }
     }
 
@@ -66,6 +71,9 @@ impl SegmentPicker {
     pub(super) fn next(&mut self, shared: &DeviceContext) -> io::Result<Option<u64>> {
         let space = shared.files.space(&shared.folder)?;
         let candidates = self.candidates(shared);
+        let worthy =
+            candidates.iter().filter(|candidate| candidate.is_worth_compacting(self.reclaimed_min));
+        self.queue.set(worthy.clone().count());
         self.failed.retain(|_number, at| at.elapsed() < COMPACTION_RETRY_PAUSE);
         let can_begin = |candidate: &&SegmentCandidate| {
             !self.failed.contains_key(&candidate.number)
@@ -75,8 +83,6 @@ impl SegmentPicker {
             let begun = candidates.iter().find(|candidate| candidate.number == begun);
             return Ok(begun.filter(can_begin).map(|candidate| candidate.number));
         }
-        let worthy =
-            candidates.iter().filter(|candidate| candidate.is_worth_compacting(self.reclaimed_min));
         Ok(worthy.filter(can_begin).map(|candidate| candidate.number).next())
     }
 

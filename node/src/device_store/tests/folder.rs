@@ -106,12 +106,12 @@ async fn damaged_or_newer_identity_is_refused() {
         std::fs::write(&path, damage).expect("written");
         assert!(matches!(refused(bench.options()), OpenError::IdentityDamaged { .. }));
     }
-    std::fs::write(&path, r#"{"format": 3, "anything": "else"}"#).expect("written");
-    assert!(matches!(refused(bench.options()), OpenError::Format { found: 3, .. }));
-    std::fs::write(&path, r#"{"format": 1, "anything": "else"}"#).expect("written");
+    std::fs::write(&path, r#"{"format": 4, "anything": "else"}"#).expect("written");
+    assert!(matches!(refused(bench.options()), OpenError::Format { found: 4, .. }));
+    std::fs::write(&path, r#"{"format": 2, "anything": "else"}"#).expect("written");
     let old = refused(bench.options()).to_string();
-    let expected = "has format 1, from a development version of skep. \
-                    This version needs format 2 and cannot convert it.";
+    let expected = "has format 2, from a development version of skep. \
+                    This version needs format 3 and cannot convert it.";
     assert!(old.contains(expected), "{old}");
     std::fs::write(&path, text).expect("written");
     bench.open().close().await.expect("closed");

@@ -6,12 +6,12 @@ use skep_metadata::wire::meta::v1::{ScrubPass, ScrubRecord};
 /// The longest interval between two comparisons of a group's replicas.
 const COMPARISON_INTERVAL_MAX: u64 = 24 * 3_600 * 1_000_000;
 
-/// The facts from which the next step follows.
+/// The inputs that determine the scrub's next step.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ScrubSchedule {
     pub(super) now: u64,
     pub(super) period: u64,
-    /// The creation of the cluster.
+    /// The time at which the cluster was created.
     pub(super) created_at: u64,
     /// The stamp of the last request for a scrub.
     pub(super) request: u64,
@@ -41,7 +41,8 @@ impl ScrubSchedule {
                 / u128::from(pass.total_bytes.max(1));
             (ScrubStep::Continue, pass.started_at, u64::try_from(share).unwrap_or(half))
         };
-        // The distance counts in both directions, so a clock that was far ahead blocks nothing.
+        // Use the absolute difference, so that a start time from a clock that was far ahead does
+        // not block the scrub.
         (self.now.abs_diff(since) >= wait).then_some(step)
     }
 

@@ -1,4 +1,4 @@
-//! Words how a command changed rights, for the detail of its audit line.
+//! Describes how a command changed rights, for the detail of its audit line.
 //!
 //! The records that the command names are described before and after it runs, and the line shows
 //! the statements that differ. No statement contains a secret.
@@ -36,7 +36,7 @@ impl Statements {
         Ok(statements)
     }
 
-    /// Words the difference to a later state. It is empty if nothing has changed.
+    /// Describes how a later state differs. The text is empty if nothing has changed.
     pub(super) fn until(&self, after: &Self) -> String {
         if self.0 == after.0 {
             return String::new();
@@ -64,6 +64,10 @@ impl Statements {
             }
             Some(What::PutUser(put)) => {
                 put.user.iter().try_for_each(|user| self.add_user(state, &user.id))
+            }
+            Some(What::SaveUser(save)) => {
+                let user = save.user.as_ref().and_then(|put| put.user.as_ref());
+                user.map_or(Ok(()), |user| self.add_user(state, &user.id))
             }
             Some(What::DeleteUser(delete)) => self.add_user(state, &delete.user),
             Some(What::SetRoles(set)) => self.add_user(state, &set.user),

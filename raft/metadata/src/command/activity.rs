@@ -1,7 +1,8 @@
 //! Watches and inboxes.
 //!
-//! Invariant: the position in the feed advances in the same write as the notices that it yields.
-//! So each change notifies each watcher exactly once, whichever node proposes and however often.
+//! Invariant: one write both advances the position in the change feed and stores the notices for
+//! those changes. So each change notifies each watcher exactly once, whichever node proposes and
+//! however often.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +42,8 @@ fn start_watch(transaction: &mut Transaction<'_>, watch: &WatchKey) -> Result<()
     let WatchKey { entry, user } = *watch;
     existing(transaction, entry)?;
     if !notice::is_watched(transaction.state())? {
-        // The position stands still while nobody watches, and earlier changes concern nobody.
+        // The feed position does not advance while there are no watches. Skip the changes made
+        // before this first watch.
         let now = FeedPosition { index: transaction.position().index, sub: 0 };
         transaction.put(&ActivityPositionKey {}, &now);
     }
@@ -53,7 +55,7 @@ fn start_watch(transaction: &mut Transaction<'_>, watch: &WatchKey) -> Result<()
     transaction.put(&ParticipantKey { user }, &counters);
     transaction.put(watch, &transaction.stamp());
     transaction.put(&WatchByUserKey { user, entry }, &());
-    // The sweep finds the watches of a deleted entry through its room.
+    // The sweep finds the watches of a deleted entry through the entry's room record.
     let room = RoomKey { room: Room::Entry(entry) };
     let record = transaction.get(&room)?.unwrap_or_default();
     transaction.put(&room, &record);
@@ -134,7 +136,8 @@ pub(super) fn read_inbox(transaction: &mut Transaction<'_>, until: u64) -> Resul
     Ok(Done::default())
 }
 
-/// Takes a user out of the queue for mail, or to its end if there are notices after `until`.
+/// Records that a user's notices up to `until` were mailed, and removes the user from the mail
+/// queue. If there are later notices, the user is queued again.
 pub(super) fn mark_mailed(
     transaction: &mut Transaction<'_>,
     user: RecordId,
@@ -171,7 +174,8 @@ pub(super) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Resul
     Ok(progress(more))
 }
 
-/// Adds a notice to an inbox and drops the oldest if it is full. Nobody is told of their own acts.
+/// Adds a notice to an inbox and drops the oldest if it is full. Users are not notified of their
+/// own actions.
 pub(super) fn deliver(
     transaction: &mut Transaction<'_>,
     user: RecordId,

@@ -94,7 +94,7 @@ fn post(transaction: &mut Transaction<'_>, command: &PostMessage) -> Result<Done
     Ok(Done { number: stamp, created: true, ..Done::default() })
 }
 
-/// Limits the actor's messages, so that chat cannot slow down the files beside it.
+/// Rate-limits the actor's messages, so that chat cannot slow down file operations in its group.
 fn count_post(transaction: &mut Transaction<'_>) -> Result<(), Stop> {
     let key = ParticipantKey { user: activity::actor(transaction)? };
     let mut counters = transaction.get(&key)?.unwrap_or_default();

@@ -183,7 +183,7 @@ pub(super) fn create_group(
         generation: 1,
         members: vec![member],
         bootstrap: raft_id,
-        recovery: None,
+        ..GroupRecord::default()
     };
     transaction.put(&GroupKey { group }, &record);
     Ok(raft_id)

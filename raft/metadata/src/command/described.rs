@@ -103,6 +103,7 @@ pub(crate) fn about_upload(command: &Command) -> Option<AuditDescription<'static
         | Content::ReleaseCopy(_)
         | Content::SurplusDeleted(_)
         | Content::TakeContentsApart(_)
+        | Content::PurgeDeleted(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
         | Content::PinContent(_) => return None,
@@ -313,7 +314,7 @@ fn workspace(what: &workspace_command::What) -> Option<AuditDescription<'static>
     })
 }
 
-/// Names a share by its label. Its id and slug are drawn again when a creation is retried.
+/// Names a share by its label. Its id and slug are generated again when a creation is retried.
 fn share(share: &WorkspaceRecord, changed_at_was: u64) -> AuditDescription<'static> {
     let action = match (&share.link, changed_at_was) {
         (None, 0) => "create-cell",

@@ -1,4 +1,5 @@
-//! Gives the shares, teams and external users of someone who leaves to an heir, or ends the shares.
+//! Transfers the shares, teams and external users of a departing user to another user (the *heir*),
+//! or deletes the shares.
 //!
 //! Invariant: a user who owns a share cannot be deleted. Each step takes a bounded number of
 //! records away from the user, so steps can be repeated until none is left.
@@ -79,7 +80,8 @@ fn give(
     let was = read::expect(transaction.state(), &WorkspaceKey { workspace })?;
     let mut share = was.clone();
     share.owner.clone_from(&command.heir);
-    // The former owner knows the address, and the heir may see more below it.
+    // End a public link by default: the former owner knows its URL, and it would now use the heir's
+    // rights, which may reveal more files.
     let now = transaction.stamp();
     if share.link.is_some() && !command.keeps_links && !(1..now).contains(&share.access_end) {
         (share.access_start, share.access_end) = (0, now);
@@ -91,7 +93,8 @@ fn give(
     workspace::write(transaction, share, Some(was)).map(|_created| ())
 }
 
-/// Makes a root that was reached through the old owner's own folder depend on the heir's instead.
+/// If a root was shared from the old owner's personal folder, makes its rights derive from the
+/// heir's personal folder instead.
 fn follow_home(
     transaction: &Transaction<'_>,
     root: &mut WorkspaceRoot,

@@ -145,6 +145,7 @@ fn folder(
     key: &ReapKey,
     room: &mut usize,
 ) -> Result<bool, Stop> {
+    let replaced = tree::by_id(transaction, key.entry)?.1.replaced;
     let members = read::rows::<CurrentKey>(transaction.state(), &[&key.entry], Direction::Forward)
         .take(*room);
     for (place, current) in members.collect::<Result<Vec<_>, StateError>>()? {
@@ -154,6 +155,7 @@ fn folder(
         tree::subtract_from(transaction, key.entry, weight)?;
         let (by_id, mut record) = tree::by_id(transaction, member.entry)?;
         record.unlinked_at = key.since.0;
+        record.replaced = replaced;
         tree::leave_bin(transaction, member.entry, &mut record);
         transaction.put(&by_id, &record);
         transaction.put(&ReapKey { since: key.since, entry: member.entry }, &ReapRecord::default());
@@ -180,8 +182,8 @@ fn file(
     let versions = prune::policy_versions(transaction.state(), key.entry, record.unlinked_at)?;
     if !record.reaped {
         // The file's size no longer counts towards the unlinked bytes.
-        let size =
-            versions.iter().max_by_key(|version| version.number).map_or(0, |version| version.size);
+        let last = versions.iter().max_by_key(|version| version.number);
+        let size = record.purged_size.or_else(|| last.map(|version| version.size)).unwrap_or(0);
         transaction.count(|totals| take(&mut totals.unlinked_bytes, size, "unlinked bytes"))?;
         record.reaped = true;
     }

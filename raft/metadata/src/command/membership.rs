@@ -111,7 +111,8 @@ pub(super) fn forget_user(
     record: &UserRecord,
 ) -> Result<(), Stop> {
     let user = read::stored_id(&record.id, "a user id")?;
-    // The first sign-in changes no rights, so the gateway's decision can have missed it.
+    // Check this again here: a first sign-in does not raise the rights revision, so it may have
+    // happened unnoticed since the gateway authorized the command.
     if record.first_sign_in != 0 && is_actor_mere_owner(transaction, record)? {
         let detail = "this user has signed in, so only an administrator can delete the account";
         return Err(refuse(RejectionCode::Forbidden, detail));

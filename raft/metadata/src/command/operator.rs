@@ -6,10 +6,10 @@
 pub(super) mod capacity;
 mod removal;
 
-use skep_placement::ids::{DatasourceId, NodeId};
+use skep_placement::ids::{DatasourceId, GroupId, NodeId};
 
-use super::{AuditDescription, device, node, placement, scrub};
-use crate::keys::{ClusterKey, DatasourceKey, NodeKey, PoolKey};
+use super::{AuditDescription, device, node, placement, rights_revision, scrub};
+use crate::keys::{ClusterKey, DatasourceKey, GroupKey, NodeKey, PoolKey};
 use crate::state::rejection::{Stop, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{ApplyPosition, GroupKind, cluster, limits, read};
@@ -17,8 +17,9 @@ use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::operator_command::What;
 use crate::wire::meta::v1::{
-    ClusterCommand, Done, NodeState, OperatorCommand, Rejection, RejectionCode, Removal,
-    SetNodeState, SetProfile, SetWeight, SetZone, WorkerSettings, cluster_command,
+    ClusterCommand, DatasourceRecord, Done, GroupPreference, GroupRecord, MemberRole, NodeState,
+    OperatorCommand, Rejection, RejectionCode, Removal, SetFrozen, SetNodeState, SetProfile,
+    SetWeight, SetZone, WorkerSettings, cluster_command,
 };
 use capacity::Redundancy;
 
@@ -57,6 +58,13 @@ pub(super) fn apply(
         What::RemoveDevice(command) => removal::remove_device(transaction, command),
         What::ReplaceDevice(command) => return removal::replace_device(transaction, command),
         What::SetProfile(command) => set_profile(transaction, command),
+        What::SetFrozen(command) => set_frozen(transaction, command),
+        What::PreferLeader(command) => {
+            change_group(transaction, command, |group| group.preferred_leader = command.node)
+        }
+        What::AvoidVoter(command) => {
+            change_group(transaction, command, |group| group.avoided_voter = command.node)
+        }
         What::Scrub(_) => scrub::request(transaction),
         What::PauseWorker(command) => {
             change_worker(transaction, &command.worker, |worker| worker.paused = command.paused)
@@ -87,6 +95,10 @@ pub(super) fn about(command: &OperatorCommand) -> Option<AuditDescription<'stati
             ("replace-device", removed(&replace.old.unwrap_or_default()))
         }
         What::SetProfile(set) => ("set-profile", set.datasource.to_string()),
+        What::SetFrozen(set) if set.frozen => ("freeze-datasource", set.datasource.to_string()),
+        What::SetFrozen(set) => ("unfreeze-datasource", set.datasource.to_string()),
+        What::PreferLeader(set) => ("set-leader", format!("{} to {}", set.group, set.node)),
+        What::AvoidVoter(set) => ("replace-voter", format!("{} in {}", set.node, set.group)),
         What::Scrub(_) => ("scrub", String::new()),
         What::PauseWorker(pause) if pause.paused => ("pause-worker", pause.worker.clone()),
         What::PauseWorker(pause) => ("resume-worker", pause.worker.clone()),
@@ -130,10 +142,7 @@ fn set_weight(transaction: &mut Transaction<'_>, command: &SetWeight) -> Result<
 }
 
 fn set_profile(transaction: &mut Transaction<'_>, command: &SetProfile) -> Result<(), Stop> {
-    let key = DatasourceKey { datasource: DatasourceId(command.datasource) };
-    let mut record = transaction.get(&key)?.ok_or_else(|| {
-        refuse(RejectionCode::NotFound, format!("there is no datasource {}", command.datasource))
-    })?;
+    let (key, mut record) = find_datasource(transaction, command.datasource)?;
     let profile = required(command.profile.as_ref(), "profile")?;
     capacity::check_profile(transaction, profile)?;
     let pools = read::count::<PoolKey>(transaction.state(), &[])?;
@@ -142,6 +151,40 @@ fn set_profile(transaction: &mut Transaction<'_>, command: &SetProfile) -> Resul
         let detail = format!("the cluster has used {pools} profiles already; choose one of them");
         return Err(refuse(RejectionCode::LimitReached, detail));
     }
+    transaction.put(&key, &record);
+    Ok(())
+}
+
+fn set_frozen(transaction: &mut Transaction<'_>, command: &SetFrozen) -> Result<(), Stop> {
+    let (key, record) = find_datasource(transaction, command.datasource)?;
+    transaction.put(&key, &DatasourceRecord { frozen: command.frozen, ..record });
+    rights_revision::raise(transaction);
+    Ok(())
+}
+
+fn find_datasource(
+    transaction: &Transaction<'_>,
+    id: u64,
+) -> Result<(DatasourceKey, DatasourceRecord), Stop> {
+    let key = DatasourceKey { datasource: DatasourceId(id) };
+    let missing = || refuse(RejectionCode::NotFound, format!("there is no datasource {id}"));
+    let record = transaction.get(&key)?.ok_or_else(missing)?;
+    Ok((key, record))
+}
+
+fn change_group(
+    transaction: &mut Transaction<'_>,
+    &GroupPreference { group, node }: &GroupPreference,
+    change: impl FnOnce(&mut GroupRecord),
+) -> Result<(), Stop> {
+    let key = GroupKey { group: GroupId(group) };
+    let missing = || refuse(RejectionCode::NotFound, format!("there is no group {group}"));
+    let mut record = transaction.get(&key)?.ok_or_else(missing)?;
+    let mut voters = record.members.iter().filter(|member| member.role() == MemberRole::Voter);
+    if node != 0 && !voters.any(|member| member.node == node) {
+        return Err(invalid("this node is not a voter of the group"));
+    }
+    change(&mut record);
     transaction.put(&key, &record);
     Ok(())
 }

@@ -72,7 +72,8 @@ pub(super) fn hand_over(
             let mut user = read::expect(transaction.state(), &key)?;
             (user.owner, user.changed_at) = (owner, stamp);
             if user.policies.is_empty() {
-                // The default rows of a user without an owner would show it to all colleagues.
+                // Without an owner, the default resource policies would show this user to all
+                // colleagues.
                 user.policies = resource_policy::to_store(Vec::new());
             }
             transaction.put(&key, &user);

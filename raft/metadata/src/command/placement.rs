@@ -117,7 +117,7 @@ fn check_set(
             place,
         ));
     }
-    // A lost device keeps its place while there is no substitute.
+    // Check only new devices: a lost one may stay in the set while it has no substitute.
     match change
         .acting
         .iter()

@@ -97,7 +97,7 @@ pub(super) fn versions(
             break;
         }
         leave(transaction, key.entry, &mut record);
-        if now.len() == versions.len() && record.unlinked_at != 0 {
+        if now.len() == versions.len() && record.reaped {
             forget(transaction, key.entry)?;
             continue;
         }

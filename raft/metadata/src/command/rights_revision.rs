@@ -57,8 +57,9 @@ pub(super) fn advance(transaction: &mut Transaction<'_>, revision: u64) -> Resul
     Ok(())
 }
 
-/// Limits how often users change rights, because each change makes the commands in flight retry.
-/// It counts by the clock, since stamps almost stand still while they are ahead of it.
+/// Limits how often users change rights, because each change makes the commands in flight retry. It
+/// uses the clock instead of stamps, because stamps barely advance while they are ahead of the
+/// clock.
 pub(super) fn check_rate(transaction: &mut Transaction<'_>) -> Result<(), Stop> {
     let second = transaction.clock() / 1_000_000;
     if !transaction.has_changed_rights() || transaction.actor().user.is_empty() || second == 0 {

@@ -167,7 +167,7 @@ pub(super) fn change_members(
     Ok(Done { share: command.workspace.clone(), ..Done::default() })
 }
 
-/// Returns true if `user` is a person to whom a user group, a role or a team opens the cell.
+/// Returns true if `user` still has access to the cell through a user group, a role or a team.
 fn is_still_member(
     transaction: &Transaction<'_>,
     workspace: RecordId,

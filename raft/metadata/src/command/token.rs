@@ -129,7 +129,8 @@ fn make_room(
         return Err(refuse(RejectionCode::LimitReached, detail));
     }
     if kind != TokenKind::Personal && alike.len() >= limits::SESSIONS_PER_USER_MAX {
-        // Spent refresh tokens go first, so that a busy client does not sign out the others.
+        // Spent refresh tokens are evicted first, so that a busy client does not sign out the
+        // others.
         alike.sort_by_key(|token| {
             (token.ticket.as_ref().is_none_or(|details| details.spent_at == 0), token.created_at)
         });

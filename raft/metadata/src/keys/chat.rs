@@ -58,7 +58,7 @@ impl KeyPart for Room {
 }
 
 impl SignalKey {
-    /// Returns the signal for the id of a room's object or of an inbox's user.
+    /// Returns the key that signals changes to the room or inbox of this cell, entry or user.
     #[must_use]
     pub fn of([.., slot]: [u8; 16]) -> Self {
         Self { slot }

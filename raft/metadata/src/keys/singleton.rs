@@ -34,7 +34,7 @@ state_key!(
     HorizonKey {} in Meta, Horizon holds u64
 );
 state_key!(
-    /// The highest system group index at which any command in this group was authorized.
+    /// The log index of the newest system group state used to authorize a command in this group.
     RightsIndexKey {} in Meta, RightsIndex holds u64
 );
 state_key!(

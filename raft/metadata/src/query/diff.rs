@@ -115,7 +115,7 @@ impl DiffWalk<'_> {
             first.former_parents = former_parents.iter().skip(1).copied().map(bytes_of).collect();
         }
         if self.is_truncated {
-            // Callers recognize an incomplete list by a total that no answer can list.
+            // A total above `LISTED_MAX` tells callers that the list is incomplete.
             self.page.total =
                 self.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
         }
@@ -143,7 +143,8 @@ impl DiffWalk<'_> {
         Ok(())
     }
 
-    /// Lists `was` if its restrictions do not cover the entry that stands in for it.
+    /// Lists `was` as replaced if `is` has another lineage, and so does not inherit its
+    /// restrictions.
     fn note_if_replaced(&mut self, was: &Bytes, is: &CurrentRecord) {
         if lineage::are_related(was, &is.entry) {
             return;
@@ -227,7 +228,7 @@ impl DiffWalk<'_> {
     }
 
     /// Returns a member's record unless it is hidden. The walk enters only visible folders, so
-    /// their former locations need not be judged again.
+    /// their former locations need not be checked again.
     fn visible(
         &self,
         name: &str,

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use skep_placement::ids::EntryId;
 
-use super::{Found, look_up_within, page};
+use super::{Found, look_up_within, page, path_bytes};
 use crate::keys::{AppliedIndexKey, AuditKey, ByIdKey, ChangeKey, FeedBeginKey, FolderNameKey};
 use crate::state::reach::Sight;
-use crate::state::read;
 use crate::state::rights::bits;
+use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
     AuditLine, AuditPage, AuditQuery, ChangeRecord, ChangesPage, ChangesQuery, CurrentRecord,
@@ -39,8 +39,9 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
     let limit = page(query.limit);
     let after = ChangeKey { index: query.after_index, sub: query.after_sub };
     let mut names = FolderNames { state, known: BTreeMap::new() };
+    let mut bytes = 0;
     for (looked_at, row) in read::rows_after::<ChangeKey>(state, &[], &after).enumerate() {
-        if looked_at == limit {
+        if looked_at == limit || bytes > limit * limits::CHANGE_PATHS_BYTES {
             answer.more = true;
             break;
         }
@@ -49,6 +50,7 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
         if let Some(change) = visible_part(sight, change)?
             && let Some(shown) = show(&mut names, within, key, change)?
         {
+            bytes += path_bytes(&shown.path) + path_bytes(&shown.path_was);
             answer.changes.push(shown);
         }
     }

@@ -115,12 +115,13 @@ fn count(
     Ok(total)
 }
 
-/// The number of skipped or counted members between two marks. Later pages can resume from a mark.
+/// The number of skipped or counted members between two *marks*: names returned with a page, from
+/// which later pages can resume without skipping from the start.
 const MARK_EVERY: usize = 1_000;
 /// The maximum number of marks in one answer.
 const MARKS_MAX: usize = 1_000;
 
-/// Adds a mark for the `number`th member if one is due.
+/// Adds a resume point (a mark) for the `number`th member if one is due.
 fn mark(page: &mut EntryPage, number: u64, name: &str) {
     let is_marked = usize::try_from(number).is_ok_and(|number| number.is_multiple_of(MARK_EVERY));
     if is_marked && page.marks.len() < MARKS_MAX {

@@ -1,14 +1,15 @@
-//! Lists the locks that cover an entry, and optionally those on its descendants.
+//! Lists the locks that cover an entry, and optionally those on its descendants. The list ends
+//! early if it grows too large.
 //!
 //! Invariant: locks that had expired at the group's last stamp are never listed.
 
 use skep_placement::ids::EntryId;
 
-use super::{Found, look_up};
+use super::{Found, look_up, path_bytes};
 use crate::keys::{ByIdKey, LockKey, StampKey};
 use crate::state::lock::{self, is_live};
 use crate::state::reach::Sight;
-use crate::state::read;
+use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{HeldLock, LockRecord, LocksPage, LocksQuery};
 
@@ -25,10 +26,13 @@ pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, Stat
             lock::below(state, &located)?.into_iter().filter(|(_, lock)| is_live(lock, stamp)),
         );
     }
-    let mut locks = Vec::new();
+    let (mut locks, mut bytes) = (Vec::new(), 0);
     for (key, lock) in held {
-        if sight.shows_id(key.entry)? {
-            locks.push(shown(state, &key, lock)?);
+        if bytes <= limits::PAGE_PATHS_BYTES && sight.shows_id(key.entry)? {
+            bytes += lock.owner_xml.len();
+            let lock = shown(state, &key, lock)?;
+            bytes += path_bytes(&lock.names);
+            locks.push(lock);
         }
     }
     Ok(Found::Locks(LocksPage { locks }))

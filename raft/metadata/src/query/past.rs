@@ -102,7 +102,8 @@ pub(super) fn as_now(
 }
 
 /// Iterates over a folder's current members after the name `after`, leaving out the first
-/// `skip.rows`. Also returns the names of the marked members among those skipped.
+/// `skip.rows`. Also returns the names of every `skip.mark_every`th skipped member, as resume
+/// points for later pages.
 pub(super) fn members_now<'a>(
     state: &'a dyn ReadState,
     folder: EntryId,
@@ -192,7 +193,7 @@ pub(super) fn look_up(
     if let Some((_, name)) = &here.place {
         trail = sight.with_record(trail, name, &here.current)?;
     }
-    // An absence reports only the depth of the last folder that the caller may read.
+    // For a missing path, report only the depth of the last folder that the caller may read.
     let mut known = 0;
     for (depth, name) in path.names.iter().enumerate() {
         if trail.allows(bits::READ) {

@@ -3,7 +3,7 @@
 //!
 //! Invariants, as in the `collection` model:
 //! - Only one command can register an instance. A command that presents a known instance as new is
-//!   rejected with a code after which the writer does not delete the shards.
+//!   rejected with a rejection code that tells the writer not to delete the shards.
 //! - An instance whose write started before the collection horizon is never registered, because its
 //!   shards may already have been swept.
 //! - A chunk has a record exactly as long as a manifest refers to it. The instance of a removed or

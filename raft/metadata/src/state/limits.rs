@@ -14,6 +14,8 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
 /// The memory that the paths in one answer may take.
 pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
+/// The memory for paths, per requested change, after which a page of the feed is cut short.
+pub(crate) const CHANGE_PATHS_BYTES: usize = 1 << 10;
 /// The maximum depth to which a comparison recurses.
 pub(crate) const DIFF_DEPTH_MAX: usize = 256;
 /// The maximum number of entry ids in use in a datasource, including deleted entries that are still
@@ -125,11 +127,11 @@ pub(crate) const REFRESH_GRACE_SECONDS: u64 = 30;
 pub(crate) const FACTORS_MAX: usize = 4;
 /// The number of recovery codes that a user gets.
 pub const RECOVERY_CODES: usize = 10;
-/// The number of wrong codes in a row that closes the second step of signing in.
+/// The number of wrong codes in a row that locks a user out of the second-factor check.
 pub(crate) const WRONG_CODES_MAX: u32 = 10;
-/// The time for which the second step stays closed.
+/// The duration of the first such lockout.
 pub(crate) const SECOND_STEP_CLOSED_SECONDS: u64 = 600;
-/// The number of times that this time doubles while the password stays the same.
+/// The maximum number of times that the lockout doubles while the password stays the same.
 pub(crate) const SECOND_STEP_DOUBLINGS: u32 = 12;
 /// The time for which notices are collected before they are mailed.
 pub(crate) const NOTICE_MAIL_SECONDS: u64 = 600;

@@ -13,11 +13,12 @@ use crate::state::read;
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::ByIdRecord;
 
-/// The length of a lineage. It leaves 74 random bits for it, and 48 for each successor.
+/// The length of the id prefix that identifies a lineage. The prefix has 74 random bits, and the
+/// remaining 48 bits distinguish the successors.
 const LINEAGE_BYTES: usize = 10;
 
-/// Returns the start of an id that its relatives share. An id that starts like that of the tree's
-/// root has no relatives, and is returned whole.
+/// Returns the id prefix shared by all entries of a lineage (its *relatives*). An id that starts
+/// like that of the tree's root has no relatives, and is returned whole.
 #[must_use]
 pub fn of(entry: &[u8]) -> &[u8] {
     entry.get(..LINEAGE_BYTES).filter(|start| !EntryId::ROOT.0.starts_with(start)).unwrap_or(entry)
@@ -29,7 +30,7 @@ pub fn are_related(one: &[u8], other: &[u8]) -> bool {
     of(one) == of(other)
 }
 
-/// Turns a newly drawn id into that of a successor of `predecessor`.
+/// Turns a newly generated id into that of a successor of `predecessor`.
 #[must_use]
 pub fn successor(predecessor: &[u8], mut drawn: [u8; 16]) -> [u8; 16] {
     let lineage = of(predecessor);

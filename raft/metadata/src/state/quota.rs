@@ -104,6 +104,7 @@ fn is_maintenance(command: &Command) -> bool {
         | Content::ReleaseCopy(_)
         | Content::SurplusDeleted(_)
         | Content::TakeContentsApart(_)
+        | Content::PurgeDeleted(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
         | Content::PinContent(_) => true,

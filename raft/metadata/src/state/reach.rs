@@ -1,7 +1,9 @@
 //! Enforces the result of an access decision in the group that stores the entries.
 //!
 //! A gateway knows who may do what, but not where an entry is. It therefore sends a [`Reach`] with
-//! each command and query, and the group applies it to the entries that it finds.
+//! each command and query, and the group applies it to the entries that it finds. A reach is an
+//! intersection of *layers*. Each layer has default rights, and *rows* that set other rights for
+//! single entries and their subtrees.
 //!
 //! Invariants:
 //! - Rights follow from an entry's location at the command's stamp, so no rename or move between
@@ -69,7 +71,8 @@ pub(crate) fn judge(layer: &Layer, chain: &[EntryId]) -> (u32, Option<EntryId>) 
             } else if named == Some(*entry) {
                 own = Some((row.rights, named));
             } else if here.0 & !row.rights != 0 {
-                // A relative may hold other files by now, so its row never adds a right.
+                // This row is for another entry of the same lineage. The two may hold different
+                // files by now, so the row can only remove rights.
                 here = (here.0 & row.rights, named);
             }
         }
@@ -86,7 +89,7 @@ pub(crate) fn in_force<'a>(
     stamp: u64,
 ) -> Result<Option<Cow<'a, Reach>>, StateError> {
     let Some(reach) = reach.filter(|reach| **reach != Reach::default()) else { return Ok(None) };
-    // The search for a row could miss a denial among rows that are out of order.
+    // Rows are found by binary search, which could miss a denial if they are not sorted.
     let is_sorted = |layer: &Layer| layer.at.is_sorted_by(|one, next| one.entry < next.entry);
     let is_open = reach.layers.iter().all(is_sorted)
         && (reach.ends_at == 0 || stamp < reach.ends_at)

@@ -79,12 +79,12 @@ pub(crate) fn rows_before<'a, K: StateKey + 'a>(
 pub(crate) struct SkippedRows {
     /// The number of rows to skip.
     pub(crate) rows: usize,
-    /// The interval at which skipped rows are marked. Must not be 0.
+    /// The interval at which the keys of skipped rows are returned as resume points. Must not be 0.
     pub(crate) mark_every: usize,
 }
 
-/// Scans like `rows_after`, but first skips rows without decoding them. Also returns the keys of
-/// the marked rows among those skipped.
+/// Scans like `rows_after`, but first skips rows without decoding them. Also returns the key of
+/// every `mark_every`th skipped row, as resume points for later scans.
 pub(crate) fn rows_after_skipping<'a, K: StateKey + 'a>(
     state: &'a dyn ReadState,
     parts: &[&dyn KeyPart],

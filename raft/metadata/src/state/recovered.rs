@@ -74,7 +74,8 @@ pub fn changes(
         put(&mut changes, &HorizonKey {}, &horizon);
     }
     if kind == GroupKind::System {
-        // Datasources may have seen a lost revision, and would reject every lower one.
+        // Datasources may have seen a rights revision from the lost log entries, and would reject
+        // every lower one.
         put(&mut changes, &RightsRevisionKey {}, &recovery.index);
         let mut cluster = read::expect(state, &ClusterKey {})?;
         for counter in [

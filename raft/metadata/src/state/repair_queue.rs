@@ -1,10 +1,10 @@
-//! The repair queue, which holds the chunks that lack shards, are away from home or are below their
-//! profile.
+//! The repair queue, which holds the chunks that lack shards, are not on their placement group's
+//! devices, or do not meet their storage profile.
 //!
 //! Invariants:
 //! - A chunk is queued exactly as long as its record says that it needs repair.
 //! - Once a scan has begun, a chunk that was placed for an older topology is queued when it is
-//!   recorded. So no slow writer or mover can leave a misplaced chunk behind the scan.
+//!   recorded. So no slow writer or mover can record a misplaced chunk that the scan misses.
 
 use skep_placement::ids::ChunkId;
 
@@ -25,7 +25,7 @@ pub(crate) fn put_placed(
     put(transaction, chunk, &record)
 }
 
-/// Makes sure that a worker compares the record's devices with the current topology.
+/// Marks a record as needing repair, so that a worker compares its devices with the topology.
 pub(crate) fn doubt(record: &mut ChunkRecord) {
     if !record.needs_repair() {
         // Any shard will do, because the worker plans from the devices and not from this mask.

@@ -1,5 +1,5 @@
-//! Resource policies, which say who may see or change an object such as a user, a team or the
-//! card of a cell. They never give access to files.
+//! Resource policies, which say who may see or change an object such as a user, a team or a cell's
+//! name and settings. They never give access to files.
 //!
 //! Invariants:
 //! - Everything is denied unless a row allows it, and a denial wins.
@@ -50,7 +50,7 @@ impl ObjectAction {
     }
 }
 
-/// Everything by which a row can name one user.
+/// The identifiers by which a resource policy can match one user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subjects {
     /// The id of the user.
@@ -172,7 +172,7 @@ impl Visibility {
         }
     }
 
-    /// Returns the rules of a workspace's card. `members` are the roles that can open it.
+    /// Returns the rules for a workspace's own record. `members` are the roles that can open it.
     #[must_use]
     pub fn of_workspace(workspace: &WorkspaceRecord, members: &[RecordId]) -> Self {
         let is_share = workspace.scope() != WorkspaceScope::Admin;

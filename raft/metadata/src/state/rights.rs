@@ -196,6 +196,9 @@ pub enum Denial {
     /// The user lacks the required permission.
     #[error("the user was not granted this permission")]
     NotGranted,
+    /// The datasource is frozen.
+    #[error("an administrator has frozen these files, so they are read-only")]
+    Frozen,
     /// The action requires an administrator.
     #[error("only an administrator may do this")]
     NotAdmin,

@@ -2,7 +2,8 @@
 //! weights and zones, and the pool of each datasource.
 //!
 //! Invariant: every change of it raises `ClusterRecord::topology`, which placement, the scan and
-//! the moves then follow. Commands are compared by their effect, so none can forget to do that.
+//! the moves then follow. The topology is compared before and after a command, so no command can
+//! forget to raise the version.
 
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
 use skep_placement::ids::{DeviceId, NodeId};
@@ -22,7 +23,8 @@ pub(crate) fn tracked(
     let (view_was, pools_were) = (view(transaction.state())?, pools(transaction.state())?);
     let done = command(transaction)?;
     let state = transaction.state();
-    // A new datasource comes last, and has no data to move.
+    // Ignore pools appended to the list: they belong to new datasources, which have no data to
+    // move.
     if view(state)? != view_was || !pools(state)?.starts_with(&pools_were) {
         let mut cluster = read::expect(state, &ClusterKey {})?;
         cluster.topology = transaction.position().index;

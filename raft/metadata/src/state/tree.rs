@@ -319,6 +319,7 @@ pub(crate) fn discard(
     subtract(transaction, &located.chain, weight)?;
     let (key, mut record) = by_id(transaction, located.entry)?;
     record.unlinked_at = transaction.stamp();
+    record.replaced = why == Change::Replaced;
     record.rights_index = transaction.rights_index();
     leave_bin(transaction, located.entry, &mut record);
     transaction.put(&key, &record);

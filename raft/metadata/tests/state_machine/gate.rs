@@ -148,6 +148,7 @@ fn slashes_and_line_breaks_do_not_hide_a_resource() {
         ("dav:/hr/<.*>", "/dav/hrs", false),
         ("dav:<.*>.exe", "/dav/a\nb.exe/", true),
         ("dav:<.*>.exe", "/dav/annexe", false),
+        ("web:/login", "/web/login", true),
         ("rest:/<user|role>", "/a/role", true),
         ("rest:/<user|role>", "/a/user-meta", false),
     ] {

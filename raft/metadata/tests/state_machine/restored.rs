@@ -16,7 +16,8 @@ fn backup() -> Group {
     group
 }
 
-/// Restores beside the given (instance, shard, device). Only instance 1 has the code 1+1.
+/// Restores with these surviving copies, each (instance, shard, device). Only instance 1 has the
+/// erasure code 1+1.
 fn restore(group: &Group, copies: &[(u64, u8, u64)]) -> ChunkCounts {
     let found = |&(instance, shard, device): &(u64, u8, u64)| FoundShard {
         device: DeviceId(device),

@@ -12,12 +12,13 @@ use skep_metadata::wire::meta::v1::{
 use tokio::time::Instant;
 
 use super::sweep_step::propose;
-use super::{collecting, pruning};
+use super::{collecting, due_rows, pruning};
 use crate::consensus::context::Context;
 use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 use crate::log::GroupKey;
+use crate::workers::{QueuePart, WorkerName};
 
 /// Runs until the replica stops.
 pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
@@ -41,7 +42,8 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
             }
             return replica.alarm.raise(Severity::Halted, cause);
         }
-        // The log must still continue the copy that is being fetched for a damaged state.
+        // Avoid compacting a damaged replica's log: it must keep the entries that follow the state
+        // being fetched from a peer.
         if pinned || replica.alarm.damage().is_none() {
             compact(&context, &replica, pinned, &mut asked_at).await;
         }
@@ -55,6 +57,8 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         }
         if replica.leads() {
             sweeps.run(&context, &replica).await;
+        } else {
+            sweeps.queue.set(0);
         }
     }
 }
@@ -115,6 +119,8 @@ struct Sweeps {
     uploads: Instant,
     pruning: Instant,
     collecting: Instant,
+    /// The rows that the last pruning sweep has left behind.
+    queue: QueuePart,
 }
 
 impl Sweeps {
@@ -124,6 +130,7 @@ impl Sweeps {
             sessions: now + context.options.session_sweep_interval,
             uploads: now + context.options.upload_sweep_interval,
             pruning: now + context.options.prune_sweep_interval,
+            queue: context.workers.get(WorkerName::Pruning).queue_part(0),
             collecting: now + collecting::interval(context.options.collect_after),
         }
     }
@@ -155,6 +162,7 @@ impl Sweeps {
         {
             self.pruning = now + context.options.prune_sweep_interval;
             pruning::run(context, replica, datasource).await;
+            self.queue.set(due_rows::count(context, replica).await);
         }
         if now >= self.collecting && matches!(replica.kind, GroupKind::Datasource(_)) {
             self.collecting = now + collecting::interval(context.options.collect_after);

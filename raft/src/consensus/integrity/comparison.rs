@@ -3,7 +3,7 @@
 //! Every replica takes a checkpoint right after it has applied a `CompareReplicas` command, so all
 //! of them hash the state at the same log position. Each then asks the voters for their hashes.
 //!
-//! Invariant: a replica gives up its state only if a majority of the voters agree on another hash.
+//! Invariant: a replica discards its state only if a majority of the voters agree on another hash.
 
 use std::sync::{Arc, PoisonError};
 
@@ -32,6 +32,7 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
             Some(checkpoint) => checkpoint,
             None => replica.state.unchecked.take().await,
         };
+        let queued = worker.queue_part(1);
         worker.admit(1).await;
         let busy = worker.busy();
         let hash = match rows::hash(&context, Arc::clone(&folder)).await {
@@ -43,7 +44,7 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
             }
         };
         worker.done(1);
-        drop(busy);
+        drop((busy, queued));
         let own = StateHash { index: meta.last_log_id.map_or(0, |last| last.index), hash };
         *replica.hash.lock().unwrap_or_else(PoisonError::into_inner) = Some(own.clone());
         drop(folder);

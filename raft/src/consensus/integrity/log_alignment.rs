@@ -1,4 +1,4 @@
-//! Fits a replica's log to a state that came from a peer.
+//! Makes a replica's log consistent with a state that came from a peer.
 //!
 //! The state holds only committed entries, so the rules are those for installing a snapshot (Raft,
 //! section 7). They run at every start, so that a crash after replacing the state is harmless.
@@ -20,7 +20,8 @@ pub(crate) fn align(log: &GroupLog, applied: Option<LogPosition>) -> io::Result<
     if purged == Some(applied) || log.position(applied.index)? == Some(applied) {
         return Ok(());
     }
-    // The leader of a committed entry was elected. Following it only ever raises the vote.
+    // The entry is committed, so its leader won an election. Recording a vote for that leader is
+    // safe, because the stored vote only increases.
     let LogPosition { term, leader, index } = applied;
     if log.vote()?.is_none_or(|vote| (vote.term, vote.leader) < (term, leader)) {
         log.submit_vote(StoredVote { term, leader, committed: true }, unawaited())?;
@@ -46,7 +47,8 @@ pub(super) fn readable_from(log: &GroupLog) -> io::Result<u64> {
     Ok(unreadable.map_or_else(|| after(purged), |index| index + 1))
 }
 
-/// The log writes in order, so nothing that depends on such a request becomes durable before it.
+/// Returns a callback that ignores the result. Waiting is unnecessary, because the log writes in
+/// order: no later request becomes durable before this one.
 fn unawaited() -> OnDurable {
     Box::new(|_result| {})
 }

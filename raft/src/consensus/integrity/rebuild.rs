@@ -1,6 +1,6 @@
 //! Replaces the states of this node's damaged replicas, one at a time.
 //!
-//! Invariant: **a state is given up only for a durable, fully readable one from which the replica's
+//! Invariant: **a state is replaced only by a durable, fully readable one from which the replica's
 //! own log continues.** The replica therefore forgets no entry that it has acknowledged. Without
 //! such a copy it keeps its state, and serves as much of it as can be read.
 
@@ -87,7 +87,7 @@ async fn halt_if_unusable(context: &Context, alarm: &DamageAlarm) {
     }
 }
 
-/// Hands the group over, which spares its clients an election.
+/// Transfers the group's leadership, so that clients need not wait for an election.
 async fn step_down(context: &Context, key: GroupKey) {
     if let Some(replica) = context.running(key).filter(|replica| replica.leads()) {
         hand_over(&replica, |successor| successor.behind.is_some()).await;

@@ -1,8 +1,8 @@
 //! Lets a node whose log is damaged rejoin its groups under new Raft ids.
 //!
 //! 1. The node asks a peer for a placement in the system group that is newer than every Raft id so
-//!    far. The group grants it only after it has dropped the old member, without its vote.
-//!    Until then the node changes nothing on its disk.
+//!    far. The group grants it only after it has dropped the old member, which does not need that
+//!    member's vote. Until then the node changes nothing on its disk.
 //! 2. It records the new id as its *floor*, moves its log and states aside, and starts empty.
 //! 3. It gives up each of its other placements, and the reconciler assigns new ones.
 //! 4. When all groups have dropped the old members, it deletes what it has moved aside.
@@ -43,7 +43,7 @@ pub(crate) async fn floor(options: &MetadataOptions) -> io::Result<Option<RaftId
     Ok(blocking(move || adoption::read_file(&path)).await?.map(|placement| placement.raft))
 }
 
-/// Takes the first two steps. Returns false, with nothing changed, if the peers do not agree.
+/// Runs steps 1 and 2 of a rejoin. Returns false, with nothing changed, if the peers do not agree.
 pub(crate) async fn abandon_log(options: &MetadataOptions, peers: &dyn Peers) -> io::Result<bool> {
     let Some(placement) = request_placement(options, peers).await else { return Ok(false) };
     let folder = options.data_dir.clone();
@@ -132,8 +132,8 @@ pub(crate) async fn serve(
     Ok(reply)
 }
 
-/// Takes the last two steps, if this node has ever rejoined. It keeps watching, because a recovery
-/// of the system group can bring old placements back.
+/// Runs steps 3 and 4 of a rejoin, if this node has ever rejoined. It keeps watching, because a
+/// recovery of the system group can bring old placements back.
 pub(crate) async fn run(context: Arc<Context>) {
     let Some(floor) = context.raft_id_floor else { return };
     let mut abandoned = Some(context.options.data_dir.join(ABANDONED_FOLDER));
@@ -143,7 +143,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         let mut lost: BTreeMap<GroupId, MemberEntry> = own
             .filter_map(|(group, entry)| Some((*group, entry.on(context.options.node)?)))
             .collect();
-        // A map without the new system placement is too old to judge by.
+        // A cluster map that lacks the new system placement is stale.
         if lost.get(&GroupId::SYSTEM).is_none_or(|member| member.raft < floor) {
             continue;
         }

@@ -43,7 +43,8 @@ pub(crate) async fn serve(
 ) -> Result<StateParts, Status> {
     let replica = context.replica(caller.group).filter(|replica| replica.alarm.damage().is_none());
     let replica = replica.ok_or_else(|| Status::unavailable("it has no intact replica"))?;
-    // The caller may be unable to read its generation. Members of one record share theirs.
+    // A damaged caller may be unable to read its generation, so check membership instead. Replicas
+    // in the same group record have the same generation.
     let are_peers = context.directory().groups.get(&caller.group).is_some_and(|entry| {
         entry.member(replica.id).is_some()
             && entry.member(caller.from).is_some_and(|member| member.node == caller.node)

@@ -1,7 +1,10 @@
 //! Spreads the leaders of the groups over the nodes, in the reconciler's idle rounds.
 //!
-//! A group moves only to a node that leads at least two groups fewer. Every move therefore makes
-//! the distribution more even, and moves cannot form a cycle. The system group counts, but stays.
+//! A group's leadership moves only to a node that leads at least two groups fewer. Every move
+//! therefore makes the distribution more even, and moves cannot form a cycle. The system group
+//! counts towards a node's load, but its leader is not moved.
+//!
+//! If an operator prefers a node that is fit to lead, the group moves there and nowhere else.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,13 +28,15 @@ struct LeaderMove {
     to: NodeId,
 }
 
-/// The memory that keeps leadership away from unsteady nodes.
+/// The recent history of moves, which keeps leadership away from unstable nodes.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderSpread {
     /// The time since which each move has been possible in every idle round.
     possible_since: BTreeMap<LeaderMove, Instant>,
     /// The time of each group's last attempted move.
     moved_at: BTreeMap<GroupId, Instant>,
+    /// The number of moves that were still needed in the last round.
+    pub(crate) moves_left: usize,
 }
 
 impl LeaderSpread {
@@ -49,14 +54,23 @@ impl LeaderSpread {
                 && !self.moved_at.contains_key(&one.group)
         });
         let leading: Vec<NodeId> = leaders.iter().map(|leader| NodeId(leader.node)).collect();
-        let Some(chosen) = best(steady.map(|(one, _)| *one), &leading) else { return };
+        let (ordered, others): (Vec<LeaderMove>, Vec<LeaderMove>) = self
+            .possible_since
+            .keys()
+            .partition(|one| preferred(context, one.group) == Some(one.to));
+        self.moves_left = ordered.len() + count_moves(others, leading.clone());
+        let steady: Vec<LeaderMove> = steady.map(|(one, _)| *one).collect();
+        let wanted = steady.iter().find(|one| preferred(context, one.group) == Some(one.to));
+        let Some(chosen) = wanted.copied().or_else(|| best(steady.into_iter(), &leading)) else {
+            return;
+        };
         if !worker.try_admit(1) {
             return;
         }
         self.moved_at.insert(chosen.group, now);
         let LeaderMove { group, from, to } = chosen;
         if request(context, chosen).await == Some(true) {
-            tracing::info!(%group, %from, %to, "moved a leader to a node that leads fewer groups");
+            tracing::info!(%group, %from, %to, "moved a leader");
             worker.done(1);
         } else {
             worker.failed(format!("node {to} did not take group {group} over from node {from}"));
@@ -77,16 +91,24 @@ fn possible_moves(context: &Context, leaders: &[ReplicaStatus]) -> Vec<LeaderMov
             && lag.entries <= limits::SUCCESSOR_LAG_MAX
     };
     let mut moves = Vec::new();
-    for leader in leaders.iter().filter(|leader| leader.group != GroupId::SYSTEM.0) {
+    for leader in leaders {
         let (group, from) = (GroupId(leader.group), NodeId(leader.node));
         let fit = leader.nodes.iter().filter(|member| {
             leader.voters.contains(&member.raft_id)
                 && leader.lags.iter().filter(keeps_up).any(|lag| lag.raft_id == member.raft_id)
                 && may_lead(NodeId(member.node))
         });
-        moves.extend(fit.map(|member| LeaderMove { group, from, to: NodeId(member.node) }));
+        let fit: Vec<NodeId> = fit.map(|member| NodeId(member.node)).collect();
+        let wanted = preferred(context, group).filter(|node| fit.contains(node));
+        let is_allowed = |to: &NodeId| wanted.map_or(group != GroupId::SYSTEM, |node| node == *to);
+        let targets = fit.into_iter().filter(|to| *to != from && is_allowed(to));
+        moves.extend(targets.map(|to| LeaderMove { group, from, to }));
     }
     moves
+}
+
+fn preferred(context: &Context, group: GroupId) -> Option<NodeId> {
+    context.directory().groups.get(&group)?.preferred_leader
 }
 
 /// Returns the move that evens the load most. `leading` names a node once per group that it leads.
@@ -94,6 +116,19 @@ fn best(moves: impl Iterator<Item = LeaderMove>, leading: &[NodeId]) -> Option<L
     let load = |node: NodeId| leading.iter().filter(|leader| **leader == node).count();
     let gain = |one: &LeaderMove| load(one.from).saturating_sub(load(one.to));
     moves.filter(|one| gain(one) >= 2).max_by_key(gain)
+}
+
+/// Counts the groups that [`best`] would move one after another.
+fn count_moves(mut moves: Vec<LeaderMove>, mut leading: Vec<NodeId>) -> usize {
+    let mut count = 0;
+    while let Some(chosen) = best(moves.iter().copied(), &leading)
+        && let Some(leader) = leading.iter_mut().find(|leader| **leader == chosen.from)
+    {
+        *leader = chosen.to;
+        moves.retain(|one| one.group != chosen.group);
+        count += 1;
+    }
+    count
 }
 
 /// Asks the leader to hand over. Returns `None` if it does not answer.
@@ -107,7 +142,8 @@ async fn request(context: &Context, LeaderMove { group, from, to }: LeaderMove) 
     Some(timeout(limits::CHANGE_DEADLINE, asked).await.ok()?.ok()?.into_inner().done)
 }
 
-/// Hands a group that this node leads to another node, unless that one would hand it back.
+/// Transfers the leadership of a group to another node, unless that node lags or its clock is too
+/// far off for it to lead.
 pub(crate) async fn serve(context: &Context, group: GroupId, to: NodeId) -> bool {
     let Some(replica) = context.replica(group).filter(|replica| replica.leads()) else {
         return false;

@@ -10,6 +10,8 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{GroupRecord, MemberRole, NodeState};
 use skep_placement::ids::{BootNumber, Generation, GroupId, NodeId, RaftId};
 
+use crate::consensus::transport::codec::optional_node;
+
 /// The nodes and groups of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Directory {
@@ -34,6 +36,10 @@ pub(crate) struct GroupEntry {
     pub(crate) members: Vec<MemberEntry>,
     /// Set while the group has been recovered from a lost quorum but has not yet regrown.
     pub(crate) recovery: Option<RecoveryEntry>,
+    /// The node that an operator wants to lead.
+    pub(crate) preferred_leader: Option<NodeId>,
+    /// The node that an operator wants to stop voting.
+    pub(crate) avoided_voter: Option<NodeId>,
 }
 
 /// A recovery in progress.
@@ -65,6 +71,8 @@ impl GroupEntry {
             generation: Generation(record.generation),
             bootstrap: RaftId(record.bootstrap),
             members: record.members.iter().map(member).collect(),
+            preferred_leader: optional_node(record.preferred_leader),
+            avoided_voter: optional_node(record.avoided_voter),
             recovery: record.recovery.map(|recovery| RecoveryEntry {
                 from: RaftId(recovery.from),
                 to: RaftId(recovery.to),

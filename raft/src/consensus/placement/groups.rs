@@ -181,7 +181,7 @@ async fn sync_replicas(context: &Arc<Context>) -> bool {
         let ended = |key: &Placement| is_obsolete(context, directory, here, key.0, key.1);
         existing.union(&running).copied().filter(ended).collect::<Vec<Placement>>()
     };
-    // A placement below the floor may have voted in a log that this node has abandoned.
+    // A Raft id below `raft_id_floor` may have voted in a log that this node has abandoned.
     let is_unused = |key: &Placement| Some(key.1) >= context.raft_id_floor;
     let to_create: Vec<_> = here.difference(&existing).copied().filter(is_unused).collect();
     if to_create.is_empty() && obsolete(&directory, &here).is_empty() {

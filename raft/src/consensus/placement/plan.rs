@@ -19,6 +19,8 @@ pub(crate) struct ObservedNode {
     pub(crate) state: NodeState,
     /// True if the node answered recently, so that it may be assigned a replica.
     pub(crate) alive: bool,
+    /// The number of datasources' groups that have a replica on the node.
+    pub(crate) replicas: usize,
 }
 
 /// The observed state of a group, as opposed to its record.
@@ -150,18 +152,21 @@ fn choose_voters(
     kept.sort_by_key(|member| member.raft);
     let mut chosen: BTreeSet<NodeId> = kept.iter().map(|member| member.node).collect();
     while chosen.len() > count {
-        let Some(crowded) = most_crowded(&chosen, &active) else { break };
+        let Some(crowded) = most_crowded(&chosen, &active, entry.avoided_voter) else { break };
         chosen.remove(&crowded);
     }
     let may_join = |node: &NodeId, seen: &ObservedNode| {
         seen.alive && entry.on(*node).is_none_or(|member| member.role == MemberRole::Learner)
     };
+    // Only voters lead, so datasources go to the nodes with the fewest replicas. They go in pairs,
+    // which keeps the two that every cluster starts with on the same quorum.
+    let load = |node: NodeId| if group == GroupId::SYSTEM { 0 } else { nodes[&node].replicas / 2 };
     while chosen.len() < count {
         let candidates =
             active.iter().filter(|(id, node)| !chosen.contains(id) && may_join(id, node));
         let Some(best) = candidates
             .map(|(id, _)| *id)
-            .min_by_key(|id| (chosen_in_zone(&chosen, &active, *id), *id))
+            .min_by_key(|id| (chosen_in_zone(&chosen, &active, *id), load(*id), *id))
         else {
             break;
         };
@@ -173,8 +178,30 @@ fn choose_voters(
             chosen.insert(member.node);
         }
     }
+    let before = chosen.clone();
     spread(&mut chosen, &active, may_join);
+    // Replace the voter that an operator wants to avoid only if no other change is needed.
+    let is_steady = chosen == before && entry.members.iter().filter(voting).count() == count;
+    if let Some(avoided) = entry.avoided_voter.filter(|_| is_steady) {
+        replace(avoided, &mut chosen, &active, may_join);
+    }
     chosen
+}
+
+/// Replaces a voter, unless that would worsen the balance of the zones.
+fn replace(
+    avoided: NodeId,
+    chosen: &mut BTreeSet<NodeId>,
+    active: &BTreeMap<NodeId, &ObservedNode>,
+    may_join: impl Fn(&NodeId, &ObservedNode) -> bool,
+) {
+    if chosen.remove(&avoided) {
+        let others = active.iter().filter(|(id, node)| !chosen.contains(id) && may_join(id, node));
+        let candidates = others.map(|(id, _)| *id).chain([avoided]);
+        let best =
+            candidates.min_by_key(|id| (chosen_in_zone(chosen, active, *id), *id == avoided));
+        chosen.extend(best);
+    }
 }
 
 /// Moves one voter from a crowded zone to an emptier one, if that strictly improves the balance.
@@ -183,7 +210,7 @@ fn spread(
     active: &BTreeMap<NodeId, &ObservedNode>,
     may_join: impl Fn(&NodeId, &ObservedNode) -> bool,
 ) {
-    let Some(crowded) = most_crowded(chosen, active) else { return };
+    let Some(crowded) = most_crowded(chosen, active, None) else { return };
     let here = chosen_in_zone(chosen, active, crowded);
     let candidates = active.iter().filter(|(id, node)| !chosen.contains(id) && may_join(id, node));
     let best = candidates.map(|(id, _)| (chosen_in_zone(chosen, active, *id), *id)).min();
@@ -205,12 +232,14 @@ fn chosen_in_zone(
     chosen.iter().filter(|other| zone(**other) == zone(node)).count()
 }
 
-/// Returns the newest chosen node in the zone that has the most chosen nodes.
+/// Returns a node from the zone with the most chosen nodes: `avoided` if possible, else the newest.
 fn most_crowded(
     chosen: &BTreeSet<NodeId>,
     active: &BTreeMap<NodeId, &ObservedNode>,
+    avoided: Option<NodeId>,
 ) -> Option<NodeId> {
-    chosen.iter().copied().max_by_key(|node| (chosen_in_zone(chosen, active, *node), *node))
+    let rank = |node| (chosen_in_zone(chosen, active, node), Some(node) == avoided, node);
+    chosen.iter().copied().max_by_key(|node| rank(*node))
 }
 
 /// Returns the first change that the record needs. Additions come before removals.
@@ -264,242 +293,4 @@ fn next_change(
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::consensus::placement::directory::RecoveryEntry;
-    use skep_placement::ids::Generation;
-
-    const DATA: GroupId = GroupId(7);
-
-    fn nodes(zones: &[&str]) -> BTreeMap<NodeId, ObservedNode> {
-        let seen = |zone: &&str| ObservedNode {
-            zone: (*zone).to_owned(),
-            state: NodeState::Active,
-            alive: true,
-        };
-        (1..).map(NodeId).zip(zones.iter().map(seen)).collect()
-    }
-
-    /// Runs the plan to completion, as the reconciler and an ideal leader would.
-    fn settle(
-        group: GroupId,
-        entry: &mut GroupEntry,
-        nodes: &BTreeMap<NodeId, ObservedNode>,
-        silent: &BTreeSet<RaftId>,
-    ) -> usize {
-        let mut next_raft = entry.members.iter().map(|member| member.raft.0).max().unwrap_or(0) + 1;
-        let in_role = |entry: &GroupEntry, role| {
-            entry
-                .members
-                .iter()
-                .filter(|member| member.role == role)
-                .map(|member| member.raft)
-                .collect()
-        };
-        let mut seen = ObservedGroup {
-            voters: in_role(entry, MemberRole::Voter),
-            learners: in_role(entry, MemberRole::Learner),
-            settled: true,
-            silent: silent.clone(),
-            waiting: BTreeSet::new(),
-        };
-        for steps in 0..200 {
-            match plan(group, entry, &seen, nodes) {
-                ReconcileAction::Nothing => return steps,
-                ReconcileAction::Place(node, role) => {
-                    assert!(entry.on(node).is_none(), "one placement per node");
-                    entry.members.push(MemberEntry { raft: RaftId(next_raft), node, role });
-                    next_raft += 1;
-                }
-                ReconcileAction::SetRole(raft, role) => {
-                    let member = entry
-                        .members
-                        .iter_mut()
-                        .find(|member| member.raft == raft)
-                        .expect("a member");
-                    assert_ne!(member.role, role, "a change changes something");
-                    member.role = role;
-                }
-                ReconcileAction::Forget(raft) => entry.members.retain(|member| member.raft != raft),
-                ReconcileAction::FinishRecovery => entry.recovery = None,
-                ReconcileAction::Change => {
-                    seen.voters = in_role(entry, MemberRole::Voter);
-                    seen.learners = in_role(entry, MemberRole::Learner);
-                    assert!(!seen.voters.is_empty(), "the group has no voters");
-                }
-            }
-        }
-        panic!("it never settles: {entry:?}");
-    }
-
-    fn begun() -> GroupEntry {
-        let first = MemberEntry { raft: RaftId(1), node: NodeId(1), role: MemberRole::Voter };
-        GroupEntry {
-            generation: Generation(1),
-            bootstrap: RaftId(1),
-            members: vec![first],
-            recovery: None,
-        }
-    }
-
-    fn on(entry: &GroupEntry, role: MemberRole) -> Vec<u64> {
-        let mut found: Vec<u64> = entry
-            .members
-            .iter()
-            .filter(|member| member.role == role)
-            .map(|member| member.node.0)
-            .collect();
-        found.sort_unstable();
-        found
-    }
-
-    #[test]
-    fn groups_grow_to_their_size() {
-        for (count, system, data) in
-            [(1, 1, 1), (2, 2, 2), (3, 3, 3), (4, 3, 3), (5, 5, 3), (9, 5, 3)]
-        {
-            let zones = vec!["a"; count];
-            let mut entry = begun();
-            settle(GroupId::SYSTEM, &mut entry, &nodes(&zones), &BTreeSet::new());
-            assert_eq!(
-                on(&entry, MemberRole::Voter).len(),
-                system,
-                "voters of the system group on {count} nodes"
-            );
-            assert_eq!(
-                on(&entry, MemberRole::Learner).len(),
-                count - system,
-                "all others are learners"
-            );
-            let mut entry = begun();
-            settle(DATA, &mut entry, &nodes(&zones), &BTreeSet::new());
-            assert_eq!(
-                on(&entry, MemberRole::Voter).len(),
-                data,
-                "voters of a datasource on {count} nodes"
-            );
-            assert_eq!(entry.members.len(), data, "and nobody else");
-        }
-    }
-
-    #[test]
-    fn voters_spread_over_zones() {
-        let mut entry = begun();
-        settle(DATA, &mut entry, &nodes(&["a", "a", "a"]), &BTreeSet::new());
-        let grown = nodes(&["a", "a", "a", "b", "c"]);
-        settle(DATA, &mut entry, &grown, &BTreeSet::new());
-        assert_eq!(on(&entry, MemberRole::Voter), vec![1, 4, 5], "one per zone");
-    }
-
-    #[test]
-    fn a_silent_voter_is_replaced_if_possible() {
-        let mut entry = begun();
-        let mut three = nodes(&["a", "a", "a"]);
-        settle(DATA, &mut entry, &three, &BTreeSet::new());
-        let silent: BTreeSet<RaftId> =
-            entry.on(NodeId(2)).map(|member| member.raft).into_iter().collect();
-        three.get_mut(&NodeId(2)).expect("a node").alive = false;
-        settle(DATA, &mut entry, &three, &silent);
-        assert_eq!(on(&entry, MemberRole::Voter), vec![1, 2, 3], "nobody can take its place");
-        let mut four = nodes(&["a", "a", "a", "a"]);
-        four.get_mut(&NodeId(2)).expect("a node").alive = false;
-        settle(DATA, &mut entry, &four, &silent);
-        assert_eq!(on(&entry, MemberRole::Voter), vec![1, 3, 4], "the fourth node does");
-    }
-
-    #[test]
-    fn draining_and_removed_nodes_lose_their_places() {
-        let mut entry = begun();
-        let mut four = nodes(&["a", "a", "a", "a"]);
-        settle(GroupId::SYSTEM, &mut entry, &four, &BTreeSet::new());
-        four.get_mut(&NodeId(1)).expect("a node").state = NodeState::Draining;
-        settle(GroupId::SYSTEM, &mut entry, &four, &BTreeSet::new());
-        assert_eq!(on(&entry, MemberRole::Voter), vec![2, 3, 4], "a draining node does not vote");
-        assert_eq!(on(&entry, MemberRole::Learner), vec![1], "it remains a learner");
-        four.get_mut(&NodeId(1)).expect("a node").state = NodeState::Removed;
-        settle(GroupId::SYSTEM, &mut entry, &four, &BTreeSet::new());
-        assert!(entry.on(NodeId(1)).is_none(), "a removed node is dropped");
-    }
-
-    #[test]
-    fn an_unstarted_placement_blocks_nothing() {
-        let late = MemberEntry { raft: RaftId(2), node: NodeId(2), role: MemberRole::Learner };
-        let mut entry = begun();
-        entry.members.push(late);
-        let mut seen = ObservedGroup {
-            voters: BTreeSet::from([RaftId(1)]),
-            settled: true,
-            ..ObservedGroup::default()
-        };
-        seen.waiting.insert(RaftId(2));
-        let mut three = nodes(&["a", "a", "a"]);
-        three.get_mut(&NodeId(2)).expect("a node").alive = false;
-        assert_eq!(
-            plan(GroupId::SYSTEM, &entry, &seen, &three),
-            ReconcileAction::Place(NodeId(3), MemberRole::Voter),
-            "another node is placed meanwhile"
-        );
-        seen.silent.insert(RaftId(2));
-        assert_eq!(
-            plan(GroupId::SYSTEM, &entry, &seen, &three),
-            ReconcileAction::Place(NodeId(3), MemberRole::Voter),
-            "a joining node keeps its placement"
-        );
-        assert_eq!(
-            plan(DATA, &entry, &seen, &three),
-            ReconcileAction::SetRole(RaftId(2), MemberRole::Leaving),
-            "other unstarted placements are dropped"
-        );
-    }
-
-    #[test]
-    fn a_recovery_ends_when_the_group_has_grown() {
-        let mut entry = begun();
-        entry.recovery = Some(RecoveryEntry { from: RaftId(9), to: RaftId(1) });
-        let mut three = nodes(&["a", "a", "a"]);
-        three.get_mut(&NodeId(3)).expect("a node").alive = false;
-        let mut seen = ObservedGroup {
-            voters: BTreeSet::from([RaftId(1)]),
-            settled: true,
-            ..ObservedGroup::default()
-        };
-        assert_eq!(
-            plan(DATA, &entry, &seen, &three),
-            ReconcileAction::Place(NodeId(2), MemberRole::Voter),
-            "first it grows"
-        );
-        entry.members.push(MemberEntry {
-            raft: RaftId(2),
-            node: NodeId(2),
-            role: MemberRole::Voter,
-        });
-        seen.waiting.insert(RaftId(2));
-        assert_eq!(
-            plan(DATA, &entry, &seen, &three),
-            ReconcileAction::Nothing,
-            "an unstarted placement has no data yet"
-        );
-        seen.waiting.clear();
-        assert_eq!(plan(DATA, &entry, &seen, &three), ReconcileAction::Change, "then it votes");
-        seen.voters.insert(RaftId(2));
-        assert_eq!(
-            plan(DATA, &entry, &seen, &three),
-            ReconcileAction::FinishRecovery,
-            "as far as it can grow"
-        );
-        entry.recovery = None;
-        assert_eq!(plan(DATA, &entry, &seen, &three), ReconcileAction::Nothing, "once");
-    }
-
-    #[test]
-    fn an_only_voter_stays_until_another_votes() {
-        let mut entry = begun();
-        let mut one = nodes(&["a"]);
-        one.get_mut(&NodeId(1)).expect("a node").state = NodeState::Draining;
-        assert_eq!(
-            settle(DATA, &mut entry, &one, &BTreeSet::new()),
-            0,
-            "nobody can take its place"
-        );
-    }
-}
+mod tests;

@@ -41,6 +41,8 @@ struct LastContact {
     leaders: BTreeMap<GroupId, NodeId>,
     /// The time of the last step that changed something.
     stepped_at: Option<Instant>,
+    /// The action that each group needed when it was last inspected.
+    actions: BTreeMap<GroupId, ReconcileAction>,
 }
 
 /// Runs until the node shuts down.
@@ -55,11 +57,19 @@ pub(crate) async fn run(context: Arc<Context>) {
         let term = leadership.borrow_and_update().term;
         let mut contacts = LastContact::default();
         let mut spread = LeaderSpread::default();
+        let mut changes = context.workers.get(WorkerName::Membership).queue_part(0);
+        let mut moves = context.workers.get(WorkerName::Leaders).queue_part(0);
         loop {
             if let Err(why) = round(&context, &mut contacts, &mut spread).await {
                 tracing::debug!(%why, "the reconciler round failed; will retry");
                 context.workers.get(WorkerName::Membership).failed(why);
             }
+            contacts.actions.retain(|group, action| {
+                *action != ReconcileAction::Nothing
+                    && context.directory().groups.contains_key(group)
+            });
+            changes.set(contacts.actions.len());
+            moves.set(spread.moves_left);
             // One step usually makes the next possible a moment later.
             let mut pause = context.options.reconcile_interval;
             if contacts.stepped_at.is_some_and(|at| at.elapsed() < pause) {
@@ -82,21 +92,9 @@ async fn round(
     contacts: &mut LastContact,
     spread: &mut LeaderSpread,
 ) -> Result<(), String> {
-    let view = context
-        .system(Instant::now() + limits::DEFAULT_DEADLINE)
-        .await
-        .map_err(|error| error.to_string())?;
-    let directory = Directory::read(&view).map_err(|error| error.to_string())?;
-    let silent_limit = match view.cluster().map_err(|error| error.to_string())? {
-        Some(cluster) if cluster.silent_voter_seconds > 0 => {
-            Duration::from_secs(cluster.silent_voter_seconds)
-        }
-        Some(_) => context.options.silent_voter,
-        // The cluster has not been initialized yet.
-        None => return Ok(()),
-    };
-    drop(view);
+    let Some((directory, silent_limit)) = read_cluster(context).await? else { return Ok(()) };
     let (mut nodes, mut system_recovered, mut leaders) = (None, None, Vec::new());
+    let mut is_held_back = false;
     // The system group comes first, because node liveness is derived from it.
     for (group, entry) in &directory.groups {
         let Some(found) = leader_status(context, contacts, *group, entry).await else { continue };
@@ -116,6 +114,7 @@ async fn round(
             chosen.alive = false;
             action = plan(*group, entry, &seen, nodes);
         }
+        contacts.actions.insert(*group, action);
         // Finishing allows removals, so wait until all groups match their possibly older records.
         if *group == GroupId::SYSTEM && action == ReconcileAction::FinishRecovery {
             system_recovered = Some(ReconcileAction::FinishRecovery);
@@ -129,7 +128,8 @@ async fn round(
         };
         let worker = context.workers.get(WorkerName::Membership);
         if action != ReconcileAction::Nothing && !worker.try_admit(0) {
-            return Ok(());
+            is_held_back = true;
+            continue;
         }
         if act(context, &target, action).await? {
             // Only a step that changed something counts, so a stuck group cannot starve the others.
@@ -139,6 +139,9 @@ async fn round(
             return Ok(());
         }
         leaders.push(found);
+    }
+    if is_held_back {
+        return Ok(());
     }
     spread.step(context, &leaders).await;
     if let (Some(action), Some(entry)) = (system_recovered, directory.groups.get(&GroupId::SYSTEM))
@@ -152,6 +155,24 @@ async fn round(
         act(context, &target, action).await?;
     }
     Ok(())
+}
+
+/// Returns the current cluster map, and the time for which a voter may be silent.
+async fn read_cluster(context: &Context) -> Result<Option<(Directory, Duration)>, String> {
+    let view = context
+        .system(Instant::now() + limits::DEFAULT_DEADLINE)
+        .await
+        .map_err(|error| error.to_string())?;
+    let directory = Directory::read(&view).map_err(|error| error.to_string())?;
+    let silent_limit = match view.cluster().map_err(|error| error.to_string())? {
+        Some(cluster) if cluster.silent_voter_seconds > 0 => {
+            Duration::from_secs(cluster.silent_voter_seconds)
+        }
+        Some(_) => context.options.silent_voter,
+        // The cluster has not been initialized yet.
+        None => return Ok(None),
+    };
+    Ok(Some((directory, silent_limit)))
 }
 
 /// The group that an action applies to.
@@ -209,7 +230,18 @@ async fn observe_nodes(
         .nodes
         .iter()
         .map(|(id, node)| {
-            (*id, ObservedNode { zone: node.zone.clone(), state: node.state, alive: alive(*id) })
+            let datasources =
+                directory.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM);
+            let replicas = datasources.filter(|(_, entry)| entry.on(*id).is_some()).count();
+            (
+                *id,
+                ObservedNode {
+                    zone: node.zone.clone(),
+                    state: node.state,
+                    alive: alive(*id),
+                    replicas,
+                },
+            )
         })
         .collect()
 }

@@ -150,7 +150,7 @@ async fn adopt(context: &Arc<Context>, adopted: AdoptedPlacement) -> io::Result<
 /// generation.
 pub(crate) fn is_newer(context: &Context, adopted: AdoptedPlacement) -> bool {
     let generation = context.generation(GroupId::SYSTEM).unwrap_or_default();
-    // The log also knows a replica that is stopped for its rebuild.
+    // Ask the log, because it also lists a replica that is stopped for a rebuild.
     let newest = context.log.groups().into_iter().rfind(|key| key.group == GroupId::SYSTEM);
     let raft = newest.map(|key| key.raft).unwrap_or_default();
     adopted > AdoptedPlacement { generation, raft } && adopted.raft > raft

@@ -46,11 +46,15 @@ pub(crate) fn config(
 /// openraft waits for the leader's lease, which equals its maximum timeout, *and then* for an
 /// election timeout. Passing the options unchanged would delay an election to twice the configured
 /// maximum, which is longer than a request waits.
+///
+/// openraft also uses the minimum as the timeout of a vote, which the voter must sync to its disk.
+/// It is therefore most of the lease. With a short one, nodes with busy disks elect nobody.
 fn election_timeouts(options: &MetadataOptions) -> (u64, u64) {
     let heartbeat = milliseconds(options.heartbeat);
     let lease = (milliseconds(options.election_timeout_max) / 2).max(heartbeat + 2);
     let least = milliseconds(options.election_timeout_min)
         .saturating_sub(lease)
+        .max(lease * 2 / 3)
         .clamp(heartbeat + 1, lease - 1);
     (least, lease)
 }
@@ -86,7 +90,7 @@ mod tests {
             (config.election_timeout_max, config.election_timeout_min, config.election_timeout_max);
         assert_eq!(
             (config.heartbeat_interval, lease + shortest, lease + longest),
-            (250, 1251, 2000),
+            (250, 1666, 2000),
             "silence until an election"
         );
         assert_eq!(

@@ -80,7 +80,8 @@ impl ReplicaState {
             return Err(io::Error::other("its rows differ from those of the majority"));
         }
         let number = match read_pointer(&folder)? {
-            // Opening a state removes the others, so a damaged pointer must not be followed.
+            // Opening a state deletes all other state folders, so following a damaged pointer file
+            // would delete the real state.
             Some(number)
                 if !fs::exists(folder.join(state_name(number)))? && has_state(&folder)? =>
             {
@@ -223,7 +224,7 @@ impl ReplicaState {
         Self::copy_of(self.store().as_ref(), folder, Arc::clone(&self.stores))
     }
 
-    /// Does the same with the state in any store.
+    /// Creates a state in `folder` from a checkpoint of `store`. Blocks.
     pub(crate) fn copy_of(
         store: &dyn ReplicaStore,
         folder: PathBuf,
@@ -329,7 +330,8 @@ pub(crate) fn is_diverged(folder: &Path) -> io::Result<bool> {
     fs::exists(folder.join(DIVERGED))
 }
 
-/// Atomically makes a durable copy the state of a stopped replica, under an unused number. Blocks.
+/// Atomically replaces a stopped replica's state with a durable copy. `number` must be an unused
+/// state number. Blocks.
 pub(crate) fn replace(folder: &Path, number: u64, copy: &SnapshotFolder) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     sync_parent(folder)?;

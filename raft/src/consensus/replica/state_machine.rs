@@ -176,7 +176,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let meta = meta.clone();
         self.blocking("install a snapshot as the state", move |state| {
             state.install(&meta, &snapshot)?;
-            // The files were checked only against the sender's, which may be damaged.
+            // The transfer only verified that the files match the sender's, which may be damaged.
             state.begin_check()
         })
         .await?;

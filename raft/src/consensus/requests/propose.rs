@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::forward::{Destination, ForwardError};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
+use crate::consensus::placement::reconciler::status_of;
 use crate::consensus::replica::batcher::NoOutcome;
 use crate::consensus::replica::leader_of;
 use crate::consensus::transport::codec::optional_node;
@@ -222,6 +223,7 @@ impl Context {
             ProposalAttempt::Redirect(node) => route.hint = Some(*node),
             ProposalAttempt::NotProposed(_) | ProposalAttempt::MaybeProposed(_) => {
                 route.tried += 1;
+                route.failed = Some(target);
                 self.set_leader_hint(group, None);
             }
             ProposalAttempt::Refused(_) => {}
@@ -265,9 +267,13 @@ impl Context {
         replica.batcher.propose(proposal).await
     }
 
-    /// Waits until the local replica learns of a new leader other than the destination. Without
+    /// Waits until this node learns of a new leader other than the destination. Without
     /// this, an attempt sent to a hung leader just before an election would use up the deadline.
-    async fn wait_for_other_leader(&self, destination: Destination) {
+    async fn wait_for_other_leader(self: &Arc<Self>, destination: Destination) {
+        if self.replica(destination.group).is_none() {
+            tokio::time::sleep(self.options.election_timeout_min).await;
+            return Box::pin(self.ask_for_other_leader(destination)).await;
+        }
         let leader = || Some(leader_of(&self.replica(destination.group)?.raft)?.1);
         let before = leader();
         loop {
@@ -278,8 +284,23 @@ impl Context {
         }
     }
 
+    /// Asks the group's other replicas until one of them leads.
+    async fn ask_for_other_leader(self: &Arc<Self>, Destination { group, node }: Destination) {
+        loop {
+            let mut others = self.directory().holders(group, self.options.node);
+            others.retain(|other| *other != node);
+            for other in others {
+                let status = status_of(self, other, group).await;
+                if status.is_some_and(|status| status.leader == status.raft_id) {
+                    return;
+                }
+            }
+            tokio::time::sleep(self.options.heartbeat).await;
+        }
+    }
+
     async fn propose_remote(
-        &self,
+        self: &Arc<Self>,
         node: NodeId,
         group: GroupId,
         proposal: &Proposal,
@@ -333,6 +354,8 @@ pub(crate) struct LeaderSearch {
     hint: Option<NodeId>,
     /// The number of attempts that found no leader.
     tried: usize,
+    /// The target of the last failed attempt. It may hang, so another node is asked next.
+    failed: Option<NodeId>,
 }
 
 impl LeaderSearch {
@@ -357,7 +380,10 @@ impl LeaderSearch {
 
     /// Cycles through the nodes with a replica, starting in this node's zone.
     pub(crate) fn next_holder(&mut self, context: &Context, group: GroupId) -> Option<NodeId> {
-        let holders = context.directory().holders(group, context.options.node);
+        let mut holders = context.directory().holders(group, context.options.node);
+        if holders.len() > 1 {
+            holders.retain(|node| Some(*node) != self.failed);
+        }
         let turn = (self.tried / 2).checked_rem(holders.len())?;
         holders.get(turn).copied()
     }

@@ -6,6 +6,8 @@
 
 use std::sync::{Arc, PoisonError};
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use skep_metadata::query;
 use skep_metadata::state::GroupKind;
 use skep_metadata::store::cached::CachedState;
@@ -106,7 +108,7 @@ impl Context {
     ) -> Result<Answer, QueryError> {
         self.ensure_group(group, deadline).await?;
         let mut why = "no node has a replica of the group".to_owned();
-        let (mut turn, query) = (0, Arc::new(query));
+        let query = Arc::new(query);
         while Instant::now() < deadline {
             let mut holders = self.directory().holders(group, self.options.node);
             holders.retain(|node| *node != self.options.node);
@@ -123,13 +125,12 @@ impl Context {
                     answered => return answered,
                 }
             }
-            if let Some(node) = turn_of(&holders, turn) {
-                match self.query_remote(node, group, Query::clone(&query), deadline).await {
+            if !holders.is_empty() {
+                match Box::pin(self.query_any(holders, group, &query, deadline)).await {
                     Ok(answer) => return Ok(answer),
                     Err(failed) => why = failed,
                 }
             }
-            turn += 1;
             tokio::time::sleep_until((Instant::now() + limits::RETRY_PAUSE).min(deadline)).await;
         }
         Err(QueryError::unavailable(why))
@@ -176,6 +177,37 @@ impl Context {
                 .0;
         }
         Ok(found)
+    }
+
+    /// Asks the nodes in turn, beginning with the one that answered last, and returns the first
+    /// answer. A silent node may be dead or only slow, so its call continues beside the next.
+    async fn query_any(
+        &self,
+        mut nodes: Vec<NodeId>,
+        group: GroupId,
+        query: &Query,
+        deadline: Instant,
+    ) -> Result<Answer, String> {
+        let answered_by = || self.answered_by.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = answered_by().get(&group).copied();
+        nodes.sort_by_key(|node| Some(*node) != last);
+        let (mut nodes, mut calls) = (nodes.into_iter(), FuturesUnordered::new());
+        let mut why = String::new();
+        loop {
+            if let Some(node) = nodes.next() {
+                let call = self.query_remote(node, group, query.clone(), deadline);
+                calls.push(async move { (node, call.await) });
+            }
+            match tokio::time::timeout(limits::QUERY_HEDGE_AFTER, calls.next()).await {
+                Ok(Some((node, Ok(answer)))) => {
+                    answered_by().insert(group, node);
+                    return Ok(answer);
+                }
+                Ok(Some((_, Err(failed)))) => why = failed,
+                Ok(None) => return Err(why),
+                Err(_elapsed) => {}
+            }
+        }
     }
 
     async fn query_remote(
@@ -226,10 +258,6 @@ fn from_memory(
         Some(in_memory) => query::answer(in_memory.as_ref(), kind, query),
         None => query::answer(state, kind, query),
     }
-}
-
-fn turn_of(holders: &[NodeId], turn: usize) -> Option<NodeId> {
-    holders.get(turn.checked_rem(holders.len())?).copied()
 }
 
 /// Waits until a replica has applied every write that was acknowledged before this call.

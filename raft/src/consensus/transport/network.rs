@@ -118,9 +118,9 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         // Appends with entries get a longer timeout. A heartbeat's timeout is too short for a large
         // entry on a slow disk, and endless retries would block the group.
         let timeout = if rpc.entries.is_empty() {
-            option.soft_ttl()
+            option.hard_ttl()
         } else {
-            limits::APPEND_DEADLINE.max(option.soft_ttl())
+            limits::APPEND_DEADLINE.max(option.hard_ttl())
         };
         let request = codec::append_request(&rpc, self.envelope());
         let sent = async {
@@ -154,7 +154,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client()?;
         let request = codec::vote_request(&rpc, self.envelope());
-        let reply = self.call(RPCTypes::Vote, option.soft_ttl(), client.vote(request)).await?;
+        let reply = self.call(RPCTypes::Vote, option.hard_ttl(), client.vote(request)).await?;
         codec::read_vote_reply(&reply).map_err(malformed)
     }
 
@@ -165,7 +165,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client()?;
         let request = codec::vote_request(&rpc, self.envelope());
-        let reply = self.call(RPCTypes::Vote, option.soft_ttl(), client.pre_vote(request)).await?;
+        let reply = self.call(RPCTypes::Vote, option.hard_ttl(), client.pre_vote(request)).await?;
         codec::read_vote_reply(&reply).map_err(malformed)
     }
 
@@ -192,7 +192,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         let mut client = self.client()?;
         let request = codec::transfer_request(&rpc, self.envelope());
         let reply = self
-            .call(RPCTypes::TransferLeader, option.soft_ttl(), client.transfer_leader(request))
+            .call(RPCTypes::TransferLeader, option.hard_ttl(), client.transfer_leader(request))
             .await?;
         codec::read_transfer_reply(&reply).map_err(malformed)
     }

@@ -86,7 +86,8 @@ impl StagedCopy<'_> {
             );
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
-        // The staged entry has the lineage of the former one, and would lose restrictions.
+        // If a source entry was replaced, its staged copy still has the old entry's lineage, so the
+        // new entry's restrictions would not apply to it.
         if !page.replaced.is_empty() {
             return Err(source_changed());
         }

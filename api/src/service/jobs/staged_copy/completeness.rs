@@ -1,7 +1,7 @@
 //! Checks that the copy of a move lacks nothing. A job reads with its user's rights, which skip
 //! whatever is hidden at that moment, but it removes the whole source.
 //!
-//! These checks read without a reach, and reveal only that they failed.
+//! These checks read without the user's restrictions, and reveal only that they failed.
 
 use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, Query, StatQuery, answer, query};
 

@@ -106,8 +106,8 @@ impl StagedCopy<'_> {
         Ok(entry.parent.as_ref() != hidden.as_slice())
     }
 
-    /// Keeps earlier owners of the job, which may only be paused, from hiding the linked copy.
-    /// Reopening the hidden folder changes the ETag that [`Self::unlink`] depends on.
+    /// Keeps earlier owners of the job, which may be paused rather than dead, from hiding the
+    /// linked copy. Reopening the hidden folder changes the ETag that [`Self::unlink`] depends on.
     pub(in crate::service::jobs) async fn fence_earlier_owners(
         running: &ClaimedJob,
         target: &Authorized<WriteTree, Place>,

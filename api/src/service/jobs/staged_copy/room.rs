@@ -1,7 +1,8 @@
 //! Stops a copy that cannot fit into its target's quota before the bytes are stored.
 //!
-//! The hidden folder lies outside every workspace, so the group would refuse only the link. By then
-//! the copy would take up disk space until its history expires.
+//! The hidden folder lies outside every workspace, so the group would check the quota only when the
+//! finished copy is linked at its target. By then the copy would take up disk space until its
+//! history expires.
 
 use skep_metadata::wire::meta::v1::{Entry, WalkEntry};
 

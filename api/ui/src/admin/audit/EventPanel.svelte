@@ -24,6 +24,7 @@
     Object.entries({
       [t`Person`]: event.UserName,
       [t`Profile`]: event.Profile,
+      [t`Action`]: event.Action,
       [t`Item`]: event.NodePath,
       [t`Result`]: event.Outcome,
       [t`Rule`]: event.Rule,

@@ -3,6 +3,7 @@
 import { pause, query } from '../../core/api';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
+import { fromServer } from '../../language/server';
 
 export type AuditEvent = Schema<'logLogMessage'>;
 
@@ -16,17 +17,18 @@ export const FIELDS = {
   Action: t`Action`,
   NodePath: t`Item`,
   RemoteAddress: t`IP address`,
+  UserAgent: t`App`,
   SpanUuid: t`Request ID`,
 };
 export type Filters = Partial<Record<keyof typeof FIELDS, string>>;
 
 export const termsOf = (filters: Filters) =>
   Object.entries(filters).map(
-    ([field, value]) => `+${field}:${JSON.stringify(field === 'NodePath' ? `*${value}*` : value)}`,
+    ([field, value]) => `+${field}:${JSON.stringify(['NodePath', 'UserAgent'].includes(field) ? `*${value}*` : value)}`,
   );
 
 export const actionOf = ({ Action }: AuditEvent) =>
-  Action.replaceAll('-', ' ').replace(/^./, (first) => first.toUpperCase());
+  fromServer('audit', Action).replaceAll('-', ' ').replace(/^./, (first) => first.toUpperCase());
 
 export class AuditSearch {
   events = $state.raw<AuditEvent[]>();

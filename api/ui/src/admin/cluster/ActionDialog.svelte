@@ -6,9 +6,11 @@
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
+import { fromServer } from '../../language/server';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import Problem from '../../ui/Problem.svelte';
+  import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
   import { send, skep } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
@@ -30,7 +32,8 @@
     isComplete ? debounced<Result>(`${ACTIONS_PATH}?dry_run=true`, action, signal) : undefined,
   );
 
-  const onsubmit = async () => toast(messageOf((await send<Result>(calls)).message));
+  const textOf = ({ message }: Result) => messageOf(fromServer('cluster', message));
+  const onsubmit = async () => toast(textOf(await send<Result>(calls)));
 </script>
 
 <ChangeDialog
@@ -45,11 +48,11 @@
   {onsubmit}
   {onclose}
 >
-  {#if field}<TextField {...field} bind:value />{/if}
+  {#if field?.options}<SelectField label={field.label} options={field.options} bind:value />{:else if field}<TextField {...field} bind:value />{/if}
   {#if trial.error}<Problem error={trial.error} retry={trial.refresh} />
   {:else if trial.value}<Outcome>
       <b class="strong">{t`Preview`}:</b>
-      <span lang="en" dir="ltr">{messageOf(trial.value.message)}</span>
+      <span dir="auto">{textOf(trial.value)}</span>
     </Outcome>{/if}
   {#if 'force' in action && (force || (trial.error instanceof ApiError && trial.error.status === 409))}<Checkbox
       label={t`Do it anyway, even if data is lost`}

@@ -1,6 +1,9 @@
 <!-- Zones are columns, nodes are cards, and devices are vessels that fill up. -->
 <script lang="ts">
+  import { get } from '../../core/api';
   import { formatList, plural } from '../../core/format';
+  import { resource } from '../../core/resource.svelte';
+  import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import { isLeaving, offlineText, spaceOf, stateOf, type Overview } from './cluster';
@@ -13,9 +16,24 @@
   const zones = $derived(Map.groupBy(status.nodes, (node) => node.zone));
   const devicesByNode = $derived(Map.groupBy(status.devices, (device) => device.node));
   const isDense = $derived(status.nodes.length > ROOMY_NODES_MAX);
+
+  // Pointing at a device marks the nodes that share a placement group with it.
+  let pointed = $state(0);
+  let isInside = $state(false);
+  const pools = $derived(status.pools.map(({ id }) => id).join());
+  const placements = resource(async (signal) => {
+    const load = (id: string) => get<Schema<'PoolPlacement'>>(`/a/skep/cluster/placement/${id}`, { signal });
+    return isInside ? (await Promise.all(pools.split(',').map(load))).flatMap(({ groups }) => groups) : [];
+  });
+  const partners = $derived(new Set(placements.value?.flatMap(({ acting }) => (acting.includes(pointed) ? acting : []))));
+
+  function point({ target }: PointerEvent) {
+    pointed = Number((target as Element).closest<HTMLElement>('.vessel')?.dataset.device);
+    isInside ||= pointed > 0;
+  }
 </script>
 
-<div class={['cluster', { 'is-dense': isDense }]}>
+<div class={['cluster', { 'is-dense': isDense }]} role="presentation" onpointerover={point} onpointerleave={() => (isInside = false)}>
   {#each zones as [zone, nodes] (zone)}
     <section class="zone">
       <h2>{zone || t`No zone`} <span>{plural(nodes.length, 'node')}</span></h2>
@@ -26,7 +44,7 @@
           status.groups.filter((group) => group.leader === node.id).map((group) => group.name),
         )}
         <article
-          class={['node', { 'is-dead': !node.alive }]}
+          class={['node', { 'is-dead': !node.alive, 'is-partner': partners.size && devices.some(({ id }) => partners.has(id)) }]}
           aria-label={t`Node ${name}, ${alive ? t`online` : t`offline`}`}
         >
           <header>
@@ -52,3 +70,7 @@
     </section>
   {/each}
 </div>
+
+<style>
+.is-partner { outline: 2px solid var(--honey-edge); }
+</style>

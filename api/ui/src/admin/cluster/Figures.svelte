@@ -3,6 +3,7 @@
   import { t } from '../../language/language';
   import Level from '../../ui/Level.svelte';
   import { countOf, isUnreachable, spaceOf, sum, type Overview } from './cluster';
+  import Forecast from './Forecast.svelte';
   import Progress from './Progress.svelte';
 
   let { overview }: { overview: Overview } = $props();
@@ -59,5 +60,5 @@
       )} with parity and old versions.`}
       {#if foreign > space.total / 10}{t`Other data on the same disks takes ${formatBytes(foreign)}.`}{/if}
     </p>
-  </section>
+  <Forecast {overview} /></section>
 </div>

@@ -1,15 +1,15 @@
 <script lang="ts">
+  import { formatList } from '../../core/format';
   import { openDialog } from '../../core/overlays.svelte';
   import { t } from '../../language/language';
+  import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
-  import Table from '../../ui/Table.svelte';
-  import State from '../State.svelte';
-  import { nodeMenu } from './actions';
   import AddNodeDialog from './AddNodeDialog.svelte';
-  import { isLeaving, offlineText, stateOf, useCluster } from './cluster';
+  import { isLeaving, useCluster } from './cluster';
   import DeviceTable from './DeviceTable.svelte';
+  import NodeTable from './NodeTable.svelte';
   import Progress from './Progress.svelte';
 
   const cluster = useCluster();
@@ -25,27 +25,10 @@
           <h2>{t`Moving data`}</h2>
           <Progress progress={status.progress} />
         </section>{/if}
-      <Table
-        label={t`Nodes`}
-        columns={[t`Node`, t`Zone`, t`State`, t`Version`, t`Clock offset`]}
-        rows={status.nodes}
-        menu={nodeMenu}
-      >
-        {#snippet cells(node)}
-          <td class="strong">{node.name}<span class="detail">{node.api}</span></td><td>
-            {node.zone}
-          </td>
-          <td>
-            <State
-              tone={!node.alive ? 'bad' : isLeaving(node) ? 'warn' : 'good'}
-              text={node.alive ? stateOf(node) : offlineText(node, time)}
-            />
-          </td>
-          <td>{node.version}</td><td>
-            {node.clock_offset_ms == null ? t`unknown` : t`${node.clock_offset_ms} ms`}
-          </td>
-        {/snippet}
-      </Table>
+      <NodeTable label={t`Nodes`} rows={status.nodes.filter((node) => !isLeaving(node))} {time} />
+{#if status.nodes.some(isLeaving)}<section class="section"><h2>{t`Leaving nodes`}</h2>
+<NodeTable label={t`Leaving nodes`} rows={status.nodes.filter(isLeaving)} {time} /></section>{/if}
+{#if status.removed_nodes.length}<Fold label={t`Removed nodes`}><p>{formatList(status.removed_nodes)}</p></Fold>{/if}
       <section class="section">
         <h2>{t`Devices`}</h2>
         <DeviceTable {status} />

@@ -3,6 +3,7 @@
   import { formatTime, plural } from '../../core/format';
   import { isTyping, openDialog } from '../../core/overlays.svelte';
   import { t } from '../../language/language';
+import { fromServer } from '../../language/server';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';
@@ -97,8 +98,8 @@
         <ul class="plain" aria-label={t`Warnings`}>
           {#each status.warnings as warning}
             <li class="line small">
-              <Icon name="warn" small class="is-warn" /><span lang="en" dir="ltr">
-                {#each messageOf(warning).split('`') as part, index}<span
+              <Icon name="warn" small class="is-warn" /><span dir="auto">
+                {#each messageOf(fromServer('cluster', warning)).split('`') as part, index}<span
                     class={{ mono: index % 2 }}
                   >
                     {part}

@@ -4,10 +4,12 @@
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
   import Table from '../../ui/Table.svelte';
+  import { scrubbing } from './actions';
   import { profileOf, useCluster } from './cluster';
   import PlacementMap from './PlacementMap.svelte';
 
   const cluster = useCluster();
+const checking = scrubbing();
 </script>
 
 <Screen
@@ -45,6 +47,7 @@
             <td>{formatNumber(scrub.damaged_shards + scrub.absent_shards)}</td>
           {/snippet}
         </Table>
+<div><button class="btn" onclick={checking.run}>{checking.label}</button></div>
       </section>
     {/snippet}
   </Loaded>

@@ -1,18 +1,18 @@
-// The menus of nodes, devices and workers. Each entry has a REST action and the same as a command.
+// The menus of the cluster’s parts. Each entry has a REST action and the same as a command.
 
 import type { HTMLInputAttributes } from 'svelte/elements';
 import { openDialog, type MenuEntry } from '../../core/overlays.svelte';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
 import ActionDialog from './ActionDialog.svelte';
-import { isLeaving, isUnreachable, type Device, type Node, type Worker } from './cluster';
+import { isLeaving, isUnreachable, nameOf, type Device, type Node, type Status, type Worker } from './cluster';
 
 export interface Action {
   label: string;
   name: string;
   text: string;
   /** The one value that the action asks for. */
-  field?: HTMLInputAttributes & { label: string; hint?: string };
+  field?: HTMLInputAttributes & { label: string; hint?: string; options?: Record<string, string> };
   confirmation?: string;
   plan(value: string, force: boolean): [Schema<'ClusterAction'>, (string | number)[]];
 }
@@ -173,6 +173,47 @@ export const changingProfile = (datasource: string) =>
       ['datasource', 'set-profile', datasource, profile],
     ],
   });
+
+export const freezing = (datasource: string, frozen: boolean) =>
+  entry(frozen ? 'lock' : 'undo', {
+    label: frozen ? t`Freeze` : t`Unfreeze`,
+    name: datasource,
+    text: frozen
+      ? t`Everybody can still read, but nobody can add, change or delete files. Old versions and recycled items still expire.`
+      : t`People can change its files again.`,
+    plan: () => [{ action: 'set_frozen', datasource, frozen }, ['datasource', 'freeze', datasource, ...(frozen ? [] : ['--undo'])]],
+  });
+
+export const scrubbing = () => entry('shield', {
+    label: t`Check now`,
+    name: t`Scrub`,
+    text: t`Every shard is read in the background, and damage is repaired.`,
+    plan: () => [{ action: 'scrub' }, ['scrub']],
+  });
+
+/** Returns the menu of a Raft group. Without a leader, only the command line can change it. */
+export function groupMenu(status: Status, subject: Status['groups'][number]) {
+  const { name, leader, voters, preferred_leader } = subject;
+  const options = Object.fromEntries(voters.map((id) => [id, nameOf(status, id)]));
+  const preferred = String(voters.find((id) => id === preferred_leader) ?? '');
+  const entries = [
+    entry('crown', {
+      label: t`Move leadership`,
+      name,
+      text: t`It takes over within about a minute. If it fails, another voter leads until it is back.`,
+      field: { label: t`Leader`, value: preferred, options: { ...options, '': t`Automatic` } },
+      plan: (node) => [{ action: 'set_leader', group: name, node: node || null }, ['raft', 'set-leader', name, ...(node ? [node] : [])]],
+    }),
+    entry('move', {
+      label: t`Replace a voter`,
+      name,
+      text: t`The new voter catches up before the old one leaves, so the group stays available.`,
+      field: { label: t`Voter`, value: String(voters.at(-1)), options },
+      plan: (node) => [{ action: 'replace_voter', group: name, node }, ['raft', 'replace-voter', name, node]],
+    }),
+  ];
+  return { name, entries: leader ? entries : [] };
+}
 
 /** Returns the menu of one worker, given its reports from all nodes. */
 export function workerMenu(reports: Worker[]) {

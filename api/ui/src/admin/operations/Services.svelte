@@ -27,9 +27,11 @@
     sweep: t`Deletes shards of failed uploads`,
     compaction: t`Returns free space to the disks`,
     jobs: t`Runs copies, moves and restores`,
+    purge: t`Gives up permanently deleted files when the disks are full`,
     'audit-archive': t`Archives the audit log`,
     mail: t`Sends email`,
     search: t`Keeps the search index up to date`,
+    thumbnails: t`Makes small versions of images`,
     activity: t`Turns changes into notifications`,
     shares: t`Finds shares that have stopped working`,
   };
@@ -41,8 +43,9 @@
   });
   let chosen = $state(0);
 
-  const speedOf = (amount: number, { unit }: Worker) =>
-    `${unit === 'bytes' ? formatBytes(amount) : formatNumber(amount)}/s`;
+  const amountOf = (amount: number, { unit }: Worker) =>
+    unit === 'bytes' ? formatBytes(amount) : formatNumber(amount);
+const speedOf = (amount: number, worker: Worker) => `${amountOf(amount, worker)}/s`;
 </script>
 
 <Screen
@@ -64,7 +67,7 @@
 
       <Table
         label={t`Services`}
-        columns={[t`Service`, t`State`, t`Queue`, t`Speed`]}
+        columns={[t`Service`, t`State`, t`Queue`, t`Finished since start`, t`Speed`]}
         rows={[...Map.groupBy(shown, ({ name }) => name).values()]}
         menu={workerMenu}
       >
@@ -93,6 +96,7 @@
             />
           </td>
           <td>{formatNumber(sum(reports, (report) => report.queue))}</td>
+<td>{amountOf(sum(reports, (report) => report.done), first)}</td>
           <td>
             {rate ? speedOf(rate, first) : '–'}{#if first.limit_per_second}<span class="detail">
                 {t`at most ${speedOf(first.limit_per_second, first)} per node`}

@@ -7,8 +7,10 @@
   import PartyPicker from '../../people/PartyPicker.svelte';
   import SubjectName from '../../people/SubjectName.svelte';
   import Checkboxes from '../../ui/Checkboxes.svelte';
+  import CopyBox from '../../ui/CopyBox.svelte';
   import Dialog from '../../ui/Dialog.svelte';
   import Field from '../../ui/Field.svelte';
+  import Fold from '../../ui/Fold.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import PathField from '../../ui/PathField.svelte';
   import SelectField from '../../ui/SelectField.svelte';
@@ -36,14 +38,11 @@
   const api = $state({ actions: rule.actions.join(' '), resources: rule.resources.join('\n') });
   const roles = resource(listRoles);
   let path = $state('');
+ const shown = $derived(kind === 'rest' ? { ...rule, actions: api.actions.split(' ').filter(Boolean), resources: api.resources.split('\n').filter(Boolean) } : rule);
 
   async function onsubmit() {
     if (path) rule.resources = [`acl:${await idAt(path)}`];
-    if (kind === 'rest') {
-      rule.actions = api.actions.split(' ').filter(Boolean);
-      rule.resources = api.resources.split('\n').filter(Boolean);
-    }
-    ondraft({ group: draft.group, rule: $state.snapshot(rule) });
+    ondraft({ group: draft.group, rule: $state.snapshot(shown) });
   }
 </script>
 
@@ -112,4 +111,5 @@
     onFiles={kind === 'acl' && rule.effect === 'deny'}
     bind:conditions={rule.conditions}
   />
+<Fold label={t`As JSON`}><CopyBox label={t`Rule`} text={JSON.stringify(shown, null, 2)} /></Fold>
 </Dialog>

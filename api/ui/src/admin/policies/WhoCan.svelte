@@ -8,6 +8,7 @@
   import type { Schema } from '../../core/schema';
   import { session } from '../../core/session.svelte';
   import { t } from '../../language/language';
+import { fromServer } from '../../language/server';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
@@ -91,13 +92,13 @@
     <p class={['answer', { 'is-allowed': Allowed }]} role="status" aria-busy={answer.loading}>
       <Icon name={tone} class="is-{tone}" /><span>
         <b>{Allowed ? t`Yes.` : t`No.`}</b><br /><span class="small">
-          {Summary.split(/(?<=\.) /)[0]}
+          {fromServer('rights', Summary.split(/(?<=\.) /)[0])}
         </span>
       </span>
     </p>
     <ol class="why">
       {#each Steps as { Text, Decisive }}<li class={{ soft: !Decisive }}>
-          <Icon name={Decisive ? 'key' : 'minus'} />{Text}
+          <Icon name={Decisive ? 'key' : 'minus'} />{fromServer('rights', Text)}
         </li>{/each}
     </ol>
     {#if listsEveryone}

@@ -78,6 +78,8 @@ const FACTS: Record<string, string> = {
   NodeMetaName: t`the file name`,
   NodeMetaExtension: t`the file extension`,
   NodeMetaPath: t`the path`,
+  NodeMetaType: t`the kind of item`,
+  'NodeMeta:usermeta-tags': t`the list of tags`,
   NodeMetaSize: t`the size in bytes`,
 };
 
@@ -96,10 +98,13 @@ export const EXAMPLES: [label: string, key: string, type: string, options: objec
     { matches: 'Monday-Friday/09:00/18:30', zone: timeZone, not: true },
   ],
   [t`Date`, 'ServerTime', 'DateAfterCondition', { matches: `${nextYear}-01-01T00:00+0000` }],
+  [t`Period`, 'ServerTime', 'WithinPeriodCondition', { matches: `${nextYear}-01-01T00:00+0000/${nextYear}-02-01T00:00+0000` }],
   [t`App`, 'UserAgent', 'StringMatchCondition', { matches: 'rclone|curl' }],
   [t`File name`, 'NodeMetaName', 'StringMatchCondition', { matches: 'confidential' }],
   [t`File extension`, 'NodeMetaExtension', 'StringMatchCondition', { matches: '^(exe|bat)$' }],
   [t`Path`, 'NodeMetaPath', 'StringMatchCondition', { matches: '/drafts/' }],
+  [t`Kind of item`, 'NodeMetaType', 'StringEqualCondition', { equals: 'LEAF' }],
+  [t`Tags`, 'NodeMeta:usermeta-tags', 'StringMatchCondition', { matches: 'confidential' }],
   [t`File size`, 'NodeMetaSize', 'GreaterThanCondition', { value: 1e9 }],
 ];
 

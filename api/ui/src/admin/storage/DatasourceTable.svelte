@@ -5,7 +5,7 @@
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import Table from '../../ui/Table.svelte';
-  import { changingProfile } from '../cluster/actions';
+  import { changingProfile, freezing } from '../cluster/actions';
   import { profileOf, type Status } from '../cluster/cluster';
   import { editing } from '../menu';
   import State from '../State.svelte';
@@ -25,11 +25,11 @@
   label={t`Datasources`}
   columns={[t`Name`, t`Profile`, t`Files`, t`Stored`, t`Versioning`]}
   rows={status.datasources}
-  menu={({ name }) => ({ name, entries: [editing(() => edit(name)), changingProfile(name)] })}
+  menu={({ name, frozen }) => ({ name, entries: [editing(() => edit(name)), changingProfile(name), freezing(name, !frozen)] })}
 >
   {#snippet cells(row)}
     {const pool = $derived(status.pools.find(({ id }) => id === row.pool))}
-    <td class="strong">{row.name}</td>
+    <td class="strong">{row.name} {#if row.frozen}<span class="chip chip-flat">{t`frozen`}</span>{/if}</td>
     <td>
       {pool && profileOf(pool)}
       {#if pool?.automatic}<span class="chip chip-flat">{t`auto`}</span>{/if}
@@ -45,6 +45,6 @@
       {row.available ? formatBytes(row.stored_bytes) : t`unknown`}
       {#if row.quota_bytes}<span class="soft">{t`of ${formatBytes(row.quota_bytes)}`}</span>{/if}
     </td>
-    <td>{row.policy}</td>
+    <td>{row.policy}{#if row.available}<span class="detail">{plural(row.versions, 'version')}</span>{/if}</td>
   {/snippet}
 </Table>

@@ -1,8 +1,12 @@
 <script lang="ts">
-  import { labelOf, splitName, type Item } from '../item';
+  import { labelOf, nameOf, splitName, type Item } from '../item';
 
   let { item }: { item: Item } = $props();
-  const { stem, extension } = $derived(splitName({ ...item, name: labelOf(item.path) }));
+  // During a rename, the name is ahead of the path.
+  const isRenamed = $derived(item.path.includes('/') && item.name !== nameOf(item.path));
+  const { stem, extension } = $derived(
+    splitName(isRenamed ? item : { ...item, name: labelOf(item.path) }),
+  );
 </script>
 
 <bdi class="file" title={item.name}>

@@ -8,9 +8,11 @@
   import IconButton from '../../ui/IconButton.svelte';
   import { dropTarget, startDrag } from '../drag';
   import type { Item } from '../item';
-  import { pendingText } from '../operations';
-  import { folded, keyOf, type Order } from '../order';
+  import { BY_NAME, folded, keyOf, type Order } from '../order';
+  import type { Paging } from '../paging';
+  import { isSaving, pendingText } from '../pending';
   import type { Selection } from '../selection.svelte';
+  import { pagedList } from './paged.svelte';
   import RowCells from './RowCells.svelte';
   import TileCell from './TileCell.svelte';
   import ViewDialog from './ViewDialog.svelte';
@@ -19,6 +21,8 @@
   interface Props {
     label: string;
     items: Item[];
+    /** This is set if `items` are only a stretch of the list. */
+    paging?: Paging;
     selection: Selection;
     order?: Order;
     isGrid: boolean;
@@ -33,6 +37,7 @@
   let {
     label,
     items,
+    paging,
     selection,
     order = $bindable(),
     isGrid,
@@ -61,6 +66,12 @@
   let [width, height, headHeight, rowHeight, scrollTop] = $state([0, 0, 0, 0, 0]);
   let [typed, typedAt, isTouch] = ['', -Infinity, false];
 
+  // Indexes count from the start of the whole list.
+  const skip = $derived(paging?.skip ?? 0);
+  const total = $derived(paging?.total ?? items.length);
+  const active = $derived(selection.active < 0 ? -1 : skip + selection.active);
+  const shownOrder = $derived(paging ? BY_NAME : order);
+
   // In a narrow list, one column makes room for the names.
   const hiddenColumns = $derived([
     ...(isColumnNarrow ? preferences.hiddenColumns : []),
@@ -73,7 +84,7 @@
   const lineOf = (index: number) => Math.floor(index / perLine);
   const view = $derived(
     windowOf({
-      lines: Math.ceil(items.length / perLine),
+      lines: Math.ceil(total / perLine),
       lineHeight,
       height: height - headHeight,
       scrollTop,
@@ -81,20 +92,30 @@
   );
   const slotsFor = slotKeeper();
   const drawn = $derived.by(() => {
-    const [first, end] = [view.first * perLine, Math.min(view.end * perLine, items.length)];
+    const first = Math.max(view.first * perLine, skip);
+    const end = Math.min(view.end * perLine, skip + items.length);
     const indexes = new Set(Array.from({ length: end - first }, (_, offset) => first + offset));
-    if (selection.active >= 0) indexes.add(selection.active);
+    if (active >= 0) indexes.add(active);
     const ordered = [...indexes].sort((a, b) => a - b);
-    const slots = slotsFor(ordered.map((index) => items[index].path));
+    const keyAt = (index: number) => items[index - skip].id + items[index - skip].path;
+    const slots = slotsFor(ordered.map(keyAt));
     const rows = ordered.map((index) => ({
       index,
-      item: items[index],
-      slot: slots.get(items[index].path)!,
+      item: items[index - skip],
+      slot: slots.get(keyAt(index))!,
     }));
     // Screen readers follow the order of the elements, but moving them can wait until the list rests.
     return isScrolling ? rows.sort((a, b) => a.slot - b.slot) : rows;
   });
   const activeId = $derived(items[selection.active]?.id);
+
+  const paged = pagedList({
+    paging: () => paging,
+    items: () => items,
+    inView: () => [view.first * perLine, view.end * perLine],
+    reveal,
+    select: (item) => selection.only(item),
+  });
 
   function onscroll() {
     [scrollTop, isScrolling] = [grid.scrollTop, true];
@@ -108,14 +129,14 @@
     else isScrolling = false;
   }
 
-  function reveal() {
-    if (selection.active >= 0)
-      scrollTop = grid.scrollTop = view.scrollTopFor(lineOf(selection.active));
+  function reveal(index = active) {
+    if (index >= 0) scrollTop = grid.scrollTop = view.scrollTopFor(lineOf(index));
   }
 
-  // Live updates change the active row's index, but must not move the view.
+  // Live updates change the active row's index, but must not move the view. Neither must a
+  // stretch that brings the active row back.
   $effect(() => {
-    if (activeId && height && lineHeight) untrack(reveal);
+    if (activeId && height && lineHeight) untrack(() => paging || reveal());
   });
 
   onMount(() => {
@@ -127,11 +148,13 @@
   function onkeydown(event: KeyboardEvent) {
     if (event.target !== grid || event.altKey) return;
     const [item, hasControl] = [items[selection.active], event.ctrlKey || event.metaKey];
-    const target = items[indexAfter(event.key) ?? -1];
+    const index = indexAfter(event.key) ?? -1;
+    const target = items[index - skip];
     if (target) {
       selection[event.shiftKey ? 'extendTo' : hasControl ? 'focus' : 'only'](target);
       reveal();
-    } else if (!hasControl && isJump(event)) jump(event);
+    } else if (index >= 0) paged.goTo(index);
+    else if (!hasControl && isJump(event)) jump(event);
     else if (!item) return;
     else if (event.key === 'Enter') onopen(item);
     else if (event.key === ' ' && hasControl) selection.toggle(item);
@@ -157,7 +180,8 @@
     }[key];
     if (!step) return;
     typedAt = -Infinity;
-    return Math.max(0, Math.min(selection.active + step, items.length - 1));
+    const from = paging && active < 0 ? view.first * perLine - 1 : active;
+    return Math.max(0, Math.min(from + step, total - 1));
   }
 
   /** Returns true for a letter of a name. Shortcuts cannot begin a name, but can continue one. */
@@ -165,9 +189,10 @@
     key.length === 1 && (timeStamp - typedAt < TYPING_MS || !' ./?fgit'.includes(key));
 
   function jump({ key, timeStamp }: KeyboardEvent) {
-    typed = (timeStamp - typedAt < TYPING_MS ? typed : '') + folded(key);
+    typed = (timeStamp - typedAt < TYPING_MS ? typed : '') + (paging ? key : folded(key));
     const found = items.find((item) => keyOf(item).startsWith(typed));
-    if (found) selection.only(found);
+    if (paging) paged.seek(typed);
+    else if (found) selection.only(found);
     typedAt = performance.now();
   }
 
@@ -216,7 +241,8 @@
   tabindex="0"
   aria-label={label}
   aria-multiselectable="true"
-  aria-rowcount={items.length + 1}
+  aria-rowcount={total + 1}
+  aria-busy={isSaving()}
   aria-activedescendant={activeId && `row-${activeId}`}
   bind:this={grid}
   bind:clientWidth={width}
@@ -229,11 +255,11 @@
     <span role="columnheader"><span class="unseen">{t`Selected`}</span></span>
     {#each SORTABLE as [by, title] (by)}
       {const direction = $derived(
-        order?.by !== by ? undefined : order.descending ? 'descending' : 'ascending',
+        shownOrder?.by !== by ? undefined : shownOrder.descending ? 'descending' : 'ascending',
       )}
       <span role="columnheader" aria-sort={direction}>
-        <button onclick={() => sortBy(by)}>
-          {title}{#if direction}<Icon small name={order?.descending ? 'down' : 'up'} />{/if}
+        <button disabled={!!paging} onclick={() => sortBy(by)}>
+          {title}{#if direction}<Icon small name={shownOrder?.descending ? 'down' : 'up'} />{/if}
         </button>
       </span>
     {/each}

@@ -6,7 +6,7 @@
   import Icon from '../../ui/Icon.svelte';
 
   import { kindOf, tagsOf, type Item } from '../item';
-  import { pendingText } from '../operations';
+  import { pendingText } from '../pending';
   import FileName from './FileName.svelte';
   import Marks from './Marks.svelte';
 

@@ -3,7 +3,7 @@
   import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import { kindOf, type Item } from '../item';
-  import { pendingText } from '../operations';
+  import { pendingText } from '../pending';
   import FileName from './FileName.svelte';
   import Marks from './Marks.svelte';
   import Thumbnail from './Thumbnail.svelte';

@@ -9,6 +9,7 @@
   import { extensionOf, kindOf, type Item } from '../item';
   import FileName from '../list/FileName.svelte';
   import Archive from './Archive.svelte';
+  import CameraFacts from './CameraFacts.svelte';
   import Media from './Media.svelte';
   import Pdf from './Pdf.svelte';
   import Text from './Text.svelte';
@@ -71,6 +72,7 @@
       {:else if kind === 'pdf'}<Pdf {item} />
       {:else if extensionOf(item) === 'zip'}<Archive {item} />
       {:else}<Text {item} extension={extensionOf(item)} />{/if}
+      {#if ['jpg', 'jpeg'].includes(extensionOf(item))}<CameraFacts {item} />{/if}
     {/key}
   </div>
 </dialog>

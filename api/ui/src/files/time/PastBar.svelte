@@ -27,7 +27,7 @@
 
   const seconds = $derived(stampOf(at) / SECOND);
   const summary = $derived.by(() => {
-    if (!listing || !history.isCompared) return '';
+    if (!listing || listing.stretch || !history.isCompared) return '';
     const counts = { deleted: 0, changed: 0, moved: 0, added: history.countAdded(listing.items) };
     for (const since of listing.items.map(history.since)) if (since) counts[since.kind]++;
     return formatList(
@@ -53,7 +53,12 @@
     {#if summary}<b class="strong">{summary}</b> {t`since then.`}{/if}
   </p>
   <label class="choice small">
-    <input class="tick" type="checkbox" bind:checked={onlyChanges} />{t`Only show changes`}
+    <input
+      class="tick"
+      type="checkbox"
+      disabled={!!listing?.stretch}
+      bind:checked={onlyChanges}
+    />{t`Only show changes`}
   </label>
   {#if listing?.root && workspaceOf(path)?.canEdit}
     <button

@@ -22,6 +22,7 @@ export const SECOND = 1_000_000;
 
 export const stampOf = (at: string) => Math.round(Number(at) * SECOND) || Date.parse(at) * 1000;
 export const instantOf = (stamp: number) => String(Math.round(stamp)).replace(/\d{6}$/, '.$&');
+export const authorOf = (change?: Change) => change?.Login.replace(/^link:.*/, t`visitor`) ?? '';
 export const isDeletion = ({ From, To }: Change) =>
   !!From && (!To || To.includes(`/${RECYCLE_BIN}/`));
 
@@ -32,7 +33,9 @@ export function folderHistory(path: () => string, at: () => string) {
   );
   const present = resource(async (signal) => {
     if (!isPast) return;
-    const items = (await list(path(), { signal }).catch(ifMissing))?.items ?? [];
+    const { items = [], stretch } =
+      (await list(path(), { signal, mayPage: true }).catch(ifMissing)) ?? {};
+    if (stretch) return;
     return {
       byId: new Map(items.map((item) => [item.id, item])),
       names: new Set(items.map(({ name }) => name)),
@@ -84,11 +87,7 @@ export function folderHistory(path: () => string, at: () => string) {
     },
     since,
     isUnchanged: (item: Item) => present.value && (!item.isFolder || recent.value?.IsComplete),
-    authorOf: (item: Item) =>
-      byMember
-        .get(item.name)
-        ?.at(-1)
-        ?.Login.replace(/^link:.*/, t`visitor`) ?? '',
+    authorOf: (item: Item) => authorOf(byMember.get(item.name)?.at(-1)),
     countAdded(then: Item[]) {
       const known = new Set(then.flatMap(({ id, name }) => [id, name]));
       return [...(present.value?.byId.values() ?? [])].filter(

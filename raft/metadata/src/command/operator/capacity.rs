@@ -36,7 +36,7 @@ pub(crate) fn put<K: StateKey>(
     let before = topology::view(transaction.state())?;
     transaction.put(key, record);
     let after = topology::view(transaction.state())?;
-    // Silent devices may return or not, and the change must be safe in both cases.
+    // Unresponsive devices may or may not return, and the change must be safe in both cases.
     compare(transaction, (&before, &after), redundancy)?;
     compare(transaction, (&all_returned(&before), &all_returned(&after)), redundancy)
 }
@@ -100,7 +100,8 @@ pub(crate) fn check_profile(transaction: &Transaction<'_>, wanted: &Profile) -> 
     Err(refuse(RejectionCode::Unsafe, detail))
 }
 
-/// Returns the view in which the silent devices are back. A draining one has no weight.
+/// Returns the cluster view as it would be if all devices marked out came back. Those that were
+/// draining have weight 0 and stay out.
 fn all_returned(view: &ClusterView) -> ClusterView {
     ClusterView::new(view.devices().cloned().map(|device| {
         let returns = device.state == DeviceState::Out && device.weight > 0;

@@ -79,8 +79,8 @@ pub(super) fn replace_device(
     }
 }
 
-/// Checks a step, and stamps a removal that begins. Returns the rule for the failure domains that
-/// remain, or `None` if they need no check.
+/// Validates a step of a removal, and sets `leaving_since` if it is the first. Returns the rule for
+/// the failure domains that remain, or `None` if they need no check.
 fn check(
     transaction: &Transaction<'_>,
     removal: &Removal,

@@ -69,7 +69,8 @@ pub(super) fn attempt(
     } else {
         use_up(&mut record, command).ok_or_else(|| refuse(RejectionCode::TokenUsed, ""))?;
         (record.wrong_codes, record.closed_until) = (0, 0);
-        // A new password alone proves nothing, because the guesser may be able to reset it.
+        // Reset the back-off only after both a password change and a correct code. A password
+        // change alone is not enough, because an attacker may be able to reset the password.
         if revision != record.paused_revision {
             record.pauses = 0;
         }
@@ -79,8 +80,8 @@ pub(super) fn attempt(
 }
 
 impl FactorsRecord {
-    /// Returns true if the recovery code with this hash works during the current pause. Such a
-    /// code cannot be guessed, so it lets the user in when the pauses have begun to grow.
+    /// Returns true if the recovery code with this hash is accepted during the current lockout.
+    /// Recovery codes cannot be guessed, so they bypass every lockout after the first.
     #[must_use]
     pub fn ends_pause(&self, recovery_sha256: &bytes::Bytes) -> bool {
         self.pauses > 1 && self.recovery_sha256.contains(recovery_sha256)

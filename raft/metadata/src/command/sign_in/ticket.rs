@@ -1,7 +1,8 @@
 //! Spends tickets and ends sessions.
 //!
-//! Invariants: a ticket and its successors change in one write. A ticket works once, except that a
-//! refresh token works a little longer, for a client that lost the answer.
+//! Invariants: one write spends a ticket and stores the tokens that it is exchanged for (its
+//! *successors*). A ticket works once, except that a refresh token works a little longer, for a
+//! client that lost the answer.
 
 use skep_placement::ids::RecordId;
 

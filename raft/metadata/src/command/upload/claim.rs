@@ -1,8 +1,8 @@
 //! Keeps the resumable uploads into one folder from exceeding its quota together.
 //!
 //! Invariant: an upload stores a part only if its whole file fits beside the folder's files and the
-//! parts that other uploads have stored. An upload without parts therefore holds no room, and of
-//! two that do not fit together, one can finish.
+//! parts that other uploads have stored. An upload without parts therefore reserves no space, and
+//! if two uploads do not fit together, one can finish.
 
 use skep_placement::ids::ContentId;
 
@@ -14,7 +14,8 @@ use crate::state::transaction::Transaction;
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{EntryPath, RejectionCode, UploadClaim, UploadRecord};
 
-/// Names a claim's folders by id, because a share and its parent reach them by different paths.
+/// Replaces the paths of a claim's quota folders with ids, because a share and its parent workspace
+/// reach the same folder by different paths.
 pub(super) fn by_id(
     transaction: &Transaction<'_>,
     claim: &UploadClaim,
@@ -29,8 +30,8 @@ pub(super) fn by_id(
     Ok(claim)
 }
 
-/// Refuses an upload for which the others leave no room. An upload that is alone is left to the
-/// commit, which knows the current quota.
+/// Refuses an upload if other unfinished uploads leave too little quota for it. If there are no
+/// others, the check is left to the commit, which knows the current quota.
 pub(super) fn check(
     transaction: &Transaction<'_>,
     content: ContentId,

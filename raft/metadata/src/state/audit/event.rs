@@ -3,7 +3,7 @@
 use crate::wire::meta::v1::AuditRecord;
 
 /// Returns the `MsgId` of a line, or `None` if Cells has no such event. Apart from sign-ins, a
-/// refused attempt has none, so that counting an id counts what happened.
+/// refused attempt has none, so that a count by id includes only actions that took place.
 #[must_use]
 pub fn message_id(record: &AuditRecord) -> Option<u32> {
     let created_or_changed = |created, changed| if record.created { created } else { changed };
@@ -11,7 +11,7 @@ pub fn message_id(record: &AuditRecord) -> Option<u32> {
     Some(match record.action.as_str() {
         "sign-in" if is_done => 1,
         "sign-in" if !record.rule.is_empty() => 3,
-        // Tokens come without a login.
+        // A sign-in with a token records no login name.
         "sign-in" if record.actor.as_ref().is_some_and(|actor| actor.login.is_empty()) => 4,
         "sign-in" | "wrong-code" => 2,
         _ if !is_done => return None,

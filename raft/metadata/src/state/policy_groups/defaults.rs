@@ -1,7 +1,7 @@
 //! The policy groups that every cluster starts with. Most have the uuids and rule ids that
 //! administrators know from Pydio Cells.
 //!
-//! They only let a call in. Rights still decide what the call may do.
+//! These policies only admit an API call. Rights still decide what the call may do.
 
 use crate::wire::meta::v1::{PolicyCondition, PolicyGroupRecord, PolicyRule, ResourceGroup};
 

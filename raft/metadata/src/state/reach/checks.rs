@@ -84,7 +84,7 @@ pub(crate) fn check_below(
             return Err(refusal());
         }
     }
-    // The members of a bin are also judged by when and where they were deleted.
+    // Rights on the entries in a recycle bin also depend on when and where they were deleted.
     if (has_rows || sight.since() != 0) && is_bin(sight, folder)? {
         let trail = sight.trail(folder)?;
         let members = read::rows::<CurrentKey>(sight.state, &[&folder.entry], Direction::Forward);
@@ -125,8 +125,9 @@ pub(crate) fn check_destruction(
     check_bins_below(transaction, located)
 }
 
-/// Rejects the destruction of a folder with a bin in it that holds a protected entry. No row need
-/// lead there, because the folder that the entry was deleted from may have moved away.
+/// Rejects the permanent deletion of a folder if a recycle bin below it holds a protected entry.
+/// Checking the reach's rows is not enough, because the restricted folder that the entry was
+/// deleted from may since have moved elsewhere.
 fn check_bins_below(transaction: &Transaction<'_>, located: &Located) -> Result<(), Stop> {
     let (sight, needs) = (transaction.sight(), bits::READ | bits::REMOVE);
     if sight.rows_without(needs).next().is_none() || !located.is_folder() || is_detached(located) {
@@ -167,7 +168,8 @@ pub(crate) fn check_move(
     if EntryId::try_from(reach.share_root.as_ref()).is_ok_and(|root| !folder.is_within(root)) {
         return Err(forbidden("entries cannot be moved out of a share; copy them instead"));
     }
-    // Under another name, it would no longer hide what it held in the past.
+    // A renamed recycle bin would count as an ordinary folder, which would reveal its past
+    // contents.
     if is_bin(transaction.source_sight(), source)? {
         return Err(forbidden("this recycle bin cannot be moved; move its entries instead"));
     }
@@ -179,7 +181,7 @@ pub(crate) fn check_move(
         if may_download || leaves_workspace {
             check(transaction, source, bits::DOWNLOAD)?;
         }
-        // The rows of a grant do not follow a folder into another workspace.
+        // A grant's restrictions on entries below the folder do not apply in another workspace.
         if leaves_workspace {
             check_below(transaction, source, bits::DOWNLOAD, "downloaded")?;
         }

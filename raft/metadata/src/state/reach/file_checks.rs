@@ -1,8 +1,8 @@
 //! Applies rules on the properties of files to the files that a command does not look up: those
 //! that it creates, and those inside a folder that it moves or deletes.
 //!
-//! Invariant: a folder is no way around such a rule. If it is too large to inspect, the command is
-//! refused.
+//! Invariant: a caller cannot bypass such a rule by operating on a parent folder. If the folder is
+//! too large to inspect, the command is refused.
 
 use skep_placement::ids::EntryId;
 

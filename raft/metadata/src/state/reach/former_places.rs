@@ -1,7 +1,7 @@
 //! Remembers where entries were before they were moved.
 //!
-//! Invariant: a share shows nothing of a time at which its root was out of its members' reach.
-//! Places that no longer fit into the record count as out of reach.
+//! Invariant: a share shows no history from a time when its root was in a location that its members
+//! may not access. Locations that no longer fit into the record count as inaccessible.
 
 use skep_placement::ids::EntryId;
 
@@ -50,13 +50,13 @@ pub(crate) fn after_move(
     Ok(kept)
 }
 
-/// Returns an entry's former places, oldest first. They include those to which its ancestors took
-/// it along.
+/// Returns an entry's former places, oldest first. They include those that it left because an
+/// ancestor was moved.
 fn collect(state: &dyn ReadState, located: &Located) -> Result<Vec<FormerPlace>, StateError> {
     let own = read::get(state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
     let mut places = own.former_places;
     for (depth, folder) in located.chain.iter().enumerate().skip(1).rev() {
-        // The earlier moves of this folder happened without the entry.
+        // Ignore the moves that this folder made before the entry was in it.
         let arrived_at = places.last().map_or(own.created_at, |place| place.left_at);
         let moves = read::expect(state, &ByIdKey { entry: *folder })?.former_places;
         for place in moves.into_iter().filter(|place| place.left_at > arrived_at) {

@@ -1,4 +1,5 @@
-//! Records the folders whose protection an entry keeps in a recycle bin.
+//! Records the *origin* of an entry in a recycle bin: the folders that it was deleted from, whose
+//! access restrictions still apply to it.
 //!
 //! Invariant: it makes no difference whether the entry was deleted into the bin, moved or renamed
 //! there, or recreated there by a restore.
@@ -68,7 +69,8 @@ impl BinOrigin {
     }
 }
 
-/// Returns true if a folder is named like a bin. One that is itself recycled may have a number.
+/// Returns true if a folder is named like a recycle bin. A bin that was itself recycled may have a
+/// number appended to its name.
 pub(crate) fn may_be_bin(folder: &Located) -> bool {
     let name = folder.place.as_ref().and_then(|(_, name)| name.strip_prefix(BIN));
     name.is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
@@ -105,7 +107,7 @@ pub(crate) fn may_be_below(
     Ok(transaction.sums(folder)?.is_some_and(|sums| sums.may_hold_recycled))
 }
 
-/// Marks the folders above an entry that has an origin.
+/// Sets `may_hold_recycled` on the folders above an entry that has an origin.
 pub(crate) fn mark(transaction: &mut Transaction<'_>, chain: &[EntryId]) -> Result<(), StateError> {
     for folder in chain {
         let sums = transaction.sums(*folder)?.unwrap_or_default();

@@ -1,8 +1,8 @@
 //! The tree as one caller may see it. Without a reach, nothing here reads or allocates anything
 //! beyond the plain lookup.
 //!
-//! Invariant: deleting an entry never reveals it. In a recycle bin it is also judged as if it were
-//! still below the folders that it was deleted from.
+//! Invariant: deleting an entry never reveals it. In a recycle bin its rights are also evaluated as
+//! if it were still below the folders that it was deleted from.
 
 use skep_placement::ids::EntryId;
 
@@ -22,17 +22,17 @@ pub(crate) struct Sight<'a> {
     pub(crate) state: &'a dyn ReadState,
     /// `None` if the caller is not restricted.
     pub(crate) reach: Option<&'a Reach>,
-    /// True if the rows that hide entries are known to name none in this datasource.
+    /// True if it is known that none of the entries that the reach hides is in this datasource.
     pub(crate) are_rows_elsewhere: bool,
 }
 
-/// The way from the root of the tree to an entry, and the caller's rights on that entry.
+/// The path from the root of the tree to an entry, and the caller's rights on that entry.
 #[derive(Clone, Debug)]
 pub(crate) struct Trail {
     pub(crate) rights: u32,
     /// The ids, including the entry's own. Empty if no reach applies.
     chain: Vec<EntryId>,
-    /// For a recycled entry, the chain with the folders inserted that it was deleted from.
+    /// For a recycled entry, `chain` plus the folders that the entry was deleted from.
     with_origin: Option<Vec<EntryId>>,
     is_bin: bool,
     /// True if the entry was deleted before the caller's view of the past begins.
@@ -78,7 +78,8 @@ impl<'a> Sight<'a> {
         Self { state, reach, are_rows_elsewhere: false }
     }
 
-    /// Looks for the hidden entries. Without this, any row that hides one withholds all totals.
+    /// Checks whether any entry that the reach hides is in this datasource. Without this call,
+    /// folder totals are withheld even if all hidden entries are in other datasources.
     pub(crate) fn with_totals(self) -> Result<Self, StateError> {
         let are_rows_elsewhere = self.stored_without(bits::READ).next().transpose()?.is_none();
         Ok(Self { are_rows_elsewhere, ..self })
@@ -102,7 +103,7 @@ impl<'a> Sight<'a> {
         path::locate(self.state, entry)?.map_or(Ok(false), |located| self.shows(&located))
     }
 
-    /// Returns true if a row lets the caller read something below a folder.
+    /// Returns true if a row of the reach lets the caller read something below a folder.
     pub(crate) fn shows_below(&self, folder: &Located) -> Result<bool, StateError> {
         for entry in self.rows(|rights| rights & bits::READ != 0) {
             if let Some(located) = path::locate(self.state, entry)?
@@ -129,7 +130,7 @@ impl<'a> Sight<'a> {
         self.reach.is_some_and(|reach| reach.purpose() == purpose)
     }
 
-    /// Judges an entry at its location.
+    /// Computes the caller's rights on an entry at its location.
     pub(crate) fn trail(&self, located: &Located) -> Result<Trail, StateError> {
         match &located.place {
             Some((_, name)) => self.member(&self.along(&located.chain)?, name, &located.current),
@@ -137,7 +138,8 @@ impl<'a> Sight<'a> {
         }
     }
 
-    /// Judges the last entry of a chain. Detached folders belong to jobs and are not restricted.
+    /// Computes the rights on the last entry of a chain. Detached folders belong to jobs and are
+    /// not restricted.
     pub(crate) fn along(&self, chain: &[EntryId]) -> Result<Trail, StateError> {
         let (Some(_), [EntryId::ROOT, below @ ..]) = (self.reach, chain) else {
             return Ok(Trail::UNRESTRICTED);
@@ -153,8 +155,9 @@ impl<'a> Sight<'a> {
         Ok(self.judged(trail))
     }
 
-    /// Judges an entry where it is now, or where it was when it was permanently deleted. If a job
-    /// has taken it out of the tree, nothing tells who could see it, so it is hidden.
+    /// Computes the rights on an entry where it is now, or where it was when it was permanently
+    /// deleted. If a job has taken it out of the tree, there is no record of who could see it, so
+    /// it is hidden.
     pub(crate) fn last_trail(&self, entry: EntryId) -> Result<Trail, StateError> {
         if self.reach.is_none() {
             return Ok(Trail::UNRESTRICTED);
@@ -178,7 +181,7 @@ impl<'a> Sight<'a> {
         self.along(&chain)
     }
 
-    /// Judges a member of a folder.
+    /// Computes the rights on a member of a folder.
     pub(crate) fn member(
         &self,
         folder: &Trail,
@@ -193,8 +196,9 @@ impl<'a> Sight<'a> {
         self.with_record(self.judged(trail), name, current)
     }
 
-    /// Judges a member that a folder had at the instant `at`, which is 0 for the present. Its
-    /// latest location must allow it too, so moving an entry out of reach also hides its past.
+    /// Computes the rights on a member that a folder had at the instant `at`, which is 0 for the
+    /// present. Its latest location must allow it too, so moving an entry out of reach also hides
+    /// its past.
     pub(crate) fn member_at(
         &self,
         folder: &Trail,
@@ -203,7 +207,8 @@ impl<'a> Sight<'a> {
         at: u64,
     ) -> Result<Trail, StateError> {
         let mut trail = self.member(folder, name, current)?;
-        // An entry that has left the bin since no longer records when it entered it.
+        // Use `changed_at`, because an entry that has since left the recycle bin no longer records
+        // when it was recycled.
         if at != 0 && folder.is_bin && (1..self.since()).contains(&current.changed_at) {
             (trail.is_too_old, trail.rights) = (true, 0);
         }
@@ -222,7 +227,7 @@ impl<'a> Sight<'a> {
     ) -> Result<Trail, StateError> {
         let mut denied = self.denied_by_rules(&trail, name, current)?;
         if current.kind() == EntryKind::Folder {
-            // A rule against creating such a folder does not forbid adding files to it.
+            // A rule that forbids creating this folder does not forbid adding files to it.
             denied &= !bits::ADD;
         }
         Ok(Trail { rights: trail.rights & !denied, ..trail })
@@ -272,8 +277,9 @@ impl<'a> Sight<'a> {
         Trail { rights: if trail.is_too_old { 0 } else { rights }, ..trail }
     }
 
-    /// Resolves a path as if only the entries existed on which the caller has one of `any_of`, and
-    /// the folders that lead to them. **A name that is reported as missing may be in use.**
+    /// Resolves a path for the caller. An entry counts as missing unless the caller has one of the
+    /// rights `any_of` on it, or the path continues through it to such an entry. **A name that is
+    /// reported as missing may be in use.**
     pub(crate) fn look_up(
         &self,
         base: EntryId,
@@ -308,7 +314,8 @@ impl<'a> Sight<'a> {
         self.rows(move |rights| rights & needs != needs)
     }
 
-    /// Returns the stored entries that those rows restrict: the named ones and their relatives.
+    /// Returns the stored entries restricted by rows that lack one of these rights, including all
+    /// entries of the same lineages.
     pub(super) fn stored_without(
         &self,
         needs: u32,
@@ -328,7 +335,7 @@ impl<'a> Sight<'a> {
     }
 
     /// Returns false if all current members of a folder are certain to be listed, so that they can
-    /// be skipped and counted without being judged.
+    /// be skipped and counted without checking the rights on each.
     pub(crate) fn may_hide_members(&self, folder: &Trail) -> Result<bool, StateError> {
         let Some(parent) = folder.chain.last() else { return Ok(false) };
         let needs = self.listing_needs();

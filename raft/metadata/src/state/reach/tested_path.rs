@@ -34,7 +34,7 @@ impl Sight<'_> {
     }
 }
 
-/// Removes the number that a bin adds to a name which is taken.
+/// Removes the number that a recycle bin appends to a name to make it unique.
 fn without_number(name: &str) -> String {
     match name.rsplit_once(" (").and_then(|(stem, rest)| Some((stem, rest.split_once(')')?))) {
         Some((stem, (number, ending))) if number.parse::<u64>().is_ok() => [stem, ending].concat(),

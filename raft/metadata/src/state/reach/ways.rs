@@ -1,7 +1,8 @@
 //! Lets a caller browse to an inner entry through folders that the caller may not read.
 //!
-//! Invariant: such a folder shows its name and the next step of the way, and gives no right. Only
-//! the caller's own grants open a way, so a token never reveals the folders above its scope.
+//! Invariant: such a folder reveals only its name and the child that leads to the entry, and gives
+//! no right. Only the caller's own grants make folders visible like this, so a token never reveals
+//! the folders above its scope.
 
 use std::collections::BTreeSet;
 
@@ -34,7 +35,7 @@ impl Sight<'_> {
         Ok(ways)
     }
 
-    /// Resolves a path if it names one of these folders.
+    /// Resolves a path if it names one of the folders that [`Self::ways`] returns.
     pub(crate) fn look_up_way(
         &self,
         path: Option<&EntryPath>,

@@ -28,9 +28,9 @@ pub struct FoundShard {
     pub device: DeviceId,
     /// The instance that the shard belongs to.
     pub instance: InstanceId,
-    /// The shard's index in the code.
+    /// The shard's index in the erasure code.
     pub shard: u8,
-    /// The code of the instance.
+    /// The erasure code of the instance.
     pub code: Code,
     /// The stamp at which the write of the instance began.
     pub began: Stamp,
@@ -45,7 +45,7 @@ pub struct ChunkCounts {
     pub in_place: u64,
     /// The chunks with a shard on another device.
     pub moved: u64,
-    /// The chunks that continue as another instance.
+    /// The chunks whose records now point to another instance.
     pub reencoded: u64,
     /// The chunks with too few shards.
     pub lost: u64,
@@ -94,7 +94,8 @@ pub(super) fn spare(record: &ChunkRecord) -> Option<u32> {
     record.code?.parity.checked_sub(record.missing.count_ones())
 }
 
-/// Returns the record for the safest instance. Among equals, the recorded instance stays.
+/// Returns the record for the instance that can lose the most shards. In a tie, the recorded
+/// instance stays.
 fn best_record(was: &ChunkRecord, mut found: Vec<FoundShard>) -> ChunkRecord {
     found.sort_by_key(|copy| (copy.instance, Reverse(copy.revision)));
     let mut best = on_devices(was.clone(), &[]);
@@ -133,8 +134,9 @@ fn on_devices(record: ChunkRecord, copies: &[FoundShard]) -> ChunkRecord {
     ChunkRecord { devices, missing, ..record }
 }
 
-/// Finds a device of its own for a shard. Leftovers of moves can put two shards on one device, so
-/// an earlier shard may have to yield to another of its copies (an augmenting path).
+/// Assigns a shard to a device that no other shard uses. Leftovers of moves can put two shards on
+/// one device, so an earlier shard may have to switch to another of its copies (an augmenting
+/// path).
 fn assign(
     shard: u8,
     copies: &[FoundShard],
@@ -153,7 +155,8 @@ fn assign(
     false
 }
 
-/// Keeps the backup's lists from deleting copies of an instance. The sweep finds unneeded ones.
+/// Removes an instance from the backup's delete list and surplus list. The orphan sweep later finds
+/// any copies that are not needed.
 fn cancel_deletions(
     transaction: &mut Transaction<'_>,
     instance: InstanceId,

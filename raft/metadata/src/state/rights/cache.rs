@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use skep_placement::ids::RecordId;
 
@@ -21,6 +21,8 @@ pub(crate) struct RightsCache {
     standings: BoundedMap<RecordId, Standing>,
     /// The grants by user and workspace.
     grants: BoundedMap<(RecordId, RecordId), Vec<GrantRecord>>,
+    /// The ids of the frozen datasources.
+    frozen: OnceLock<Vec<u64>>,
 }
 
 /// The roles and denials of a user or visitor.
@@ -78,6 +80,16 @@ pub(super) fn grants(
         let weight = weight(&grants);
         Ok((grants, weight))
     })
+}
+
+/// Returns true if an administrator has made a datasource read-only.
+pub(super) fn is_frozen(view: &SystemView, datasource: u64) -> Result<bool, StateError> {
+    let cached = &view.rights_cache().frozen;
+    if let Some(frozen) = cached.get() {
+        return Ok(frozen.contains(&datasource));
+    }
+    let frozen = view.datasources()?.into_iter().filter(|record| record.frozen);
+    Ok(cached.get_or_init(|| frozen.map(|record| record.id).collect()).contains(&datasource))
 }
 
 fn grants_in<'a>(

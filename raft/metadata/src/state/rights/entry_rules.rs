@@ -11,7 +11,7 @@ use crate::state::read;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryProperty, EntryTest};
 
-/// The texts that a test of the kind of entry sees.
+/// The values that a condition on the entry's kind is matched against.
 pub(super) const FILE: &str = "LEAF";
 pub(super) const FOLDER: &str = "COLLECTION";
 
@@ -93,7 +93,7 @@ pub(super) fn covers_folders(tests: &[EntryTest]) -> bool {
 }
 
 impl TestedFile<'_> {
-    /// Tests only ever deny, so one that cannot be understood passes.
+    /// An invalid test counts as passed. That is the safe result, because tests only deny access.
     fn passes(&self, test: &EntryTest) -> bool {
         let Ok(pattern) = Pattern::cached(&test.pattern) else { return true };
         let range = test.from..test.until;

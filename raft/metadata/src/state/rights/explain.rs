@@ -51,7 +51,7 @@ pub struct Finding {
     pub entry: Option<EntryId>,
     /// The rights that it leaves.
     pub rights: u32,
-    /// True if it withholds a needed right or, if none is withheld, gives them.
+    /// True if it withholds a needed right or, when access is allowed, if it grants the rights.
     pub decisive: bool,
 }
 
@@ -62,7 +62,7 @@ pub enum LayerKind {
     Own,
     /// The rights of a share's owner in the parent workspace.
     Owner,
-    /// A security policy on files.
+    /// A security policy on files, or the freeze of a datasource.
     FileRule,
     /// The scopes of the token.
     Scope,
@@ -105,6 +105,8 @@ pub enum Cause {
     Outside,
     /// The security policy with this name.
     FileRule(String),
+    /// The datasource is frozen.
+    Frozen,
     /// The scopes of the token.
     Scope,
 }
@@ -136,7 +138,7 @@ pub fn explain(
         let layers = evaluation.layers(workspace, root)?;
         ways.push(layers.map_or_else(closed, |layers| explained(layers, question)));
     }
-    // If roots are nested, explain the way that gives the most.
+    // If roots are nested, explain the root that gives the most rights.
     let rights = ways.iter().fold(0, |all, way| all | way.rights);
     let best = ways.into_iter().max_by_key(|way| (way.rights & question.needs, way.rights));
     Ok(match best {

@@ -88,7 +88,8 @@ pub(super) fn decide(
         };
         let most = upper_bound(&reach.layers, root);
         if most & any_of != 0 {
-            // An action stands for several rights, so it suffices only if they come together.
+            // The reach can be omitted only if the caller has all read rights, or all rights, on
+            // every entry. An action covers several rights, so otherwise the group must check.
             let is_uniform = matches!(most, bits::READING | bits::ALL)
                 && reach.share_root.is_empty()
                 && reach.entry_rules.is_empty()
@@ -98,6 +99,9 @@ pub(super) fn decide(
         let unscoped = reach.layers.split_last().filter(|_| !evaluation.scopes.is_empty());
         let is_scope = unscoped.is_some_and(|(_, rest)| upper_bound(rest, root) & any_of != 0);
         reason = if is_scope { Denial::Scope } else { Denial::NotGranted };
+        if any_of & bits::READING == 0 && cache::is_frozen(evaluation.view, root.datasource)? {
+            reason = Denial::Frozen;
+        }
     }
     Ok(Decision::Denied { reason })
 }

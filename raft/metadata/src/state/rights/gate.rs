@@ -1,7 +1,7 @@
 //! Evaluates security policies: on calls, on sign-ins, on grants and on files.
 //!
-//! Only gateways do this. Groups see the result as bits and entry rules, so they depend on no
-//! address, clock or time zone.
+//! Only gateways do this. Raft groups receive the result as rights bits and entry rules, so they
+//! depend on no address, clock or time zone.
 //!
 //! Invariants: a call is refused unless a rule allows it, and one rule that denies beats all that
 //! allow. A stored rule that cannot be understood applies if it denies, and not if it allows.
@@ -44,7 +44,7 @@ pub struct Asking<'a> {
     pub facts: Option<&'a Facts>,
 }
 
-/// The gate's reason for turning a request away.
+/// The reason why the security policies refuse a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Closed {
     /// The rule that denies, as `group/rule`, or `None` if no rule allows the request.
@@ -145,8 +145,8 @@ impl Rules {
         if self.names_roles { Person::of_user(view, user) } else { Person::without_roles(user) }
     }
 
-    /// Decides whether a request is let in. A user must also still be allowed to sign in, so that
-    /// a session cannot be carried to a place where it could not have been opened.
+    /// Decides whether a request is admitted. A user must also still be allowed to sign in, so that
+    /// a session cannot be used from an address or client from which signing in is forbidden.
     ///
     /// # Errors
     /// [`Closed`] if the request is refused.

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use skep_placement::ids::{EntryId, RecordId};
 
 use super::gate::{Asking, Person, Rules};
-use super::{Cause, Denial, Facts, Finding, LayerKind, Principal, bits};
+use super::{Cause, Denial, Facts, Finding, LayerKind, Principal, bits, cache};
 use crate::state::reach::PRESENT_ONLY;
 use crate::state::tree::bytes_of;
 use crate::store::StateError;
@@ -110,6 +110,11 @@ impl<'a> Evaluation<'a> {
             layers.reach.ends_at = workspace.access_end;
         }
         self.add_file_rules(&mut layers)?;
+        if cache::is_frozen(self.view, root.datasource)? {
+            let mut draft = self.draft(LayerKind::FileRule);
+            draft.set(None, bits::READING, || Cause::Frozen);
+            layers.push(draft);
+        }
         if !self.scopes.is_empty() {
             layers.push(self.scope_layer(workspace, root)?);
         }
@@ -130,7 +135,8 @@ impl<'a> Evaluation<'a> {
         else {
             return Ok(false);
         };
-        // One locked account must not close a team's cells, but no one else vouches for a link.
+        // A cell stays open if its owner is disabled, because its members depend on it. A public
+        // link closes, because only its owner is responsible for it.
         let is_cell = share.scope() == WorkspaceScope::Room;
         let owner = self.view.user(owner)?.filter(|owner| is_cell || !owner.disabled);
         let parent = self.view.workspace(parent)?;

@@ -1,6 +1,6 @@
 //! The rights that one principal has in one workspace by grants and denials.
 //!
-//! - In an admin workspace, the last role that says something about a folder decides there.
+//! - In an admin workspace, the last role whose grant covers a folder determines the rights on it.
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
 //! - A denial overrides all of these.
@@ -97,7 +97,8 @@ impl Evaluation<'_> {
     }
 
     /// Returns the rights that a grant's policy group leaves. If it leaves none, the grant still
-    /// decides: otherwise "only in office hours" could mean more rights in the evening.
+    /// overrides those of earlier roles. Otherwise "only in office hours" could mean more rights in
+    /// the evening.
     fn limit(&self, layers: &mut Layers, grant: &GrantRecord) -> Result<u32, StateError> {
         if grant.policy_group.is_empty() {
             return Ok(bits::ALL);

@@ -128,7 +128,7 @@ impl Reference {
             && self.in_workspace(share.owner, share.from, &up, right)
     }
 
-    /// Returns the roles of a user or visitor, starting with the one that has the last word.
+    /// Returns the roles of a user or visitor, starting with the one that takes precedence.
     pub(crate) fn roles(&self, user: u64) -> Vec<u64> {
         let Some(person) = self.people.get(&user) else { return vec![0] };
         let automatic = self.automatic.iter().filter(|_| !person.external);

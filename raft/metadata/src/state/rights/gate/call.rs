@@ -4,7 +4,10 @@ use super::Person;
 use crate::state::rights::Facts;
 
 /// The paths by which people sign in.
-const SIGN_IN_PATHS: [&str; 5] = ["/a/frontend/session", "/login", "/oidc/", "/oauth2/", "/auth/"];
+const SIGN_IN_PATHS: [&str; 6] =
+    ["/a/frontend/session", "/login", LOGIN_ALIAS, "/oidc/", "/oauth2/", "/auth/"];
+/// A second address of `/login`, to which the same rules apply.
+const LOGIN_ALIAS: &str = "/web/login";
 /// The other paths that serve callers who are not signed in.
 const PUBLIC_PATHS: [&str; 5] = [
     "/public/",
@@ -20,8 +23,8 @@ pub(super) struct Call<'a> {
     pub(super) facts: &'a Facts,
     pub(super) resource: String,
     pub(super) method: &'a str,
-    /// True on an administrator's way to the rules. A rule that is harmless today must not close
-    /// that way next month.
+    /// True for the calls that an administrator needs to sign in and edit policies. They ignore
+    /// time conditions, so that a rule that is harmless today cannot cause a lockout later.
     pub(super) ignores_time: bool,
 }
 
@@ -32,7 +35,7 @@ impl<'a> Call<'a> {
         let ignores_time = if person.is_admin() {
             signs_in() || path.starts_with("/a/policy")
         } else {
-            // Until the password is checked, any stranger may be an administrator.
+            // Until the password is checked, any anonymous caller may be an administrator.
             person.is_stranger() && signs_in()
         };
         let method = if method == "HEAD" { "GET" } else { method };
@@ -40,8 +43,8 @@ impl<'a> Call<'a> {
     }
 }
 
-/// Returns true if the path serves callers who are not signed in. The gate must then be asked
-/// about [`Person::anonymous`] first.
+/// Returns true if the path serves callers who are not signed in. The policies must then be
+/// evaluated for [`Person::anonymous`] first.
 #[must_use]
 pub fn is_open_to_strangers(path: &str) -> bool {
     SIGN_IN_PATHS.iter().chain(&PUBLIC_PATHS).any(|start| path.starts_with(start))
@@ -50,6 +53,7 @@ pub fn is_open_to_strangers(path: &str) -> bool {
 /// Names the protocol and the path within it. Repeated and trailing slashes are dropped, because
 /// the handlers ignore them too.
 fn resource_of(path: &str) -> String {
+    let path = if path == LOGIN_ALIAS { "/login" } else { path };
     let names = path.split('/').filter(|name| !name.is_empty());
     let (protocol, skipped) = match names.clone().next().unwrap_or_default() {
         "a" => ("rest:/", 1),

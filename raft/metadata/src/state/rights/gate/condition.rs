@@ -36,9 +36,9 @@ pub(super) const COOKIES: &str = "CookiesString";
 
 /// A parsed condition.
 pub(super) enum Condition {
-    /// The gateway evaluates it.
+    /// A condition on the request, which the gateway evaluates.
     Request(RequestTest),
-    /// The group that stores the file evaluates it.
+    /// A condition on a file, which the Raft group that stores the file evaluates.
     Entry(EntryTest),
 }
 
@@ -90,7 +90,7 @@ impl Condition {
             }
             ("ServerTime" | "ClientTime", _) => FactTest::Period(given.period()?),
             ("RemoteAddress", "CIDRCondition") => FactTest::Networks(given.networks()?),
-            // A search would find `::1` in `2001:db8::1`.
+            // Match the whole address: a substring search would find `::1` in `2001:db8::1`.
             ("RemoteAddress", _) => FactTest::Text(
                 |request| &request.address,
                 Pattern::cached(&pattern::whole(&given.expression()?))?,
@@ -101,7 +101,7 @@ impl Condition {
     }
 }
 
-/// Words a condition, as in "RemoteAddress is not in 10.0.0.0/8".
+/// Describes a condition, as in "RemoteAddress is not in 10.0.0.0/8".
 pub(super) fn in_words(condition: &PolicyCondition) -> String {
     let Ok(given) = Arguments::of(condition) else { return "a condition is invalid".to_owned() };
     let not = if given.is_negated { "not " } else { "" };
@@ -212,7 +212,7 @@ impl<'a> Arguments<'a> {
             ("StringMatchCondition" | "StringNotMatchCondition", text) => Ok(text.to_owned()),
             ("StringEqualCondition", text) => Ok(pattern::whole(&pattern::escape(text))),
             ("BooleanCondition", "true") => Ok(pattern::whole("true")),
-            // A box that was never ticked has no value.
+            // A checkbox that was never set has no value, which counts as false.
             ("BooleanCondition", "false") => Ok(pattern::whole("false|")),
             ("BooleanCondition", _) => Err(self.is_not("true or false")),
             _ => Err(self.does_not_fit()),

@@ -34,14 +34,14 @@ pub struct FileRule {
 impl FileRule {
     fn of(rule: &Rule, folder: Option<EntryId>) -> Self {
         let mut denied = bits_of(rule);
-        // Renaming the file or editing its metadata would take it out of the rule's reach.
+        // Renaming the file or editing its metadata would stop the rule from matching it.
         if !rule.entry_tests.is_empty() && denied & DOWNLOAD != 0 {
             denied |= CHANGE | REMOVE;
         }
         Self { name: rule.name.clone(), folder, denied, tests: rule.entry_tests.clone() }
     }
 
-    /// Returns the form in which groups apply the rule, if it has conditions on files.
+    /// Returns the form in which Raft groups apply the rule, if it has conditions on files.
     #[must_use]
     pub fn entry_rule(&self) -> Option<EntryRule> {
         (!self.tests.is_empty()).then(|| EntryRule {
@@ -55,7 +55,7 @@ impl FileRule {
 /// The most that a grant can give under its policy group.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GrantLimit {
-    /// The bits that the group allows.
+    /// The rights bits that the policy group allows.
     pub rights: u32,
     /// Further restrictions for certain files.
     pub entry_rules: Vec<EntryRule>,

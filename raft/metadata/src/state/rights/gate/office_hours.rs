@@ -1,6 +1,6 @@
 //! A weekly schedule in a named time zone, such as `Monday-Friday/09:00/18:30`.
 //!
-//! The rule names the zone. If users chose it, they could make it noon whenever they liked.
+//! The rule names the zone. If users chose it, they could pick one in which the office is open.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;

@@ -7,7 +7,7 @@ use crate::store::{ReadState, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{UserProfile, UserRecord};
 
-/// A user, a link visitor or a stranger, as security policies see them.
+/// A user, a link visitor or an anonymous caller, as security policies see them.
 #[derive(Clone, Debug)]
 pub struct Person {
     pub(super) subjects: Vec<String>,
@@ -41,7 +41,7 @@ impl Person {
         Ok(Self { subjects, profile, has_account: true })
     }
 
-    /// Describes a visitor of a link. Rules about strangers apply to visitors too.
+    /// Describes a visitor of a link. Rules about anonymous callers apply to visitors too.
     #[must_use]
     pub fn of_link(link: RecordId) -> Self {
         let mut person = Self::anonymous();

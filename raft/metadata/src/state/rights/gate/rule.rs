@@ -138,7 +138,7 @@ pub(super) fn check(group: &PolicyGroupRecord, rule: &PolicyRule) -> Result<(), 
             return Err(InvalidRule::new(why).at(&condition.key));
         }
     }
-    // Such a rule would hide a folder, but not the files below it.
+    // A rule that denied other rights on a matching folder would not protect the files below it.
     if let Some(rule) = Rule::compile(group, rule)
         && entry_rules::covers_folders(&rule.entry_tests)
         && bits_of(&rule) & !(bits::ADD | bits::REMOVE) != 0

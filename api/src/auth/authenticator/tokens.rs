@@ -1,0 +1,113 @@
+//! Recognises tokens and checks them against their stored records.
+
+use std::sync::Arc;
+
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
+use skep_placement::ids::{RecordId, Stamp};
+
+use super::{AccessSession, IdentityBinding, SignInMethod, SignedIn, identity_of, quota_of};
+use crate::auth::secret::Secret;
+use crate::error_code::{ErrorCode, Failure};
+
+/// Authenticates a token by its hash.
+pub(super) fn by_token_hash(
+    view: &SystemView,
+    hash: [u8; 32],
+    now_micros: u64,
+) -> Result<SignedIn, Failure> {
+    let record = view.token_by_hash(&hash)?.ok_or_else(bad_token)?;
+    if !record.kind().signs_in() || (record.expires_at != 0 && record.expires_at <= now_micros) {
+        return Err(bad_token());
+    }
+    let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
+    let user = view.user(id)?.ok_or_else(bad_token)?;
+    let bound = if record.kind() != TokenKind::Personal {
+        IdentityBinding::ToRevision
+    } else {
+        IdentityBinding::ToUser
+    };
+    if bound == IdentityBinding::ToRevision && record.user_revision != user.revision {
+        return Err(Failure::new(
+            ErrorCode::Unauthorized,
+            "the account has changed since this session began; sign in again",
+        ));
+    }
+    let quota = quota_of(&user);
+    let family = RecordId::try_from(record.family.as_ref()).ok();
+    let session = family.filter(|_| record.kind() == TokenKind::Access).map(|family| {
+        AccessSession { family, token_expires_at: record.expires_at, user_revision: user.revision }
+    });
+    Ok(SignedIn {
+        identity: identity_of(&user, bound, record.scopes)?,
+        method: SignInMethod::Token { hash, session },
+        facts: Arc::default(),
+        quota,
+    })
+}
+
+/// Returns true if the password has a token's form: two parts of 43 characters. People do not
+/// choose such passwords.
+pub(super) fn looks_like_token(password: &Secret) -> bool {
+    password.expose().split_once('.').is_some_and(|(first, second)| {
+        [first, second].iter().all(|part| {
+            part.len() == 43
+                && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+        })
+    })
+}
+
+pub(super) fn bad_token() -> Failure {
+    Failure::new(
+        ErrorCode::Unauthorized,
+        "the access token is wrong, revoked or expired; sign in again",
+    )
+}
+
+/// Returns true if less than half of a sliding token's window remains.
+pub(crate) fn wants_extension(record: &TokenRecord, now: Stamp) -> bool {
+    let window = record.auto_refresh_seconds.saturating_mul(1_000_000);
+    window > 0 && record.expires_at != 0 && record.expires_at.saturating_sub(now.0) < window / 2
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_metadata::wire::meta::v1::TokenRecord;
+    use skep_placement::ids::Stamp;
+
+    use super::{looks_like_token, wants_extension};
+    use crate::auth::secret::Secret;
+    use crate::auth::token;
+    use crate::ports::Random;
+
+    struct Nines;
+
+    impl Random for Nines {
+        fn fill(&self, buffer: &mut [u8]) {
+            buffer.fill(9);
+        }
+    }
+
+    #[test]
+    fn only_tokens_look_like_tokens() {
+        assert!(looks_like_token(&token::draw(&Nines)));
+        for password in ["hunter2", "a.b", "correct horse. battery", ""] {
+            assert!(!looks_like_token(&Secret::new(password.to_owned())), "{password}");
+        }
+    }
+
+    #[test]
+    fn sliding_tokens_are_extended_in_the_second_half_of_their_window() {
+        let record = TokenRecord {
+            auto_refresh_seconds: 100,
+            expires_at: 100_000_000,
+            ..TokenRecord::default()
+        };
+        assert!(!wants_extension(&record, Stamp(49_000_000)));
+        assert!(wants_extension(&record, Stamp(51_000_000)));
+        assert!(!wants_extension(
+            &TokenRecord { auto_refresh_seconds: 0, ..record },
+            Stamp(99_000_000)
+        ));
+    }
+}

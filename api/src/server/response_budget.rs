@@ -1,0 +1,86 @@
+//! Limits the memory of the responses that users and link visitors have not read yet.
+//!
+//! Invariant: whichever route made it, a large piece of a response is charged to its caller until
+//! it has been sent. File contents are left out, because they have a budget of their own.
+
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures_util::StreamExt;
+use http::Method;
+use http::header::CONTENT_LENGTH;
+use http_body::Body as _;
+
+use crate::budget::Budget;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::rest::charged_response::{charged_piece, hold_until_sent};
+use crate::rest::wire::RestFailure;
+
+const REFUSAL: &str =
+    "the response was dropped, because too many large ones are waiting to be read";
+
+/// Charges a response to a user. Beyond the user's share it becomes an error or, if it is streamed,
+/// is aborted.
+pub(super) fn charge(
+    budget: &Budget<Bytes>,
+    user: Bytes,
+    method: &Method,
+    mut response: Response,
+) -> Response {
+    let Some(length) = response.body().size_hint().exact() else {
+        // Only the length of a file is known before it is streamed.
+        if response.headers().contains_key(CONTENT_LENGTH) {
+            return response;
+        }
+        return response.map(|body| charge_pieces(budget.clone(), user, body));
+    };
+    let length = usize::try_from(length).unwrap_or(usize::MAX);
+    if length <= limits::RESPONSE_BYTES_FREE {
+        return response;
+    }
+    let Some(permit) = budget.try_take(&user, length) else {
+        // The request may have changed something, so the client must not simply repeat it.
+        let code = if method.is_safe() { ErrorCode::TooBusy } else { ErrorCode::Unknown };
+        return RestFailure(Failure::new(code, REFUSAL)).into_response();
+    };
+    response.headers_mut().insert(CONTENT_LENGTH, length.into());
+    hold_until_sent(response, permit)
+}
+
+fn charge_pieces(budget: Budget<Bytes>, user: Bytes, body: Body) -> Body {
+    Body::from_stream(body.into_data_stream().map(move |piece| {
+        match piece {
+            Ok(piece) if piece.len() > limits::RESPONSE_BYTES_FREE => budget
+                .try_take(&user, piece.len())
+                .map(|permit| charged_piece(piece, permit))
+                .ok_or_else(|| axum::Error::new(REFUSAL)),
+            other => other,
+        }
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Body, Budget, Method, Response, charge};
+
+    #[tokio::test]
+    async fn unread_responses_use_up_only_their_users_share() {
+        let budget = Budget::new(1_000_000, 0);
+        let ask = |user: &'static str, method: Method, body: Body| {
+            charge(&budget, user.into(), &method, Response::new(body))
+        };
+        let body = |length: usize| Body::from(vec![0_u8; length]);
+        let read_stream = async || {
+            let stream = Body::from_stream(body(100_000).into_data_stream());
+            axum::body::to_bytes(ask("eve", Method::GET, stream).into_body(), usize::MAX).await
+        };
+        let unread = ask("eve", Method::GET, body(700_000));
+        assert!(ask("eve", Method::GET, body(100_000)).headers().contains_key("retry-after"));
+        assert_eq!(ask("eve", Method::POST, body(100_000)).status(), 504);
+        assert_eq!(ask("bob", Method::GET, body(100_000)).status(), 200);
+        assert!(read_stream().await.is_err());
+        drop(unread);
+        assert!(read_stream().await.is_ok());
+    }
+}

@@ -1,0 +1,98 @@
+//! Limits the memory of all open HTTP/2 requests, and of all others with a large head.
+//!
+//! The limit on connections does not: each one carries many requests, and compression lets a few
+//! bytes stand for thousands of headers.
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use http::header::RETRY_AFTER;
+use http::{StatusCode, Version};
+use tower::ServiceExt;
+
+use crate::budget::{Budget, network_of};
+use crate::limits;
+use crate::rest::charged_response::hold_until_sent;
+
+/// The estimated memory of a request without its head.
+const REQUEST_BYTES: usize = 32 * 1024;
+/// The size of a header beyond its name and value. Source: RFC 9113, section 6.5.2.
+const HEADER_BYTES: usize = 32;
+/// The memory per byte of a head, which is parsed, and may be escaped and repeated in the response.
+const HEAD_FACTOR: usize = 8;
+/// The estimate up to which the limit on connections is enough for an HTTP/1 request.
+const HTTP1_BYTES_FREE: usize = 3 * REQUEST_BYTES;
+
+/// Answers a request, and charges its peer for it until the response has been sent.
+pub(super) async fn answer_within(
+    budget: Budget<IpAddr>,
+    peer: IpAddr,
+    router: Router,
+    request: Request,
+) -> Result<Response, Infallible> {
+    let bytes = estimated_bytes(&request);
+    if request.version() != Version::HTTP_2 && bytes <= HTTP1_BYTES_FREE {
+        return router.oneshot(request).await;
+    }
+    let Some(permit) = budget.try_take(&network_of(peer), bytes) else {
+        // A body would stay in memory for as long as the client does not read it.
+        return Ok((StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response());
+    };
+    router.oneshot(request).await.map(|response| hold_until_sent(response, permit))
+}
+
+fn estimated_bytes(request: &Request) -> usize {
+    let mut head = request.method().as_str().len() + request.uri().to_string().len();
+    for (name, value) in request.headers() {
+        head += HEADER_BYTES + name.as_str().len() + value.len();
+    }
+    REQUEST_BYTES + HEAD_FACTOR * head
+}
+
+/// Creates the budget that all connections share.
+pub(super) fn for_node() -> Budget<IpAddr> {
+    Budget::new(limits::STREAMS_BYTES, limits::STREAMS_BYTES_MODEST)
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::{Budget, IpAddr, REQUEST_BYTES, Request, Response, Router, Version, answer_within};
+
+    async fn ask(budget: &Budget<IpAddr>, host: u8, headers: usize) -> Response {
+        let mut request = Request::new(Body::empty());
+        *request.version_mut() = Version::HTTP_2;
+        for _ in 0..headers {
+            request.headers_mut().append("a", http::HeaderValue::from_static(""));
+        }
+        let peer = IpAddr::from([192, 0, 2, host]);
+        let Ok(response) = answer_within(budget.clone(), peer, Router::new(), request).await;
+        response
+    }
+
+    #[tokio::test]
+    async fn only_large_heads_are_charged_over_http1() {
+        for (length, status) in [(10, 404), (60_000, 503)] {
+            let request = Request::builder().header("host", "h".repeat(length));
+            let request = request.body(Body::empty()).expect("a request");
+            let (budget, peer) = (Budget::new(1, 0), IpAddr::from([192, 0, 2, 1]));
+            let Ok(response) = answer_within(budget, peer, Router::new(), request).await;
+            assert_eq!(response.status(), status);
+        }
+    }
+
+    #[tokio::test]
+    async fn unsent_responses_to_large_heads_use_up_only_their_peers_share() {
+        let budget = Budget::new(16 * REQUEST_BYTES, 0);
+        let unsent = ask(&budget, 1, 1_000).await;
+        assert_eq!(unsent.status(), 404);
+        assert_eq!(ask(&budget, 1, 1_000).await.status(), 503);
+        assert_eq!(ask(&budget, 2, 0).await.status(), 404);
+        drop(unsent);
+        assert_eq!(ask(&budget, 1, 1_000).await.status(), 404);
+    }
+}

@@ -1,0 +1,43 @@
+// Fails if a translation of the server's texts no longer fits its Rust source, or if a page that
+// the server renders has a text without translation.
+
+import { readFileSync, readdirSync } from 'node:fs';
+
+const PLACEHOLDER = /[{[]\d[}\]]/g;
+
+const filesIn = (folder, ending) =>
+  readdirSync(folder, { recursive: true })
+    .filter((name) => name.endsWith(ending))
+    .map((name) => [`${folder}/${name}`, readFileSync(`${folder}/${name}`, 'utf8')]);
+
+const sources = ['api', 'node', 'raft/metadata']
+  .flatMap((crate) => filesIn(`../../${crate}/src`, '.rs'))
+  .map(([, source]) => source.replace(/\\\n\s*/g, ''));
+const all = sources.join();
+
+function complain(file, problem, text) {
+  console.error(`${file}: ${problem} ${JSON.stringify(text)}`);
+  process.exitCode = 1;
+}
+
+function check(file, patterns) {
+  const marks = (text) => String(text.match(PLACEHOLDER)?.sort());
+  for (const [key, translated] of Object.entries(patterns)) {
+    // The server joins some sentences from parts, at these signs and words.
+    const phrases = key.split(/[{[]\d[}\]]|[;()]|\b(?:node|at) /);
+    if (!phrases.every((phrase) => all.includes(phrase.trim())))
+      complain(file, 'the server no longer says', key);
+    if (marks(key) !== marks(translated)) complain(file, 'keep the placeholders of', key);
+  }
+}
+
+for (const [file, json] of filesIn('src/language/server', '.json'))
+  for (const patterns of Object.values(JSON.parse(json))) check(file, patterns);
+
+const pages = sources.filter((source) => source.includes('use crate::language::')).join();
+for (const [file, json] of filesIn('../src/language', '.json')) {
+  const catalogue = JSON.parse(json);
+  check(file, catalogue);
+  for (const [, key] of pages.matchAll(/\btext(?:_with)?\(\s*"(.*?)"/g))
+    if (!catalogue[key]) complain(file, 'translate', key);
+}

@@ -1,0 +1,22 @@
+<script lang="ts">
+  import { unreadIn } from '../chat/unread.svelte';
+  import { plural } from '../core/format';
+
+  let { cell, members }: { cell: string; members?: number } = $props();
+  const unread = $derived(unreadIn(cell));
+</script>
+
+{#if unread}
+  <span class="count" role="img" aria-label={plural(unread, 'unread message')}>
+    {unread > 99 ? '99+' : unread}
+  </span>
+{:else if members}
+  <span class="tiny soft" role="img" aria-label={plural(members, 'member')}>{members}</span>
+{/if}
+
+<style>
+  span {
+    flex: none;
+    margin-inline-start: auto;
+  }
+</style>

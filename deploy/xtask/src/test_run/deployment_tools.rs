@@ -1,0 +1,81 @@
+//! Installs the programs that check the Helm chart and the Compose file.
+//!
+//! Debian's package is preferred. If there is none, or only an old one, and `micromamba` is
+//! present, conda-forge's package goes into the target folder. Otherwise the test is skipped.
+
+use std::env;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use crate::fault::Fault;
+use crate::{output, packages, target};
+
+struct DeploymentTool {
+    /// A shell command that succeeds if a usable version is installed.
+    probe: &'static str,
+    /// The Debian package and its lowest usable major version.
+    debian: Option<(&'static str, u32)>,
+    conda: &'static str,
+}
+
+const TOOLS: [DeploymentTool; 2] = [
+    DeploymentTool { probe: "helm version", debian: None, conda: "kubernetes-helm" },
+    DeploymentTool {
+        probe: "(docker compose config --help; docker-compose config --help) | grep json",
+        debian: Some(("docker-compose", 2)),
+        conda: "docker-compose",
+    },
+];
+
+/// Installs the tools that are missing. A failed installation is only a warning.
+pub(super) fn install_missing() -> Result<(), Fault> {
+    for tool in &TOOLS {
+        if let Some((name, major_min)) = tool.debian
+            && !tool.works()?
+            && let Err(fault) = packages::install_if_recent(name, major_min)
+        {
+            output::warning(&fault.to_string());
+        }
+        if !tool.works()? && !tool.install_with_micromamba()? {
+            output::warning(&format!("{} is missing: its test is counted as skipped", tool.conda));
+        }
+    }
+    Ok(())
+}
+
+/// Returns `PATH` with the folders of these tools in front.
+pub(super) fn search_path() -> Result<OsString, Fault> {
+    let mut path = OsString::new();
+    for tool in &TOOLS {
+        path.push(tool.folder()?.join("bin"));
+        path.push(":");
+    }
+    path.push(env::var_os("PATH").unwrap_or_default());
+    Ok(path)
+}
+
+impl DeploymentTool {
+    fn folder(&self) -> Result<PathBuf, Fault> {
+        Ok(target::target_dir()?.join("tools").join(self.conda))
+    }
+
+    fn works(&self) -> Result<bool, Fault> {
+        let ran = Command::new("sh").args(["-c", self.probe]).env("PATH", search_path()?).output();
+        Ok(ran.is_ok_and(|ran| ran.status.success()))
+    }
+
+    fn install_with_micromamba(&self) -> Result<bool, Fault> {
+        let Some(micromamba) = packages::on_path("micromamba") else { return Ok(false) };
+        let folder = self.folder()?;
+        output::line(&format!("installing {} into {}", self.conda, folder.display()));
+        let status = Command::new(micromamba)
+            .args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"])
+            .arg("--prefix")
+            .arg(folder)
+            .arg(self.conda)
+            .stdin(Stdio::null())
+            .status();
+        Ok(status.is_ok_and(|status| status.success()))
+    }
+}

@@ -1,0 +1,135 @@
+//! Makes room in the full datasources that this node leads, by purging permanently deleted files.
+//!
+//! Invariant: only devices that report themselves as full cause a purge. An unreachable device
+//! counts as having room, so an outage never costs history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::choose::DeviceFailure;
+use skep_placement::cluster_view::DeviceState;
+use skep_placement::ids::DatasourceId;
+use skep_placement::profile::FailureDomain;
+use skep_raft::errors::ProposeError;
+use skep_raft::handle::Metadata;
+use skep_raft::workers::WorkerName;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::backlog::Backlog;
+use super::scan::PAGE;
+use crate::chunk_io::content_command;
+use crate::chunk_io::limits::BACKGROUND_DEADLINE;
+use crate::cluster_map::{ClusterMap, ClusterMaps};
+use crate::device_health::DeviceHealth;
+
+/// The time that collection gets to free the space of one round, before the next may begin.
+const ROUND_PAUSE: Duration = Duration::from_secs(20);
+/// The part of a datasource's contents after which a round ends.
+const ROUND_PERCENT: u64 = 5;
+
+/// The progress in one datasource. A new leader starts over, and passes what is already purged.
+#[derive(Debug, Default)]
+struct PurgeProgress {
+    after: Bytes,
+    purged_at: Option<Instant>,
+    /// The datasource's deleted bytes when nothing was left to purge.
+    exhausted_at_bytes: u64,
+}
+
+/// Purges while datasources are full, until the future is dropped.
+pub async fn run(
+    metadata: Metadata,
+    maps: ClusterMaps,
+    health: DeviceHealth,
+    mut backlog: watch::Receiver<Backlog>,
+) {
+    let mut purges: BTreeMap<DatasourceId, PurgeProgress> = BTreeMap::new();
+    while backlog.changed().await.is_ok() {
+        let led = backlog.borrow().clone();
+        purges.retain(|datasource, _| led.contains_key(datasource));
+        for (datasource, totals) in led {
+            let purge = purges.entry(datasource).or_default();
+            if purge.is_due(&totals)
+                && is_full(&maps.current(), &health, datasource)
+                && let Err(error) = purge.round(&metadata, datasource, &totals).await
+            {
+                // The command may have been applied.
+                purge.purged_at = Some(Instant::now());
+                metadata.worker(WorkerName::Purge).failed(error);
+            }
+        }
+    }
+}
+
+impl PurgeProgress {
+    /// Returns true if something may be left, and no space is about to be freed anyway.
+    fn is_due(&self, totals: &meta::GroupTotals) -> bool {
+        totals.unlinked_bytes != self.exhausted_at_bytes
+            && totals.delete_list == 0
+            && self.purged_at.is_none_or(|at| at.elapsed() >= ROUND_PAUSE)
+    }
+
+    async fn round(
+        &mut self,
+        metadata: &Metadata,
+        datasource: DatasourceId,
+        totals: &meta::GroupTotals,
+    ) -> Result<(), ProposeError> {
+        let worker = metadata.worker(WorkerName::Purge);
+        let mut bytes = totals.chunk_bytes / 100 * ROUND_PERCENT;
+        while bytes > 0 && is_allowed(metadata).await {
+            worker.admit(1).await;
+            let purge = meta::PurgeDeleted { after: self.after.clone(), bytes, limit: PAGE };
+            let command = content_command(meta::content_command::What::PurgeDeleted(purge));
+            let deadline = Instant::now() + BACKGROUND_DEADLINE;
+            let done = metadata.propose(datasource.into(), command, deadline).await?.done;
+            worker.done(1);
+            if done.count > 0 {
+                self.purged_at = Some(Instant::now());
+                tracing::warn!(
+                    %datasource,
+                    versions = done.count,
+                    bytes = done.number,
+                    "the disks are full; purged permanently deleted files from the history"
+                );
+            } else if done.cursor == self.after {
+                self.exhausted_at_bytes = totals.unlinked_bytes;
+                break;
+            }
+            (self.after, bytes) = (done.cursor, bytes.saturating_sub(done.number));
+        }
+        Ok(())
+    }
+}
+
+/// Returns true unless this worker is paused, or one without which a purge would free nothing.
+/// A purge cannot be undone, so this asks the system group instead of the node's own copy.
+async fn is_allowed(metadata: &Metadata) -> bool {
+    use WorkerName::{Collection, Compaction, Pruning, Purge};
+    let view = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await;
+    let Ok(Ok(Some(cluster))) = view.map(|view| view.cluster()) else { return false };
+    [Purge, Pruning, Collection, Compaction]
+        .iter()
+        .all(|name| cluster.workers.get(name.as_str()).is_none_or(|settings| !settings.paused))
+}
+
+/// Returns true if full devices alone leave the datasource too few failure domains for a write.
+fn is_full(map: &ClusterMap, health: &DeviceHealth, datasource: DatasourceId) -> bool {
+    let Some(datasource) = map.datasources.get(&datasource) else { return false };
+    let Some(pool) = map.pools.get(&datasource.pool) else { return false };
+    let domain =
+        if datasource.degraded_to_devices { FailureDomain::Device } else { pool.profile.domain };
+    let failures = health.failures();
+    let (mut all, mut with_room) = (BTreeSet::new(), BTreeSet::new());
+    for device in map.view.devices().filter(|device| device.state != DeviceState::Lost) {
+        all.insert(device.domain(domain));
+        if failures.get(&device.id) != Some(&DeviceFailure::Full) {
+            with_room.insert(device.domain(domain));
+        }
+    }
+    let needed = usize::from(pool.profile.code.domains_min());
+    with_room.len() < needed && needed <= all.len()
+}
