@@ -108,7 +108,10 @@ impl WorkUnit {
 pub struct UnknownWorker;
 
 fn all_names() -> String {
-    WorkerName::ALL.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
+    // If LLVM 22 knows the number of names, it unrolls the overflow checks of `join`, and then
+    // needs more than ten minutes to analyse them.
+    let all = std::hint::black_box(WorkerName::ALL.iter());
+    all.map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 impl FromStr for WorkerName {
