@@ -121,6 +121,8 @@ pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
 pub const CHUNKS_PER_PAGE: u32 = 256;
 /// The maximum number of concurrent password checks. Each takes 19 MiB.
 pub const PASSWORD_CHECKS: usize = 2;
+/// The maximum number of new passwords that are hashed beside those checks.
+pub const PASSWORD_CHANGES: usize = 1;
 /// The maximum number of queued password checks per node.
 pub const PASSWORD_CHECKS_WAITING: usize = 128;
 /// The maximum number of queued password sign-ins per address.
@@ -164,6 +166,10 @@ pub const JOBS_AT_ONCE: usize = 8;
 pub const JOBS_WITHOUT_SHARING: usize = 2;
 /// The maximum number of unfinished copy, move and restore jobs per user.
 pub const JOBS_PER_USER: usize = 100;
+/// The size of parameters above which a job counts as large.
+pub(crate) const LARGE_JOB_BYTES: usize = 4 << 10;
+/// The size of the parameters of a user's unfinished jobs from which large jobs are refused.
+pub(crate) const JOB_BYTES_PER_USER: usize = 1 << 20;
 /// The length at which a job's message is cut off.
 pub const JOB_MESSAGE_BYTES: usize = 4 << 10;
 /// The maximum number of jobs in a listing.
@@ -442,6 +448,10 @@ pub const PEOPLE_SEARCH_BYTES: usize = 32 << 10;
 pub const PEOPLE_LISTED: usize = 10_000;
 /// The number of searches for people that run at once on a node.
 pub const PEOPLE_SCANS: usize = 8;
+/// The number of listings of jobs that run at once on a node, each for a different user.
+pub(crate) const JOB_SCANS: usize = 2;
+/// The time that an expensive read waits for its turn.
+pub(crate) const SCAN_WAIT: Duration = Duration::from_secs(30);
 /// The number of contacts in a page.
 pub const CONTACTS_PAGE: usize = 100;
 /// The maximum number of activities in a page, and the number at which unread ones stop counting.

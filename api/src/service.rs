@@ -63,6 +63,7 @@ pub mod restore;
 pub(crate) mod resumable;
 mod rights_pace;
 mod roots;
+pub(crate) mod scan_turns;
 mod sealing;
 pub(crate) mod search;
 pub(crate) mod security;
@@ -107,6 +108,7 @@ pub struct Service {
     creations: Arc<RateLimit<RecordId>>,
     sign_ins: Arc<RateLimit<(RecordId, IpAddr)>>,
     people_scans: Budget<RecordId>,
+    scan_turns: Arc<scan_turns::ScanTurns>,
     signals: Arc<activity::signals::Signals>,
     visitors: Arc<sharing::visitors::Visitors>,
     audit_queue: Arc<audit::queue::AuditQueue>,
@@ -127,6 +129,7 @@ impl Service {
             creations: Arc::new(RateLimit::new(USER_CREATIONS, USER_CREATIONS_PERIOD)),
             sign_ins: Arc::new(RateLimit::new(SIGN_INS, SIGN_INS_PERIOD)),
             people_scans: Budget::new(limits::PEOPLE_SCANS, 1),
+            scan_turns: Arc::default(),
             signals: Arc::default(),
             visitors: Arc::default(),
             rights_pace: Arc::default(),
@@ -142,6 +145,10 @@ impl Service {
     /// Returns the slots for searches that read all users.
     pub(crate) fn people_scans(&self) -> &Budget<RecordId> {
         &self.people_scans
+    }
+
+    pub(crate) fn scan_turns(&self) -> &scan_turns::ScanTurns {
+        &self.scan_turns
     }
 
     pub(crate) fn metadata(&self) -> &Metadata {

@@ -51,6 +51,7 @@ async fn open(
     })?;
     let greeting = app.open_anonymous_socket(context.remote)?;
     let upgrade = upgrade
+        .read_buffer_size(limits::SOCKET_MESSAGE_BYTES)
         .max_message_size(limits::SOCKET_MESSAGE_BYTES)
         .max_frame_size(limits::SOCKET_MESSAGE_BYTES);
     Ok(upgrade

@@ -112,7 +112,8 @@ impl StatusSource {
                     status.below_profile += below_profile.chunks;
                     status.below_profile_at_least |= below_profile.more;
                     status.awaiting_collection_bytes += awaiting_collection(totals);
-                    status.unlinked_bytes += totals.unlinked_bytes;
+                    status.unlinked_bytes =
+                        status.unlinked_bytes.saturating_add(totals.unlinked_bytes);
                 }
                 None => status.warnings.push(format!(
                     "datasource {} has no quorum now: it cannot be read or written",

@@ -18,9 +18,11 @@ use crate::request_conditions::RequestConditions;
 use crate::request_context::RequestContext;
 use crate::service::metadata::{Namespace, VisibleNotes};
 use crate::service::place::Place;
+use crate::service::scan_turns::ScanKind;
 use crate::service::user_path::UserPath;
 use crate::service::workspaces::{SeenWorkspace, seen_by};
 use crate::service::{Service, instant};
+use crate::turns::Turn;
 
 /// An authenticated user, with the system view and the context of their request.
 #[derive(Clone, Debug)]
@@ -46,6 +48,12 @@ impl Caller {
         let view = self.service().metadata().system(context.deadline()).await?;
         let who = self.who.still_valid(&view, self.app.authenticator().now_micros(&view)?)?;
         Ok(Self { app: self.app.clone(), who: Arc::new(who), view, context: context.clone() })
+    }
+
+    /// Waits for the user's turn at an expensive read, and then revalidates the caller.
+    pub(crate) async fn in_turn(&self, kind: ScanKind) -> Result<(Self, Turn), Failure> {
+        let turn = self.service().scan_turns().wait(self.user(), kind).await?;
+        Ok((self.refreshed(&self.context.continued()).await?, turn))
     }
 
     /// Returns the caller with a new metadata deadline. Bulk requests get one per item.

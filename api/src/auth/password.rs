@@ -20,16 +20,24 @@ const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2tlcC1ub2JvZHktc2FsdA$
 /// Hashes and checks passwords.
 #[derive(Clone, Debug)]
 pub struct Passwords {
+    sign_ins: PasswordQueue,
+    /// New passwords are not limited by address, so they must not fill the queue of sign-ins.
+    changes: PasswordQueue,
+}
+
+#[derive(Clone, Debug)]
+struct PasswordQueue {
     running: Arc<Semaphore>,
     waiting: Arc<Semaphore>,
 }
 
 impl Default for Passwords {
     fn default() -> Self {
-        Self {
-            running: Arc::new(Semaphore::new(limits::PASSWORD_CHECKS)),
+        let queue = |at_once| PasswordQueue {
+            running: Arc::new(Semaphore::new(at_once)),
             waiting: Arc::new(Semaphore::new(limits::PASSWORD_CHECKS_WAITING)),
-        }
+        };
+        Self { sign_ins: queue(limits::PASSWORD_CHECKS), changes: queue(limits::PASSWORD_CHANGES) }
     }
 }
 
@@ -43,7 +51,7 @@ impl Passwords {
     /// # Cancel safety
     /// Once started, a check runs to completion and keeps its permit until then.
     pub async fn verify(&self, password: Secret, phc: Option<String>) -> Result<bool, Failure> {
-        self.blocking(move || verify_password(&password, phc.as_deref())).await
+        self.sign_ins.blocking(move || verify_password(&password, phc.as_deref())).await
     }
 
     /// Hashes a new password for storage.
@@ -54,9 +62,16 @@ impl Passwords {
     pub async fn hash(&self, password: Secret, random: &dyn Random) -> Result<String, Failure> {
         let mut salt = [0; 16];
         random.fill(&mut salt);
-        self.blocking(move || hash_password(&password, salt)).await
+        self.changes.blocking(move || hash_password(&password, salt)).await
     }
 
+    /// Returns true if a new password is the same as the old one, which has the hash `phc`.
+    pub(crate) async fn is_unchanged(&self, new: Secret, phc: String) -> Result<bool, Failure> {
+        self.changes.blocking(move || verify_password(&new, Some(phc.as_str()))).await
+    }
+}
+
+impl PasswordQueue {
     async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
@@ -147,6 +162,15 @@ mod tests {
         assert!(!passwords.verify(secret("wrong horse"), Some(phc)).await.expect("checked"));
         assert!(!passwords.verify(secret("anything"), None).await.expect("checked"));
         assert!(passwords.verify(secret("x"), Some("not phc".to_owned())).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_flood_of_new_passwords_does_not_stop_sign_ins() {
+        let passwords = Passwords::default();
+        let _queued: Vec<_> =
+            std::iter::from_fn(|| passwords.changes.waiting.try_acquire().ok()).collect();
+        passwords.is_unchanged(secret("new"), DUMMY_HASH.to_owned()).await.expect_err("full");
+        assert!(!passwords.verify(secret("anything"), None).await.expect("checked"));
     }
 
     #[test]

@@ -18,6 +18,7 @@ use crate::service::activity::shown::{self, ActivityItem};
 use crate::service::by_id::entry_finder::ReadableEntry;
 use crate::service::identity::record_id;
 use crate::service::people::{Viewer, malformed};
+use crate::service::scan_turns::{ScanKind, run_to_end};
 
 /// The only event that can be watched.
 const CHANGE: &str = "change";
@@ -114,7 +115,11 @@ pub(crate) struct WatchesResponse {
     responses((status = 200, body = ActivityCollection), (status = 404, body = RestError))
 )]
 pub(crate) async fn activity_stream(request: RestRequest) -> RestResult {
-    let caller = request.caller().await?;
+    let (caller, turn) = request.caller().await?.in_turn(ScanKind::Activity).await?;
+    run_to_end(turn, Box::pin(list_activities(caller, request))).await?
+}
+
+async fn list_activities(caller: Caller, request: RestRequest) -> RestResult {
     let (viewer, sent) = (Viewer::calling(&caller)?, request.json::<ActivitiesRequest>()?);
     if sent.as_digest || !sent.stream_filter.is_empty() {
         let why = "AsDigest and StreamFilter are not supported";
@@ -176,7 +181,11 @@ pub(crate) async fn subscribe(request: RestRequest) -> RestResult {
     responses((status = 200, body = WatchesResponse), (status = 403, body = RestError))
 )]
 pub(crate) async fn subscriptions(request: RestRequest) -> RestResult {
-    let caller = request.caller().await?;
+    let (caller, turn) = request.caller().await?.in_turn(ScanKind::Activity).await?;
+    run_to_end(turn, Box::pin(list_watches(caller, request))).await?
+}
+
+async fn list_watches(caller: Caller, request: RestRequest) -> RestResult {
     let sent: WatchesRequest = request.json()?;
     sent.user_ids.iter().flatten().try_for_each(|user| require_own(&caller, user))?;
     let named = sent.object_ids.unwrap_or_default();

@@ -112,12 +112,15 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
 pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: ListJobsRequest = request.json()?;
     let caller = request.caller().await?;
+    let (turns, user) = (request.app.service().scan_turns(), caller.user());
     let records = if message.events_only || message.timers_only {
         Vec::new()
     } else if message.job_ids.is_empty() {
-        listed(&caller, &message.owner)?
+        let owner = message.owner.clone();
+        turns.read_jobs(user, move || listed(&caller, &owner)).await?
     } else {
-        named(&caller, &message.job_ids)?
+        let names = message.job_ids.clone();
+        turns.read_jobs(user, move || named(&caller, &names)).await?
     };
     let wanted = |job: &JobMessage| {
         matches!(message.load_tasks.as_str(), "" | "Any" | "Unknown")

@@ -3,7 +3,6 @@
 
 use axum::extract::{Path, State};
 use http::HeaderMap;
-use skep_metadata::state::rights::gate::JsonConditions;
 use skep_metadata::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
 use skep_placement::ids::RecordId;
 
@@ -173,8 +172,12 @@ fn message_of(seen: &SeenNamespace) -> NamespaceMessage {
     }
 }
 
-/// Replaces a login by the user's id, so that a later user with that login inherits nothing.
-fn with_user_id(caller: &Caller, mut row: ResourcePolicy) -> Result<ResourcePolicy, Failure> {
+/// Checks a row's conditions, and replaces a login by the user's id, so that a later user with that
+/// login inherits nothing.
+fn stored_row(caller: &Caller, mut row: ResourcePolicy) -> Result<ResourcePolicy, Failure> {
+    if !row.conditions_json.is_empty() {
+        Viewer::calling(caller)?.check_conditions(&row.conditions_json)?;
+    }
     if row.subject.strip_prefix("user:").is_some_and(|name| name.parse::<RecordId>().is_err()) {
         row.subject = Viewer::calling(caller)?.stored_subject(&row.subject)?;
     }
@@ -194,17 +197,13 @@ fn record_of(caller: &Caller, sent: &NamespaceMessage) -> Result<NamespaceRecord
         })?,
         indexable: sent.indexable,
         json_definition: sent.json_definition.clone(),
-        policies: policies.map(|row| with_user_id(caller, row?)).collect::<Result<_, Failure>>()?,
+        policies: policies.map(|row| stored_row(caller, row?)).collect::<Result<_, Failure>>()?,
         ..NamespaceRecord::default()
     })
 }
 
 pub(super) fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure> {
     let bad = |why: String| Failure::new(ErrorCode::BadRequest, format!("Policies: {why}"));
-    if !sent.json_conditions.is_empty() {
-        JsonConditions::parse(&sent.json_conditions)
-            .map_err(|fault| bad(format!("JsonConditions: {fault}")))?;
-    }
     let allow = match sent.effect.as_str() {
         "" | "allow" => true,
         "deny" => false,

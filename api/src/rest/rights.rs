@@ -14,6 +14,7 @@ use super::security::policies::PolicyGroupMessage;
 use super::wire::{RestRequest, RestResult, answer};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::service::access::explanation::Inquiry;
 use crate::service::access::holders::SeenHolder;
 use crate::service::instant;
@@ -71,7 +72,7 @@ pub(crate) struct ReasonMessage {
 pub(crate) struct HoldersResponse {
     /// The users, sorted by login.
     people: Vec<HolderMessage>,
-    /// The user groups and roles that stand for their members.
+    /// The user groups and roles that are listed instead of their individual members.
     groups: Vec<HolderMessage>,
     /// The public links, which anyone with their URL can use.
     links: Vec<HolderMessage>,
@@ -98,15 +99,15 @@ pub(crate) struct HolderMessage {
     conditions: Vec<String>,
 }
 
-/// Explains why a user may or may not do something. Everyone may ask about themselves, the owner
-/// of a share about its members, and administrators about anyone.
+/// Explains why a user may or may not do something. Users may ask about themselves. A share's
+/// owner may ask about its members, and administrators may ask about anyone.
 #[utoipa::path(
     post, path = "/a/skep/rights", tag = "rights", request_body = RightsRequest,
     responses((status = 200, body = RightsResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn explain(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let mut sent: RightsRequest = request.json()?;
+    let mut sent: RightsRequest = request.small_json(limits::JSON_TREE_BYTES)?;
     let inquiry = sent.take_inquiry(&caller)?;
     let login = if sent.user_login.is_empty() { caller.login() } else { &sent.user_login };
     let explained = inquiry.explain(&caller, login, sent.facts(&caller)?).await?;
@@ -127,7 +128,8 @@ pub(crate) async fn explain(request: RestRequest) -> RestResult {
 )]
 pub(crate) async fn who(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let seen = request.json::<RightsRequest>()?.take_inquiry(&caller)?.holders(&caller).await?;
+    let mut sent: RightsRequest = request.small_json(limits::JSON_TREE_BYTES)?;
+    let seen = sent.take_inquiry(&caller)?.holders(&caller).await?;
     Ok(answer(HoldersResponse {
         people: messages_of(seen.people),
         groups: messages_of(seen.groups),

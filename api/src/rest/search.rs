@@ -16,6 +16,7 @@ use crate::auth::rights::{Authorized, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::search::{SearchTerms, limits};
 use crate::service::place::Place;
+use crate::service::scan_turns::{ScanKind, run_to_end};
 use crate::service::search::search;
 use crate::service::user_path::UserPath;
 
@@ -93,7 +94,11 @@ pub(crate) struct NodeSearchResults {
     responses((status = 200, body = NodeSearchResults), (status = 400, body = RestError))
 )]
 pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
-    let caller = request.caller().await?;
+    let (caller, turn) = request.caller().await?.in_turn(ScanKind::Search).await?;
+    run_to_end(turn, Box::pin(answer_search(caller, request))).await?
+}
+
+async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     let NodeSearchRequest { query, from, size, with_counts } = request.json()?;
     if size > limits::PAGE_MAX || from > limits::CANDIDATES_MAX {
         let (size, from) = (limits::PAGE_MAX, limits::CANDIDATES_MAX);

@@ -5,7 +5,6 @@ use bytes::Bytes;
 use futures_util::stream;
 use http::HeaderMap;
 use serde::Deserialize;
-use serde_json::Value;
 use skep_metadata::wire::meta::v1::Precondition;
 use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
@@ -217,10 +216,7 @@ async fn create_in_one_batch(
 /// Returns the text of a new file. It should be a JSON string, but some clients send it unquoted.
 fn contents_of(sent: &SentNode) -> String {
     let Some(text) = sent.meta_store.get("Contents") else { return String::new() };
-    serde_json::from_str::<Value>(text)
-        .ok()
-        .and_then(|value| value.as_str().map(str::to_owned))
-        .unwrap_or_else(|| text.clone())
+    serde_json::from_str::<String>(text).unwrap_or_else(|_unquoted| text.clone())
 }
 
 async fn create_folder(
@@ -300,7 +296,7 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     }
     let delete_jobs = match first {
         Some(place) => {
-            record_finished_job(&caller, place, JobKind::Delete, &paths, node_uuid).await
+            record_finished_job(&caller, place, JobKind::Delete, paths.len(), node_uuid).await
         }
         None => Vec::new(),
     };
@@ -340,9 +336,9 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
         return Ok(answer(RestoreNodesResponse::default()));
     };
     let node_uuid = crate::service::tree::entry_id(entry).to_string();
-    let paths: Vec<UserPath> = restored.iter().map(|(place, _)| place.path().clone()).collect();
     let restore_jobs =
-        record_finished_job(&caller, place.clone(), JobKind::Recycled, &paths, node_uuid).await;
+        record_finished_job(&caller, place.clone(), JobKind::Recycled, restored.len(), node_uuid)
+            .await;
     Ok(answer(RestoreNodesResponse { restore_jobs }))
 }
 
@@ -352,13 +348,12 @@ async fn record_finished_job(
     caller: &Caller,
     place: Place,
     kind: JobKind,
-    paths: &[UserPath],
+    items: usize,
     node_uuid: String,
 ) -> Vec<BackgroundJob> {
-    let paths = paths.iter().map(UserPath::to_string).collect();
     let context = caller.context().continued();
     let job = match caller.authorize::<WriteTree, Place>(place) {
-        Ok(proof) => caller.service().record_finished_job(proof, kind, paths, &context).await,
+        Ok(proof) => caller.service().record_finished_job(proof, kind, items, &context).await,
         Err(failure) => Err(failure),
     };
     match job {

@@ -182,12 +182,12 @@ pub(crate) async fn put(
     let sent: PutWorkspaceRequest = request.json()?;
     let caller = request.caller().await?;
     let (service, context) = (caller.service(), caller.context());
+    let proof = caller.administer()?;
     let change = WorkspaceChange {
         label: sent.label.clone(),
         description: sent.description.clone(),
         ..attributes(&sent.attributes)?
     };
-    let proof = caller.administer()?;
     let (mut folders, may_overlap) = (root_folders(&sent)?, sent.allow_overlap);
     let was = caller.view().workspace_by_slug(&slug).map_err(Failure::from)?;
     if was.is_some() {

@@ -18,6 +18,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{EntryId, GroupId, VersionId};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::Service;
 use super::tree::absent_or_fault;
@@ -27,6 +28,7 @@ use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::metadata::VisibleNotes;
 use crate::service::place::Place;
+use crate::service::scan_turns::ScanKind;
 
 /// A position in a datasource's feed: the group's generation, a log index, and a sequence number
 /// within that log entry.
@@ -180,6 +182,8 @@ pub struct Follower {
     position: FeedPosition,
     /// The system index at which the place was last compared with the workspace's record.
     checked_at: u64,
+    takes_turns: bool,
+    stop: CancellationToken,
 }
 
 impl Service {
@@ -213,6 +217,8 @@ impl Service {
         let mut follower = Follower {
             service: self.clone(),
             checked_at: proof.index(),
+            takes_turns: false,
+            stop: CancellationToken::new(),
             proof,
             context: context.clone(),
             position: begin,
@@ -226,6 +232,12 @@ impl Service {
 }
 
 impl Follower {
+    /// Makes this follower take turns with the others of its user, since a socket has many.
+    /// End it with `stop`, because dropping it would free the turn of a query that still runs.
+    pub(crate) fn taking_turns(self, stop: CancellationToken) -> Self {
+        Self { takes_turns: true, stop, ..self }
+    }
+
     /// Returns the position after the changes delivered so far.
     pub(crate) fn position(&self) -> FeedPosition {
         self.position
@@ -247,6 +259,15 @@ impl Follower {
         let until = Instant::now() + wait;
         let mut applied = self.service.metadata().watch_applied(self.group());
         loop {
+            let turn = if self.takes_turns {
+                let user = self.proof.who().identity().user;
+                let kind = ScanKind::SocketFeed(self.place().datasource());
+                let turn = self.service.scan_turns().wait(user, kind);
+                let stopped = || Failure::new(ErrorCode::Conflict, "the feed was stopped");
+                Some(self.stop.run_until_cancelled(turn).await.ok_or_else(stopped)??)
+            } else {
+                None
+            };
             self.service.renew_if_due(&mut self.proof, &self.context).await?;
             if let Some(applied) = &mut applied {
                 applied.borrow_and_update();
@@ -257,7 +278,8 @@ impl Follower {
                     if changes.is_empty() && Instant::now() < until => {}
                 poll => return Ok(poll),
             }
-            pause(&mut applied, looked_at, until).await;
+            drop(turn);
+            self.stop.run_until_cancelled(pause(&mut applied, looked_at, until)).await;
         }
     }
 

@@ -23,6 +23,7 @@ use crate::request_context::RequestContext;
 use crate::request_facts::for_the_record;
 use crate::service::identity::record_id;
 use crate::service::place::Place;
+use crate::service::scan_turns::{ScanKind, read_blocking};
 use crate::service::transfer::TransferRequest;
 
 mod carried_notes;
@@ -177,17 +178,13 @@ impl Service {
         &self,
         proof: Authorized<WriteTree, Place>,
         kind: JobKind,
-        paths: Vec<String>,
+        items: usize,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
         let verb = if kind == JobKind::Recycled { "Restoring" } else { "Deleting" };
-        let label = if paths.len() == 1 {
-            format!("{verb} 1 item")
-        } else {
-            format!("{verb} {} items", paths.len())
-        };
-        let parameters = TransferParameters { nodes: paths, ..TransferParameters::default() };
-        self.create_job(&proof, kind, label, parameters.to_json(), context).await
+        let label =
+            if items == 1 { format!("{verb} 1 item") } else { format!("{verb} {items} items") };
+        self.create_job(&proof, kind, label, String::new(), context).await
     }
 
     /// Queues a restore of a file or folder to the stamp `at`. The job rechecks the rights when it
@@ -320,16 +317,22 @@ impl Service {
         let mut token = Bytes::new();
         let request = &proof.who().facts().request;
         let mut facts = for_the_record(request);
-        if kind.has_work() {
+        let (user, is_large) = (identity.user, parameters_json.len() > limits::LARGE_JOB_BYTES);
+        let turn = self.scan_turns().wait(user, ScanKind::JobBacklog).await?;
+        let view = if kind.has_work() {
             let view = self.metadata().system(context.deadline()).await?;
-            check_backlog(&view, identity.user, kind)?;
             token = binding_token(&view, proof.who())?;
             if Rules::of(&view)?.need_cookies_for_files() {
                 facts.cookies.clone_from(&request.cookies);
             }
+            view
         } else {
-            check_backlog(&self.metadata().system_stale(), identity.user, kind)?;
-        }
+            self.metadata().system_stale()
+        };
+        let check = move || check_backlog(&view, user, kind, is_large);
+        let ((), turn) = read_blocking(turn, check).await?;
+        // A large job keeps the turn until it is stored, so that the next check counts it.
+        let _turn = is_large.then_some(turn);
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
             name: kind.name().to_owned(),
@@ -378,8 +381,14 @@ fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
 }
 
 /// Fails if a user has too many unfinished jobs. Concurrent requests may exceed the limit.
-/// Jobs that only record a finished change are counted separately.
-fn check_backlog(view: &SystemView, user: RecordId, new: JobKind) -> Result<(), Failure> {
+/// Jobs that only record a finished change are counted separately. Sizes are limited too, because
+/// each listing reads everybody's jobs.
+fn check_backlog(
+    view: &SystemView,
+    user: RecordId,
+    new: JobKind,
+    is_large: bool,
+) -> Result<(), Failure> {
     let states = vec![JobState::Queued, JobState::Running];
     let jobs = view.jobs(&JobFilter { user: Some(user), states, limit: 0 })?;
     let unfinished = jobs
@@ -387,7 +396,13 @@ fn check_backlog(view: &SystemView, user: RecordId, new: JobKind) -> Result<(), 
         .filter_map(JobKind::of)
         .filter(|kind| kind.has_work() == new.has_work())
         .count();
-    if unfinished < limits::JOBS_PER_USER {
+    let mut bytes = 0;
+    if is_large {
+        for job in &jobs {
+            bytes += view.job(job_id(job))?.map_or(0, |whole| whole.parameters_json.len());
+        }
+    }
+    if unfinished < limits::JOBS_PER_USER && bytes < limits::JOB_BYTES_PER_USER {
         return Ok(());
     }
     let why = format!("you already have {unfinished} unfinished jobs; wait for one or stop one");

@@ -36,8 +36,7 @@ pub(crate) async fn search(
     memory: &mut CollectedSize,
 ) -> Result<SearchOutcome, Failure> {
     let index = caller.app().search();
-    let locating = proofs.into_iter().map(|proof| SearchedFolder::locate(caller.service(), proof));
-    let (is_current, located) = tokio::join!(index.catch_up(&terms), join_all(locating));
+    let (is_current, located) = tokio::join!(index.catch_up(&terms), locate_all(caller, proofs));
     let mut outcome = SearchOutcome { found: Vec::new(), is_incomplete: !is_current };
     let mut folders = Vec::new();
     for folder in located {
@@ -69,6 +68,22 @@ pub(crate) async fn search(
         }
     }
     Ok(outcome)
+}
+
+/// Locates the folders a few at a time, because each query takes a thread.
+async fn locate_all(
+    caller: &Caller,
+    proofs: Vec<Authorized<ReadTree, Place>>,
+) -> Vec<Result<Option<SearchedFolder>, Failure>> {
+    let (mut proofs, mut located) = (proofs.into_iter(), Vec::new());
+    while !proofs.as_slice().is_empty() {
+        let mut some = Vec::new();
+        for proof in proofs.by_ref().take(limits::FOLDERS_MAX) {
+            some.push(SearchedFolder::locate(caller.service(), proof));
+        }
+        located.extend(join_all(some).await);
+    }
+    located
 }
 
 /// Reads each candidate through the first folder in which the caller can see it.

@@ -126,7 +126,7 @@ impl Service {
         user: &UserRecord,
         password: Secret,
     ) -> Result<String, Failure> {
-        if passwords.verify(password.clone(), Some(user.password_phc.clone())).await? {
+        if passwords.is_unchanged(password.clone(), user.password_phc.clone()).await? {
             let why = "the new password must differ from the old one";
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }

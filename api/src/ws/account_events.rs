@@ -21,6 +21,7 @@ use crate::rest::jobs::job_message;
 use crate::service::activity::shown;
 use crate::service::id_bytes;
 use crate::service::identity::record_id;
+use crate::service::scan_turns::ScanKind;
 
 /// Sends the changes to the user's workspaces and jobs after the caller's view.
 pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionEvent>) {
@@ -38,7 +39,7 @@ pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionE
 }
 
 async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, Failure> {
-    let now = before.refreshed(&before.context().continued()).await?;
+    let (now, _turn) = before.in_turn(ScanKind::SocketAccount).await?;
     let (mut was, mut changes) = (workspaces(before)?, Vec::new());
     for (id, is) in workspaces(&now)? {
         match was.remove(&id) {
@@ -55,7 +56,9 @@ async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, F
     for (kind, workspace) in changes {
         events.push(event(&json!({"@type": "idm", "Type": kind, "Workspace": workspace})));
     }
-    for job in now.view().jobs_changed_after(now.user(), before.view().stamp()?)? {
+    let (view, user, stamp) = (now.view().clone(), now.user(), before.view().stamp()?);
+    let read = move || view.jobs_changed_after(user, stamp).map_err(Failure::from);
+    for job in now.service().scan_turns().read_jobs(user, read).await? {
         let job = job_message(&job);
         events.push(event(&json!({"TaskUpdated": job.tasks.first(), "Job": job})));
     }

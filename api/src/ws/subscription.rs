@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::mpsc;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::account_events::{forward_account, forward_inbox};
 use crate::app::Caller;
@@ -17,6 +18,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::changes::{IdPlacement, message};
 use crate::service::feed::{FeedPoll, Follower};
+use crate::service::place::Place;
 
 /// A message from a workspace task to the socket.
 pub(super) enum SubscriptionEvent {
@@ -28,12 +30,12 @@ pub(super) enum SubscriptionEvent {
     Ended(Failure),
 }
 
-/// The workspaces that one socket follows. Dropping it aborts their tasks.
+/// The workspaces that one socket follows. Dropping it stops their tasks.
 pub(super) struct Subscription {
     caller: Caller,
     tasks: JoinSet<()>,
     /// The tasks by workspace and root entry.
-    followed: BTreeMap<(RecordId, Bytes), AbortHandle>,
+    followed: BTreeMap<(RecordId, Bytes), (JoinHandle<()>, DropGuard)>,
     inboxes: BTreeSet<DatasourceId>,
     events: mpsc::Receiver<SubscriptionEvent>,
     to_events: mpsc::Sender<SubscriptionEvent>,
@@ -104,16 +106,25 @@ impl Subscription {
                 self.tasks.spawn(forward_inbox(self.caller.clone(), id, self.to_events.clone()));
             }
         }
-        self.followed.retain(|_, task| !task.is_finished());
-        for root in self.caller.roots::<ReadTree>()?.into_iter().take(limits::SOCKET_WORKSPACES) {
-            let key = (root.subject().id(), root.subject().root().base);
+        // Anybody can add the user to cells, which must not crowd out the other workspaces. So the
+        // owners share the room equally, and so do the cells of each owner.
+        let roots = interleave(self.caller.roots::<ReadTree>()?, |root| root.subject().id());
+        let mut roots = interleave(roots, |root| root.subject().workspace().owner.clone());
+        roots.sort_by_key(|root| root.subject().is_share());
+        roots.truncate(limits::SOCKET_WORKSPACES);
+        let wanted: BTreeSet<_> = roots.iter().map(|root| key_of(root.subject())).collect();
+        self.followed.retain(|key, (task, _)| wanted.contains(key) && !task.is_finished());
+        for root in roots {
+            let key = key_of(root.subject());
             if self.followed.contains_key(&key) {
                 continue;
             }
             match self.caller.service().follow(root, None, self.caller.context()).await {
                 Ok(follower) => {
-                    let task = self.tasks.spawn(forward_changes(follower, self.to_events.clone()));
-                    self.followed.insert(key, task);
+                    let stop = CancellationToken::new();
+                    let follower = follower.taking_turns(stop.clone());
+                    let task = tokio::spawn(forward_changes(follower, self.to_events.clone()));
+                    self.followed.insert(key, (task, stop.drop_guard()));
                 }
                 // Retry this root at the next refresh, and follow the others in the meantime.
                 Err(failure) => {
@@ -125,7 +136,24 @@ impl Subscription {
     }
 }
 
-/// Forwards a workspace's changes until the user loses access or the receiver is dropped.
+fn key_of(root: &Place) -> (RecordId, Bytes) {
+    (root.id(), root.root().base)
+}
+
+/// Returns the first item of each group, then the second of each, and so on.
+fn interleave<T, G: Ord>(items: Vec<T>, group_of: impl Fn(&T) -> G) -> Vec<T> {
+    let mut counts = BTreeMap::<G, usize>::new();
+    let mut ranked = Vec::new();
+    for item in items {
+        let count = counts.entry(group_of(&item)).or_default();
+        ranked.push((*count, item));
+        *count += 1;
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, item)| item).collect()
+}
+
+/// Forwards a workspace's changes until the user loses access or the follower is stopped.
 async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEvent>) {
     loop {
         match follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_HEARTBEAT).await {
@@ -155,5 +183,16 @@ async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEv
                 return;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::interleave;
+
+    #[test]
+    fn a_large_group_does_not_crowd_out_the_others() {
+        let roots = interleave(vec!["a1", "a2", "a3", "b1", "b2", "c1"], |it| it.chars().next());
+        assert_eq!(roots, ["a1", "b1", "c1", "a2", "b2", "a3"]);
     }
 }

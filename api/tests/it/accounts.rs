@@ -198,11 +198,13 @@ async fn nobody_is_locked_out_by_others_behind_the_same_address() {
 async fn a_flood_of_sign_ins_is_stopped_only_for_its_user_and_address() {
     let node = Node::start().await;
     node.session_of("carol").await;
-    node.eventually("a refusal", async || {
+    for round in 0.. {
+        assert!(round < 100, "the flood is never refused");
         let flood = (0..25).map(|_| sign_in(&node, "carol", PASSWORD, [192, 0, 2, 1]));
-        join_all(flood).await.iter().all(|status| *status == 429)
-    })
-    .await;
+        if join_all(flood).await.iter().all(|status| *status == 429) {
+            break;
+        }
+    }
     assert_eq!(sign_in(&node, "carol", PASSWORD, [192, 0, 2, 2]).await, 200);
     assert_eq!(sign_in(&node, "admin", PASSWORD, [192, 0, 2, 1]).await, 200);
     node.stop().await;

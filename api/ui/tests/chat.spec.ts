@@ -28,8 +28,6 @@ test('a chat shows who is online, what is unread, files and changes @long', asyn
   await expect(names(page)).toHaveText(['pier (2).jpg', 'pier.jpg']);
   await expect(page.locator('.online')).toHaveText(`Online: ${ben.name}`);
   await expect(page.getByRole('log')).toContainText(`${ana.login} changed 1 item`);
-  await page.screenshot({ path: '/tmp/up/chat.png' });
-  await bens.screenshot({ path: '/tmp/up/badge.png' }); //SHOT
   await checkAccessibility(page);
 
   await goTo(bens, 'Piers');
@@ -43,7 +41,6 @@ test('a chat shows who is online, what is unread, files and changes @long', asyn
     '1/250 s',
     'ISO 400',
   ]);
-  await bens.screenshot({ path: '/tmp/up/exif.png' }); //SHOT
 
   await say(page, 'One more');
   await expect(bens.locator('.chat')).toContainText('One more');

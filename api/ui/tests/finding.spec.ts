@@ -20,7 +20,6 @@ test('search begins in the folder, and its filters show counts @long', async ({ 
   await checkAccessibility(page);
   await page.getByLabel('Kind', { exact: true }).selectOption('image');
   await expect(page.locator('option')).toContainText(['In the last day (2)']);
-  await page.screenshot({ path: '/tmp/up/search.png' }); //SHOT
   await page.goBack();
   await expect(names(page)).toHaveCount(4);
 });
@@ -33,13 +32,9 @@ test('activities are grouped, and contacts jump to a letter @long', async ({ pag
   await page.getByRole('tab', { name: 'My activity' }).click();
   await page.getByText(`${zoe.name} changed 3 files in Drawings`).click();
   await expect(page.locator('details').getByRole('link')).toHaveCount(3);
-  await page.screenshot({ path: '/tmp/up/feed.png' }); //SHOT
   await checkAccessibility(page);
   await goTo(page, 'Contacts');
   await expect(page.getByRole('table')).toContainText('Ana-');
   await press(page, 'Z');
   await expect(page.locator('td').first()).toContainText('Zoe-');
-  await page.setViewportSize({ width: 390, height: 800 });
-  await page.emulateMedia({ colorScheme: 'dark' });
-  await page.screenshot({ path: '/tmp/up/contacts.png' }); //SHOT
 });

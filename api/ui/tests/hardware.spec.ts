@@ -5,18 +5,24 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from '@playwright/test';
-import { checkAccessibility, expect, signIn, test, type Client } from './support/fixture';
+import { checkAccessibility, expect, signIn, test as base, type Client } from './support/fixture';
 import { startCluster } from './support/start';
 import { chooseAction, goTo, press, submit } from './support/steps';
 
 const FILE = 'common-files/kept';
 const CONTENT = createHash('shake128', { outputLength: 600_000 }).digest();
-let stop: () => Promise<void>;
 
-test.beforeAll(async () => {
-  stop = await startCluster(4, process.env.SKEP_HARDWARE_PORT);
+const test = base.extend<{}, { fourNodes: void }>({
+  fourNodes: [
+    async ({}, use) => {
+      const stop = await startCluster(4, process.env.SKEP_HARDWARE_PORT);
+      await use();
+      await stop();
+    },
+    { scope: 'worker', auto: true },
+  ],
 });
-test.afterAll(() => stop());
+
 test.beforeEach(({ admin }) => admin.put(FILE, CONTENT));
 test.afterEach(async ({ admin }) => expect(CONTENT.equals(await admin.get(FILE))).toBe(true));
 
@@ -54,20 +60,27 @@ test('a voter is replaced and a leader is moved @long', async ({ page, admin }) 
   await chooseAction(page, 'system', 'Move leadership');
   await dialog.getByRole('combobox').selectOption(name);
   await expect(dialog).toContainText('will lead system');
-  await checkAccessibility(page); //SHOT
+  await checkAccessibility(page);
   await submit(page, 'Move leadership');
-  await expect(rowOf(page, 'system')).toContainText(`${name} preferred: ${name}`); //SHOT
+  await expect(rowOf(page, 'system')).toContainText(`${name} preferred: ${name}`);
   await chooseAction(page, 'system', 'Move leadership');
   await dialog.getByRole('combobox').selectOption('Automatic');
   await submit(page, 'Move leadership');
   await expect(rowOf(page, 'system')).not.toContainText('preferred');
 });
 
-test('a datasource is frozen, and the overview has a forecast @long', async ({ page, admin, cluster }) => {
+test('a datasource is frozen, and the overview has a forecast @long', async ({
+  page,
+  admin,
+  cluster,
+}) => {
   const [, folder] = /data_dir = "(.*)"/.exec(readFileSync(cluster.nodes[0].config, 'utf8'))!;
   const now = Math.floor(Date.now() / 1000);
   await cluster.kill(0);
-  writeFileSync(join(folder, 'usage-history.json'), JSON.stringify({ [now - 2 * 86_400]: 0, [now]: 2e11 }));
+  writeFileSync(
+    join(folder, 'usage-history.json'),
+    JSON.stringify({ [now - 2 * 86_400]: 0, [now]: 2e11 }),
+  );
   await cluster.start(0);
   await signIn(page, admin, '/admin/overview');
   await expect(page.getByRole('region', { name: 'Capacity' })).toContainText('At 100 GB a day');
@@ -75,7 +88,7 @@ test('a datasource is frozen, and the overview has a forecast @long', async ({ p
   await expect(rowOf(page, 'pydiods1')).toContainText('frozen');
   await expect(admin.put(FILE, 'changed')).rejects.toThrow('403');
   await page.locator('.vessel').first().hover();
-  await expect(page.getByRole('article', { name: 'Node n2' })).toHaveClass(/is-partner/); //SHOT
+  await expect(page.getByRole('article', { name: 'Node n2' })).toHaveClass(/is-partner/);
   await act(page, 'pydiods1', 'Unfreeze');
   await admin.put(FILE, CONTENT);
   await goTo(page, 'Placement');
@@ -84,7 +97,10 @@ test('a datasource is frozen, and the overview has a forecast @long', async ({ p
   await expect(rowOf(page, 'pydiods1')).not.toContainText('Never');
 });
 
-test('devices are added, weighted, removed, replaced and given up @long', async ({ page, admin }) => {
+test('devices are added, weighted, removed, replaced and given up @long', async ({
+  page,
+  admin,
+}) => {
   await signIn(page, admin, '/admin/nodes');
   await act(page, 'node n2', 'Add a device', { 'Empty folder': emptyFolder('added') });
   await expect(rowOf(page, 'Device 9')).toContainText('online');
@@ -102,14 +118,21 @@ test('devices are added, weighted, removed, replaced and given up @long', async 
     await goTo(page, 'Nodes');
   }
   await pull(1);
-  await act(page, 'device 1', 'Replace', { 'Empty folder': emptyFolder('spare'), 'Type 1 to confirm': '1' });
+  await act(page, 'device 1', 'Replace', {
+    'Empty folder': emptyFolder('spare'),
+    'Type 1 to confirm': '1',
+  });
   await expect(rowOf(page, 'Device 10')).toContainText('online');
   await pull(3);
   await act(page, 'device 3', 'Declare lost', { 'Type 3 to confirm': '3' });
   await expect(rowOf(page, 'Device 3')).toBeHidden();
 });
 
-test('a node changes its zone, is drained, returns and is removed @long', async ({ page, admin, cluster }) => {
+test('a node changes its zone, is drained, returns and is removed @long', async ({
+  page,
+  admin,
+  cluster,
+}) => {
   await signIn(page, admin, '/admin/nodes');
   await press(page, 'Add a node');
   await press(page, 'Create join token');
@@ -118,12 +141,12 @@ test('a node changes its zone, is drained, returns and is removed @long', async 
   await act(page, 'node n4', 'Set zone', { Zone: 'cellar' });
   await expect(rowOf(page, 'n4')).toContainText('cellar');
   await act(page, 'node n4', 'Drain');
-  await expect(page.getByRole('table', { name: 'Leaving nodes' })).toContainText('n4'); //SHOT
+  await expect(page.getByRole('table', { name: 'Leaving nodes' })).toContainText('n4');
   await act(page, 'node n4', 'Use again');
   await expect(rowOf(page, 'n4')).toContainText('online');
   await act(page, 'node n4', 'Remove', { 'Type n4 to confirm': 'n4' });
   await page.getByText('Removed nodes').click({ timeout: 0 });
-  await expect(page.getByRole('main').locator('details')).toContainText('n4'); //SHOT
+  await expect(page.getByRole('main').locator('details')).toContainText('n4');
   // A removed node is never ready again, so the fixture must not wait for it.
   cluster.nodes.pop();
 });

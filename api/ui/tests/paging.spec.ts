@@ -31,7 +31,6 @@ for (const deviceScaleFactor of [1, 2]) {
       await expect(grid).toHaveAttribute('aria-rowcount', String(COUNT + 1));
       await expectSelected(COUNT * 0.9);
       await expect(page.getByText('sorted only by name')).toBeVisible();
-      await page.screenshot({ path: '/tmp/up/paging.png', scale: 'css' }); //SHOT
       await grid.evaluate((list) => list.scrollTo(0, list.scrollHeight));
       await expect(row(page, nameOf(COUNT))).toBeInViewport();
       for (const [key, number] of [

@@ -26,15 +26,15 @@ test('a German browser gets the server’s texts in German @long', async ({ page
     ShareLink: { RootNodes: [{ Path: folder }], Permissions: ['Preview', 'Download', 'Upload'] },
   });
   await page.goto(LinkUrl);
-  await expect(page.getByRole('link', { name: 'deck.txt herunterladen' })).toBeVisible(); //SHOT
+  await expect(page.getByRole('link', { name: 'deck.txt herunterladen' })).toBeVisible();
 
   await page.goto(`/admin/policies?path=${folder}`);
   await fill(page, { Benutzername: 'niemand', Passwort: 'falsches Passwort' });
   await press(page, 'Anmelden');
-  await expect(page.getByRole('alert')).toHaveText('Benutzername oder Passwort ist falsch.'); //SHOT
+  await expect(page.getByRole('alert')).toHaveText('Benutzername oder Passwort ist falsch.');
   await fill(page, { Benutzername: admin.login, Passwort: admin.password });
   await press(page, 'Anmelden');
-  await expect(page.locator('.answer')).toContainText('darf ansehen, herunterladen'); //SHOT
+  await expect(page.locator('.answer')).toContainText('darf ansehen, herunterladen');
   await fill(page, { Element: 'nirgends' });
   await expect(page.getByText('nirgends: Das Element existiert nicht')).toBeVisible();
 
@@ -42,7 +42,7 @@ test('a German browser gets the server’s texts in German @long', async ({ page
   await fill(page.getByRole('dialog'), { Name: 'Probe' });
   await page.getByRole('checkbox', { name: 'Alle', exact: true }).check();
   for (const name of ['Zeitraum', 'Art des Elements', 'Schlagwörter']) await press(page, name);
-  await page.getByText('Als JSON').click(); //SHOT
+  await page.getByText('Als JSON').click();
   await page.locator('dialog .btn-main').click();
   await expect(page.locator('.tried b')).toBeVisible();
 

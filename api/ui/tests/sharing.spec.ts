@@ -45,6 +45,28 @@ test('a member on another node finds a new cell, chats in it, and is removed', a
   expect((await ben.send('GET', file)).status).toBe(404);
 });
 
+test('saving a link keeps what was changed elsewhere meanwhile', async ({ page, admin }) => {
+  const ana = await admin.createUser('Ana');
+  await shareFolder(page, ana, /^Public link/);
+  const dialog = page.getByRole('dialog');
+  const save = async (action: string) => {
+    const saved = page.waitForResponse((it) => it.url().endsWith('/a/share/link') && it.ok());
+    await press(dialog, action);
+    return (await saved).json();
+  };
+  await ana.call('PUT', '/a/share/link', {
+    ShareLink: { ...(await save('Create link')), Permissions: ['Preview'] },
+    UpdatePassword: 'over the river',
+  });
+  await expect(dialog.getByRole('textbox', { name: 'Public link' })).toBeVisible();
+  await fill(dialog, { 'Max. downloads': '3' });
+  expect(await save('Save link')).toMatchObject({
+    MaxDownloads: '3',
+    PasswordRequired: true,
+    Permissions: ['Preview'],
+  });
+});
+
 test('a public link needs its password, and stops when it is turned off', async ({
   page,
   admin,

@@ -83,6 +83,22 @@ test('an upload and the page outlive their node @long', async ({ page, admin, cl
   await expect(names(page)).toHaveText(['big', 'later']);
 });
 
+test('a reload without its node continues on another @long', async ({ page, admin, cluster }) => {
+  await signIn(page, admin, `/f/${await folderWith(admin, { kept: '' })}`);
+  await expect(names(page)).toHaveText(['kept']);
+  await expect
+    .poll(() =>
+      page.evaluate(
+        async () => !!(await navigator.serviceWorker.ready) && !!(await caches.match('/f')),
+      ),
+    )
+    .toBe(true);
+  await cluster.kill(0);
+  await admin.createUser('Elected');
+  await page.reload({ waitUntil: 'commit' });
+  await expect(names(page)).toHaveText(['kept']);
+});
+
 test('an upload outlasts a token of 20 seconds @long', async ({ page, admin }) => {
   const [folder, bytes] = [await folderWith(admin), randomBytes(TWO_PARTS)];
   await page.route('**/a/frontend/session', (route) =>
@@ -109,7 +125,6 @@ test('one upload is paused while a folder arrives @long', async ({ page, admin }
   await uploadFolder(page, dirname(onDisk('Plans/deck', 'deck')));
   await button(page, 'Files in Plans').click();
   await expect(page.getByRole('region', { name: 'Uploads' })).toContainText(/deck\s*100%/);
-  await page.screenshot({ path: '/tmp/up/tray.png' }); //SHOT
   expect(sent).toEqual([]);
   await button(page, 'Resume big').click();
   await expect(names(page)).toHaveText(['Plans', 'big']);

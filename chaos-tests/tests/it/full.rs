@@ -106,7 +106,8 @@ async fn assert_no_purge(cluster: &Cluster, why: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn permanent_deletions_free_a_full_cluster() {
-    if is_skipped("permanent_deletions_free_a_full_cluster") {
+    let name = "permanent_deletions_free_a_full_cluster";
+    if is_short_run(name) || is_skipped(name) {
         return;
     }
     let images = TempDir::new().unwrap();
@@ -127,7 +128,10 @@ async fn permanent_deletions_free_a_full_cluster() {
         }
     }
     assert_no_purge(&cluster, "the worker is paused").await;
+    cluster.skep(0, &["datasource", "freeze", "pydiods1"]).into_stdout().unwrap();
     cluster.skep(0, &["worker", "resume", "purge"]).into_stdout().unwrap();
+    assert_no_purge(&cluster, "the datasource is frozen").await;
+    cluster.skep(0, &["datasource", "freeze", "pydiods1", "--undo"]).into_stdout().unwrap();
     wait_for("room for a file", Duration::from_secs(120), async || {
         match oracle.put(&client, "/common-files/new", FILE_BYTES).await {
             Outcome::Acknowledged => Ok(()),

@@ -26,7 +26,7 @@ fn rows(status: &Value, name: &str) -> Vec<Value> {
     status[name].as_array().cloned().unwrap_or_default()
 }
 
-/// Values of a column of `skep debug chunk` in the rows of stored shards.
+/// Parses `skep debug chunk` output and returns the value in `column` for each stored shard.
 fn stored(output: &str, column: usize) -> Vec<String> {
     let rows = output.lines().filter(|line| line.contains("stored"));
     rows.map(|row| row.split_whitespace().nth(column).unwrap().to_owned()).collect()

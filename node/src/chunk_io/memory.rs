@@ -1,7 +1,7 @@
 //! The node's memory budget for file contents.
 //!
 //! Invariants:
-//! - Memory is charged for bytes that have arrived, never in advance.
+//! - Memory is charged for bytes that have arrived. Only a fast upload reserves its next chunk.
 //! - It is released when the last reference to the bytes is dropped, which may be in a slow
 //!   client's connection or a slow device's queue.
 //! - A write that waits for more memory releases what it holds after [`SHORT_WAIT_MAX`], so writes

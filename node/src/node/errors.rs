@@ -50,7 +50,9 @@ pub enum NodeStartError {
     #[error(
         "this data folder is a copy of node {node}, which was found running at {address}. To add a \
          node, empty this data folder and its devices, and run `skep join`. To move the node, stop \
-         it and copy all its folders again, into empty ones. The file {} records this refusal",
+         it and copy all its folders again, into empty ones. The file {} records this \
+         refusal. If this folder is the original, empty nothing: it may hold data that the running \
+         copy lacks",
         mark.display()
     )]
     Copied {

@@ -191,7 +191,7 @@ impl StartingNode {
             maps: storage.maps.clone(),
             health: storage.health.clone(),
             peers: base.peers.clone(),
-            growth: tokio::sync::watch::Sender::new(None),
+            growth: watch::Sender::new(None),
         };
         let data_dir = base.config.node.data_dir.clone();
         self.tasks.spawn("growth", status.clone().measure_growth(data_dir, self.tasks.stopping()));

@@ -272,7 +272,8 @@ async fn an_aborted_joiner_connection_fails_every_read() {
     let address = listener.local_addr().unwrap();
     let peers = peers_of(&tls, 1, &address.to_string());
     let acceptor = TlsAcceptor::from(tls.server_config().unwrap());
-    let accepting = async { acceptor.accept(listener.accept().await.unwrap().0).await.unwrap() };
+    let accepting =
+        async { acceptor.accept(buffered(listener.accept().await.unwrap().0)).await.unwrap() };
     let (_client, stream) = tokio::join!(peers.dial_shards(NodeId(1)), accepting);
     let slot = Budget::new(JOINERS_MAX, JOINERS_MODEST).try_take(&address.ip(), 1).unwrap();
     let cut = CancellationToken::new();

@@ -52,9 +52,10 @@ pub async fn run(
         purges.retain(|datasource, _| led.contains_key(datasource));
         for (datasource, totals) in led {
             let purge = purges.entry(datasource).or_default();
+            let needs_room = || is_full(&maps.current(), &health, datasource);
             if purge.is_due(&totals)
-                && is_full(&maps.current(), &health, datasource)
-                && let Err(error) = purge.round(&metadata, datasource, &totals).await
+                && needs_room()
+                && let Err(error) = purge.round(&metadata, datasource, &totals, needs_room).await
             {
                 // The command may have been applied.
                 purge.purged_at = Some(Instant::now());
@@ -77,11 +78,16 @@ impl PurgeProgress {
         metadata: &Metadata,
         datasource: DatasourceId,
         totals: &meta::GroupTotals,
+        needs_room: impl Fn() -> bool + Send + Sync,
     ) -> Result<(), ProposeError> {
         let worker = metadata.worker(WorkerName::Purge);
         let mut bytes = totals.chunk_bytes / 100 * ROUND_PERCENT;
-        while bytes > 0 && is_allowed(metadata).await {
+        while bytes > 0 && !worker.is_paused() {
             worker.admit(1).await;
+            // The wait may have been long, so the conditions are checked after it.
+            if !is_allowed(metadata, datasource).await || !needs_room() {
+                break;
+            }
             let purge = meta::PurgeDeleted { after: self.after.clone(), bytes, limit: PAGE };
             let command = content_command(meta::content_command::What::PurgeDeleted(purge));
             let deadline = Instant::now() + BACKGROUND_DEADLINE;
@@ -105,12 +111,18 @@ impl PurgeProgress {
     }
 }
 
-/// Returns true unless this worker is paused, or one without which a purge would free nothing.
+/// Returns false if the datasource is frozen, or if a worker that a purge needs is paused.
 /// A purge cannot be undone, so this asks the system group instead of the node's own copy.
-async fn is_allowed(metadata: &Metadata) -> bool {
+async fn is_allowed(metadata: &Metadata, datasource: DatasourceId) -> bool {
     use WorkerName::{Collection, Compaction, Pruning, Purge};
-    let view = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await;
-    let Ok(Ok(Some(cluster))) = view.map(|view| view.cluster()) else { return false };
+    let Ok(view) = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await else {
+        return false;
+    };
+    // Nobody can restore the deleted files of a frozen datasource, so they must stay.
+    if !matches!(view.datasource(datasource), Ok(Some(record)) if !record.frozen) {
+        return false;
+    }
+    let Ok(Some(cluster)) = view.cluster() else { return false };
     [Purge, Pruning, Collection, Compaction]
         .iter()
         .all(|name| cluster.workers.get(name.as_str()).is_none_or(|settings| !settings.paused))

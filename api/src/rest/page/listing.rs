@@ -23,6 +23,7 @@ use crate::service::listing::{FolderReader, ListRequest};
 use crate::service::metadata::VisibleNotes;
 use crate::service::people::malformed;
 use crate::service::recent_changes::RecentChanges;
+use crate::service::scan_turns::{ScanKind, run_to_end};
 use crate::service::tree::{entry_id, is_folder};
 
 /// The query parameters of a listing.
@@ -127,7 +128,8 @@ fn line(value: &impl Serialize) -> Vec<u8> {
     responses((status = 200, body = RecentChanges), (status = 404, body = RestError))
 )]
 pub(crate) async fn recent(Path(path): Path<String>, request: RestRequest) -> RestResult {
-    let caller = request.caller().await?;
+    let (caller, turn) = request.caller().await?.in_turn(ScanKind::RecentChanges).await?;
     let proof = caller.at::<ReadTree>(&path.parse()?)?;
-    Ok(answer(caller.service().recent_changes(proof, caller.context()).await?))
+    let scan = async move { caller.service().recent_changes(proof, caller.context()).await };
+    Ok(answer(run_to_end(turn, Box::pin(scan)).await??))
 }

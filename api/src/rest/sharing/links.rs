@@ -12,6 +12,7 @@ use super::messages::{LinkMessage, PutLinkRequest};
 use super::{bad, card_response, cards, done, reread, selection_of, share_to_change, stamp_of};
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::public::visit::{Arrival, Visit};
 use crate::qr;
 use crate::request_context::Transport;
@@ -38,7 +39,7 @@ pub(super) const PERMISSIONS: [(&str, u32); 3] =
 )]
 pub(crate) async fn put_link(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let sent: PutLinkRequest = request.json()?;
+    let sent: PutLinkRequest = request.small_json(limits::JSON_TREE_BYTES)?;
     let was = share_to_change(&caller, &sent.share_link.uuid, Link, &request.headers).await?;
     let id = links::put(&caller, was.as_ref(), request_of(sent)?).await?;
     let (caller, link) = reread(&caller, id).await?;

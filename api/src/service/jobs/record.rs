@@ -71,11 +71,10 @@ pub fn parse_job_name(name: &str) -> Option<RecordId> {
     uuid.parse().ok()
 }
 
-/// The parameters of copies, moves and deletions, in the form clients send them and records keep
-/// them.
+/// The parameters of copies and moves, in the form clients send them and records keep them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferParameters {
-    /// The paths to copy or move, or the paths that were deleted.
+    /// The paths to copy or move.
     #[serde(default)]
     pub nodes: Vec<String>,
     /// The target path.

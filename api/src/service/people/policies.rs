@@ -3,6 +3,7 @@
 use skep_metadata::state::limits::RESOURCE_POLICIES_MAX;
 use skep_metadata::state::people::{parse_role, profile_named, role_text};
 use skep_metadata::state::resource_policy::{self, ObjectAction, Visibility};
+use skep_metadata::state::rights::gate::JsonConditions;
 use skep_metadata::wire::meta::v1::{ResourcePolicy, UserProfile};
 
 use super::{Viewer, forbidden, malformed, require};
@@ -29,9 +30,9 @@ impl Viewer {
         for mut row in sent {
             if !object.rows.contains(&row) {
                 require(may_edit, "Policies")?;
-                // Conditions slow down everybody's requests, and could probe the requests of
-                // others.
-                require(row.conditions_json.is_empty() || self.is_admin(), "JsonConditions")?;
+                if !row.conditions_json.is_empty() {
+                    self.check_conditions(&row.conditions_json)?;
+                }
                 row.subject = self.stored_subject(&row.subject)?;
                 if ObjectAction::EditRules.is_in(&row) && !object.is_managed_by(&self.subjects) {
                     let why = "Policies: only the owner can say who else may change the rules";
@@ -51,6 +52,15 @@ impl Viewer {
             return Err(too_many());
         }
         Ok(Some(resource_policy::to_store(chosen)))
+    }
+
+    /// Checks the conditions of a new row. Only administrators may send any, because they are
+    /// expensive to compile, slow down everybody's requests, and could probe those of others.
+    pub(crate) fn check_conditions(&self, json: &str) -> Result<(), Failure> {
+        self.require_admin("JsonConditions")?;
+        JsonConditions::parse(json)
+            .map(drop)
+            .map_err(|fault| malformed(format!("Policies: JsonConditions: {fault}")))
     }
 
     /// Applies [`Self::changed_policies`] to a record's list, if any rows were sent.

@@ -46,3 +46,22 @@ async fn deletions_cannot_fill_the_queue_of_jobs() {
     assert_eq!(jobs.len(), limits::JOBS_PER_USER);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_user_can_queue_only_a_few_large_jobs() {
+    let node = Node::start().await;
+    let (admin, alice) = (node.token().await, node.session_of("alice").await);
+    let path = format!("common-files{}", format!("/{}", "a".repeat(200)).repeat(15));
+    let copy_of = |count: usize| {
+        let nodes = vec![path.as_str(); count];
+        json!({"nodes": nodes, "target": "common-files/to", "targetParent": true})
+    };
+    for _ in 0..2 {
+        begin(&node, &admin, "copy", &copy_of(200)).await;
+    }
+    let third = json!({"JsonParameters": copy_of(2).to_string()});
+    assert_eq!(node.rest(&admin, "PUT", "/a/jobs/user/copy", &third).await.status, 503);
+    begin(&node, &admin, "copy", &copy_of(1)).await;
+    begin(&node, &alice, "copy", &copy_of(2)).await;
+    node.stop().await;
+}

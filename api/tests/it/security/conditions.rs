@@ -94,5 +94,7 @@ async fn a_resource_policy_holds_only_under_its_conditions() {
     }
     node.external(bob, "guest").await;
     assert_eq!(node.status_as(bob, "PUT", "/a/user/guest", rows("RemoteAddress")).await, 403);
+    let unparsed = node.status_as(bob, "PUT", "/a/user/guest", rows("Weather")).await;
+    assert_eq!(unparsed, 403, "only an administrator's conditions are compiled");
     office.node.stop().await;
 }

@@ -112,7 +112,10 @@ async fn long_paths_shorten_the_pages_of_the_feed_without_a_gap() {
     let node = Node::start().await;
     let (admin, feed) = (node.admin().await, "/a/changes?workspace=common-files");
     let deep = format!("common-files{}", format!("/{}", "a".repeat(250)).repeat(15));
-    let step = |name: usize| json!({"Type": "CREATE_FOLDER", "Path": format!("{deep}/{name}"), "Recursive": true});
+    let step = |name: usize| {
+        let path = format!("{deep}/{name}");
+        json!({"Type": "CREATE_FOLDER", "Path": path, "Recursive": true})
+    };
     node.call_as(&admin, "POST", "/a/tree/batch", json!({"Operations": [step(0)]})).await;
     let mut page = node.call_as(&admin, "GET", feed, Value::Null).await;
     let steps: Vec<Value> = (1..=40).map(step).collect();
@@ -148,5 +151,33 @@ async fn a_document_whose_members_overlap_is_not_unpacked() {
         assert_eq!(found, ["common-files/0.odt"]);
     })
     .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn users_cannot_have_large_json_trees_built() {
+    let Office { node, bob, .. } = Office::start().await;
+    let large = json!({"Padding": "x".repeat(limits::JSON_TREE_BYTES)});
+    for (method, path) in [("PUT", "/a/share/link"), ("POST", "/a/skep/rights")] {
+        assert_eq!(node.status_as(&bob, method, path, large.clone()).await, 413, "{path}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_if_header_below_many_locks_does_not_stall_the_datasource() {
+    let node = Node::start().await;
+    let shared = "<lockinfo xmlns=\"DAV:\"><lockscope><shared/></lockscope>\
+                  <locktype><write/></locktype></lockinfo>";
+    let folders = [1, 2, 3, 4].map(|depth| format!("/dav/common-files{}", "/a".repeat(depth)));
+    for folder in &folders {
+        assert_eq!(node.dav("MKCOL", folder, &[], "").await.status, 201);
+    }
+    for folder in folders.iter().cycle().take(256) {
+        assert_eq!(node.dav("LOCK", folder, &[], shared).await.status, 200);
+    }
+    let token = "<opaquelocktoken:07070707-0707-0707-0707-070707070707>";
+    let lists = format!("({}{token})", format!("Not{token}").repeat(63)).repeat(64);
+    assert_eq!(node.dav("HEAD", &folders[3], &[("if", lists.as_str())], "").await.status, 412);
     node.stop().await;
 }

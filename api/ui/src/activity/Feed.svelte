@@ -85,7 +85,7 @@
 </Loaded>
 
 <style>
-  li {
+  .people li {
     align-items: start;
     padding-block: var(--s2);
   }

@@ -24,6 +24,7 @@ export interface RequestOptions {
 const RETRIES = 5;
 const RETRIES_WHILE_UNKNOWN = 30;
 const SILENCE_MS = 2000;
+const DOT_SEGMENT = /^[^?]*\/(\.|%2e){1,2}([/?]|$)/i;
 
 export const get = <T>(path: string, options?: RequestOptions) =>
   json('GET')<T>(path, undefined, options);
@@ -52,6 +53,8 @@ export async function retrying<T>(
   options: RequestOptions,
   read: (response: Response) => Promise<T>,
 ): Promise<T> {
+  // The browser resolves "..", so a crafted link or name could otherwise call any route.
+  if (DOT_SEGMENT.test(path)) throw new ApiError(404, { Meta: { code: 'not-found' } });
   const changes = method !== 'GET' && !options.onlyReads;
   const headers = { ...(changes && { 'idempotency-key': randomId() }), ...options.headers };
   let [isUnknown, hasRenewed] = [false, false];

@@ -103,4 +103,5 @@ export async function copyText(text: string) {
 /** Returns true if a key is meant for a field, a dialog or a menu, and so is no shortcut. */
 export const isTyping = (event: KeyboardEvent) =>
   event.defaultPrevented ||
+  !!document.querySelector('dialog:modal') ||
   !!(event.target as Element).closest('input:not(.tick), textarea, select, dialog, [role=menu]');

@@ -113,6 +113,18 @@ export interface components {
         } | {
             action: "scrub";
         } | {
+            action: "set_frozen";
+            datasource: string;
+            frozen: boolean;
+        } | {
+            action: "set_leader";
+            group: string;
+            node?: string | null;
+        } | {
+            action: "replace_voter";
+            group: string;
+            node: string;
+        } | {
             action: "pause_worker";
             worker: string;
         } | {
@@ -147,11 +159,13 @@ export interface components {
             disk: components["schemas"]["DiskUsage"];
             full_redundancy: boolean;
             groups: components["schemas"]["GroupStatus"][];
+            growth?: components["schemas"]["StorageGrowth"] | null;
             jobs: components["schemas"]["JobStatus"][];
             nodes: components["schemas"]["NodeStatus"][];
             pools: components["schemas"]["PoolStatus"][];
             progress?: components["schemas"]["ProgressStatus"] | null;
             quotas: components["schemas"]["QuotaStatus"][];
+            removed_nodes: string[];
             repair_queue: number;
             scrubs: components["schemas"]["ScrubStatus"][];
             settled: boolean;
@@ -184,6 +198,7 @@ export interface components {
             condemned_bytes: number;
             copies: components["schemas"]["StoredClass"];
             entries: number;
+            frozen: boolean;
             id: number;
             inlined: components["schemas"]["StoredClass"];
             locks: number;
@@ -249,11 +264,14 @@ export interface components {
         };
         GroupStatus: {
             applied: number;
+            entries_since_snapshot: number;
             id: number;
             lag: number;
             leader?: number | null;
             learners: number[];
             name: string;
+            preferred_leader?: number | null;
+            term: number;
             voters: number[];
         };
         idmACL: {
@@ -549,6 +567,7 @@ export interface components {
             Versions: components["schemas"]["restNodeVersion"][];
         };
         restSearchResults: {
+            Counts?: components["schemas"]["skepSearchCounts"] | null;
             Incomplete: boolean;
             Results: components["schemas"]["treeNode"][];
             Total: number;
@@ -696,6 +715,23 @@ export interface components {
             Decisive: boolean;
             Text: string;
         };
+        skepSearchCounts: {
+            All: number;
+            Days: {
+                [key: string]: number;
+            };
+            Extensions: {
+                [key: string]: number;
+            };
+            Folders: number;
+            HasMore: boolean;
+            Sizes: {
+                [key: string]: number;
+            };
+            Workspaces: {
+                [key: string]: number;
+            };
+        };
         skepShareCard: {
             AccessEnd: string;
             CanEdit: boolean;
@@ -742,6 +778,7 @@ export interface components {
         skepWorkspaceSummary: {
             CanEdit: boolean;
             Description: string;
+            HasChat: boolean;
             IsCell: boolean;
             IsPersonal: boolean;
             Label: string;
@@ -750,6 +787,10 @@ export interface components {
             Uuid: string;
         };
         SmtpSecurity: "starttls" | "tls" | "none";
+        StorageGrowth: {
+            bytes_per_day: number;
+            days: number;
+        };
         StoredClass: {
             logical_bytes: number;
             stored_bytes: number;

@@ -43,6 +43,25 @@ async function change(
 
 const batch = (Operations: object[]) => post('/a/tree/batch', { Operations });
 
+/** Applies a step to each item, unless one has been replaced since the person saw it. */
+async function batchIfSame(items: Item[], stepOf: (item: Item, index: number) => object) {
+  // A folder's ETag changes with everything below it, so folders are compared by id.
+  const folders = items.filter(({ isFolder }) => isFolder);
+  for (const [parent, seen] of Map.groupBy(folders, ({ path }) => parentOf(path))) {
+    const present = await list(parent, { onlyFolders: true });
+    const paths = new Map(present.items.map(({ id, path }) => [id, path]));
+    if (seen.some(({ id, path }) => paths.get(id) !== path))
+      throw new Error(t`It may have been moved or deleted.`);
+  }
+  return batch(
+    items.map((item, index) => ({
+      Path: item.path,
+      IfMatch: item.isFolder ? '' : item.etag,
+      ...stepOf(item, index),
+    })),
+  );
+}
+
 async function runJob(name: string, parameters: object) {
   const { JobUuid } = await put<{ JobUuid: string }>(`/a/jobs/user/${name}`, {
     JsonParameters: JSON.stringify(parameters),
@@ -68,7 +87,7 @@ export function rename(item: Item, name: string) {
   return change(
     [item],
     t`Renaming…`,
-    () => batch([{ Type: 'MOVE', Path: item.path, Target: target }]),
+    () => batchIfSame([item], () => ({ Type: 'MOVE', Target: target })),
     // Until the server agrees, the new path may be that of another item.
     (old, isConfirmed) => ({ ...old, name, key: '', path: isConfirmed ? target : old.path }),
   );
@@ -77,27 +96,28 @@ export function rename(item: Item, name: string) {
 export async function move(chosen: Item[], target: string) {
   const items = chosen.filter(({ path }) => parentOf(path) !== target);
   if (items.length === 0) return;
-  const steps = (some: Item[]) =>
-    some.map(({ path, name }) => ({ Type: 'MOVE', Path: path, Target: `${target}/${name}` }));
+  const newPath = ({ name }: Item) => `${target}/${name}`;
   let [canUndo, isWanted] = [true, true];
   await change(
     items,
     t`Moving…`,
     (some) =>
-      batch(steps(some)).catch(async (error) => {
-        // A batch stays within one datasource. A job does not have to.
-        if (!hasCode(error, 'across-datasources')) throw error;
-        const text = t`${labelOf(target)} is stored separately, so only current versions move.`;
-        if (canUndo)
-          isWanted = await confirm({
-            title: t`Move ${describe(items)}?`,
-            text,
-            action: t`Move without older versions`,
-          });
-        canUndo = false;
-        if (isWanted)
-          await runJob('move', { nodes: some.map(pathInTime), target, targetParent: true });
-      }),
+      batchIfSame(some, (item) => ({ Type: 'MOVE', Target: newPath(item) })).catch(
+        async (error) => {
+          // A batch stays within one datasource. A job does not have to.
+          if (!hasCode(error, 'across-datasources')) throw error;
+          const text = t`${labelOf(target)} is stored separately, so only current versions move.`;
+          if (canUndo)
+            isWanted = await confirm({
+              title: t`Move ${describe(items)}?`,
+              text,
+              action: t`Move without older versions`,
+            });
+          canUndo = false;
+          if (isWanted)
+            await runJob('move', { nodes: some.map(pathInTime), target, targetParent: true });
+        },
+      ),
     // A move to another workspace may need a question and a long job.
     workspaceOf(target) === workspaceOf(items[0].path) ? leaves : undefined,
   );
@@ -105,7 +125,10 @@ export async function move(chosen: Item[], target: string) {
   changed(target);
   const undo = () =>
     change(items, t`Moving…`, (some) =>
-      batch(steps(some).map((step) => ({ ...step, Path: step.Target, Target: step.Path }))),
+      batchIfSame(
+        some.map((item) => ({ ...item, path: newPath(item) })),
+        (_, index) => ({ Type: 'MOVE', Target: some[index].path }),
+      ),
     );
   toast(t`${describe(items)} moved to ${labelOf(target)}`, canUndo ? undo : undefined);
 }
@@ -122,7 +145,7 @@ const remove = (items: Item[], RemovePermanently: boolean) =>
   change(
     items,
     t`Deleting…`,
-    (some) => batch(some.map(({ path }) => ({ Type: 'DELETE', Path: path, RemovePermanently }))),
+    (some) => batchIfSame(some, () => ({ Type: 'DELETE', RemovePermanently })),
     leaves,
   );
 

@@ -1,6 +1,6 @@
 <!-- Creates a public link to an item, or edits one. It stays open to show the new address. -->
 <script lang="ts">
-  import { get, messageOf, put } from '../core/api';
+  import { get, messageOf, put, retrying } from '../core/api';
   import { changed } from '../core/changes.svelte';
   import { formatDate, formatList } from '../core/format';
   import { dayOf, endOfDay, nowSeconds, randomPassword, startOfDay } from '../core/forms';
@@ -64,21 +64,45 @@
     password = isRequired && !link?.PasswordRequired ? randomPassword() : '';
   }
 
+  const reread = ({ Uuid }: Link) =>
+    retrying('GET', `/a/share/link/${Uuid}`, {}, async (response) => ({
+      link: (await response.json()) as Link,
+      // A proxy that compresses the response marks its ETag as weak.
+      headers: { 'if-match': response.headers.get('etag')!.replace('W/', '') },
+    }));
+
+  /** Applies only what was edited here, because somebody else may have changed the rest. */
+  function withEdits(latest?: Link): typeof form {
+    const [before, now] = [formOf(link), formOf(latest)];
+    const edits = Object.entries(form).filter(
+      ([key, value]) => value !== before[key as keyof typeof before],
+    );
+    const permissions = [...new Set([...form.permissions, ...now.permissions])].filter((verb) => {
+      const isEdited = form.permissions.includes(verb) !== before.permissions.includes(verb);
+      return (isEdited ? form : now).permissions.includes(verb);
+    });
+    return { ...now, ...Object.fromEntries(edits), permissions };
+  }
+
   async function onsubmit() {
     if (isSaved) return true;
-    link = await put<Link>('/a/share/link', {
+    const latest = link && (await reread(link));
+    const wanted = withEdits(latest?.link);
+    const newPassword = password === savedPassword ? '' : password;
+    const body = {
       ShareLink: {
-        ...(link ?? { RootNodes: [{ Uuid: item!.id, Path: item!.path }] }),
-        Label: form.label,
-        Permissions: form.permissions,
-        AccessStart: startOfDay(form.starts, link?.AccessStart),
-        AccessEnd: endOfDay(form.expires, link?.AccessEnd),
-        MaxDownloads: form.downloadsMax ?? 0,
+        ...(latest?.link ?? { RootNodes: [{ Uuid: item!.id, Path: item!.path }] }),
+        Label: wanted.label,
+        Permissions: wanted.permissions,
+        AccessStart: startOfDay(wanted.starts, latest?.link.AccessStart),
+        AccessEnd: endOfDay(wanted.expires, latest?.link.AccessEnd),
+        MaxDownloads: wanted.downloadsMax ?? 0,
       },
-      PasswordEnabled: form.hasPassword,
-      UpdatePassword: password === savedPassword ? '' : password,
-      UpdateCustomHash: form.address,
-    });
+      PasswordEnabled: wanted.hasPassword || !!newPassword,
+      UpdatePassword: newPassword,
+      UpdateCustomHash: wanted.address,
+    };
+    link = await put<Link>('/a/share/link', body, { headers: latest?.headers });
     [form, savedPassword] = [formOf(link), password];
     changed();
     return false;

@@ -82,4 +82,7 @@
     gap: 2px;
     margin-inline-end: -5px;
   }
+  .buttons > :global(.icon) {
+    margin-inline: 5px;
+  }
 </style>

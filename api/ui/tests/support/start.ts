@@ -16,7 +16,14 @@ export async function startCluster(nodes: number, port?: string) {
   const earlier = process.env.SKEP_CLUSTER ?? '';
   port ??= String(await freePorts(nodes));
   const folder = mkdtempSync(join(tmpdir(), 'skep-browser-'));
-  const layout = ['--nodes', `${nodes}`, '--zones', `${Math.min(nodes, 3)}`, '--devices-per-node', '2'];
+  const layout = [
+    '--nodes',
+    `${nodes}`,
+    '--zones',
+    `${Math.min(nodes, 3)}`,
+    '--devices-per-node',
+    '2',
+  ];
   const dev = spawn(binary(), ['dev', ...layout, '--dir', folder, '--port', port], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });

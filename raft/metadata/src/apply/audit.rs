@@ -146,7 +146,12 @@ fn readable(
         .filter(|base| *base != EntryId::ROOT);
     let Some(base) = base else { return Ok(subject) };
     let names = path::names_of(transaction.state(), base)?;
-    Ok(if names.is_empty() { subject } else { subject.replace(&hex(&base.0), &names.join("/")) })
+    // A subject has at most two paths. Further matches are names that imitate the id.
+    Ok(if names.is_empty() {
+        subject
+    } else {
+        subject.replacen(&hex(&base.0), &names.join("/"), 2)
+    })
 }
 
 /// Completes `result` with the caller and the request, and stores it.

@@ -15,7 +15,7 @@ use crate::keys::{
 };
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid};
-use crate::state::transaction::{Transaction, take};
+use crate::state::transaction::{Transaction, take_saturating};
 use crate::state::tree;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
@@ -184,7 +184,10 @@ fn file(
         // The file's size no longer counts towards the unlinked bytes.
         let last = versions.iter().max_by_key(|version| version.number);
         let size = record.purged_size.or_else(|| last.map(|version| version.size)).unwrap_or(0);
-        transaction.count(|totals| take(&mut totals.unlinked_bytes, size, "unlinked bytes"))?;
+        transaction.count(|totals| {
+            take_saturating(&mut totals.unlinked_bytes, size);
+            Ok(())
+        })?;
         record.reaped = true;
     }
     let dropped = rules.dropped_on_reap(&versions);

@@ -154,7 +154,7 @@ pub(super) fn free_name(
     folder: EntryId,
     name: &str,
     is_folder: bool,
-) -> Result<String, StateError> {
+) -> Result<String, Stop> {
     let is_free = |name: &str| {
         Ok::<bool, StateError>(transaction.get(&CurrentKey::new(folder, name))?.is_none())
     };
@@ -162,10 +162,13 @@ pub(super) fn free_name(
         return Ok(name.to_owned());
     }
     let numbered = |number: u64| numbered(name, number, is_folder);
-    let (mut taken, mut free) = (1, 2);
+    let (mut taken, mut free) = (1_u64, 2_u64);
     while !is_free(&numbered(free))? {
         taken = free;
-        free *= 2;
+        free = free.checked_mul(2).ok_or_else(|| {
+            let detail = format!("too many entries are named like {name:?}; rename it first");
+            refuse(RejectionCode::LimitReached, detail)
+        })?;
     }
     while taken + 1 < free {
         let middle = taken + (free - taken) / 2;

@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - Replaying the feed from the start reproduces the current tree.
-//! - Each history row belongs to exactly one change, which has the row's location and stamp.
+//! - Each history row belongs to exactly one change, which records the row's location and stamp.
 //!   History therefore expires with the feed, as do the former names of renamed folders.
 
 use bytes::{BufMut, Bytes, BytesMut};

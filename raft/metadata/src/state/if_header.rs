@@ -6,6 +6,12 @@
 //!
 //! Source: RFC 4918, section 10.4.
 
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_placement::ids::EntryId;
+
+use crate::state::lock::StoredLock;
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::rights::bits;
@@ -35,8 +41,9 @@ pub(crate) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<
             limits::STATE_TESTS_MAX
         )));
     }
+    let mut known = KnownLocks::new();
     for list in lists {
-        if holds(transaction, list)? {
+        if holds(transaction, list, &mut known)? {
             return Ok(());
         }
     }
@@ -53,10 +60,19 @@ enum ListResource {
     Nothing,
 }
 
-fn holds(transaction: &Transaction<'_>, list: &StateList) -> Result<bool, Stop> {
+/// The locks that were read for earlier lists. A header can have thousands of tests, and must not
+/// make every replica read thousands of locks for each.
+type KnownLocks = BTreeMap<EntryId, Vec<StoredLock>>;
+
+fn holds(
+    transaction: &Transaction<'_>,
+    list: &StateList,
+    known: &mut KnownLocks,
+) -> Result<bool, Stop> {
     let about = about(transaction, list.path.as_ref())?;
+    let tokens = covering_tokens(transaction, &about, known)?;
     for test in &list.tests {
-        if test_holds(transaction, &about, test)? == test.negated {
+        if test_holds(transaction, &about, &tokens, test)? == test.negated {
             return Ok(false);
         }
     }
@@ -83,25 +99,38 @@ fn about(transaction: &Transaction<'_>, path: Option<&EntryPath>) -> Result<List
 fn test_holds(
     transaction: &Transaction<'_>,
     about: &ListResource,
+    tokens: &BTreeSet<[u8; 16]>,
     test: &StateTest,
 ) -> Result<bool, StateError> {
     if !test.etag.is_empty() {
         let ListResource::Entry(located) = about else { return Ok(false) };
         return Ok(entry::etag(transaction.state(), located)? == test.etag);
     }
-    if test.lock_token.is_empty() {
-        return Ok(false);
-    }
-    let stamp = transaction.stamp();
-    let locks = match about {
-        ListResource::Entry(located) => lock::in_scope(transaction.state(), located, stamp)?,
+    Ok(<[u8; 16]>::try_from(&test.lock_token[..]).is_ok_and(|token| tokens.contains(&token)))
+}
+
+/// Returns the tokens of the live locks that cover a resource.
+fn covering_tokens(
+    transaction: &Transaction<'_>,
+    about: &ListResource,
+    known: &mut KnownLocks,
+) -> Result<BTreeSet<[u8; 16]>, StateError> {
+    let mut tokens = BTreeSet::new();
+    let (located, own) = match about {
+        ListResource::Entry(located) => (located, Some(located.entry)),
         // Only deep locks cover an unused name.
-        ListResource::Free(folder) => {
-            let mut locks = lock::in_scope(transaction.state(), folder, stamp)?;
-            locks.retain(|(_, lock)| lock.deep);
-            locks
-        }
-        ListResource::Nothing => Vec::new(),
+        ListResource::Free(folder) => (folder, None),
+        ListResource::Nothing => return Ok(tokens),
     };
-    Ok(locks.iter().any(|(key, _)| test.lock_token.as_ref() == key.token))
+    for id in located.chain_with_self() {
+        let locks = match known.entry(id) {
+            Entry::Occupied(read) => read.into_mut(),
+            Entry::Vacant(unread) => unread.insert(lock::on(transaction.state(), id)?),
+        };
+        let covering = locks.iter().filter(|(_, held)| {
+            (held.deep || own == Some(id)) && lock::is_live(held, transaction.stamp())
+        });
+        tokens.extend(covering.map(|(key, _)| key.token));
+    }
+    Ok(tokens)
 }

@@ -12,6 +12,14 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 /// The maximum size of the rows that a batch or a copy may write. Every replica holds them in
 /// memory.
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
+/// The maximum number of reads of a batch or a copy. The whole group waits for them.
+pub(crate) const READS_MAX: usize = 3_000_000;
+/// The number of bytes of a record that count as one more read.
+pub(crate) const BYTES_PER_READ: usize = 256;
+/// The number of reads that starting a scan counts as.
+pub(crate) const READS_PER_SCAN: usize = 4;
+/// The maximum number of present and former ancestors by which a recycled entry is judged.
+pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;
 /// The memory that the paths in one answer may take.
 pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
 /// The memory for paths, per requested change, after which a page of the feed is cut short.

@@ -11,6 +11,7 @@
 use std::cmp::Ordering;
 use std::iter::Peekable;
 use std::ops::{Bound, RangeBounds};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
 use prost::Message;
@@ -18,6 +19,7 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::{Counter, CounterKey, StateKey, SumsKey, TotalsKey};
 use crate::state::decoded::Decoded;
+use crate::state::limits;
 use crate::store::{
     Changes, Direction, Family, ReadState, Row, Rows, StateError, is_nonempty_range,
 };
@@ -35,6 +37,7 @@ pub(crate) struct Overlay<'a> {
     pub(crate) written_bytes: usize,
     /// The size of the rows written before that, including those that were rolled back.
     pub(crate) earlier_bytes: usize,
+    reads: AtomicUsize,
     pub(crate) sums: Decoded<EntryId, FolderSums>,
     pub(crate) counters: Decoded<Counter, u64>,
     pub(crate) totals: Decoded<(), GroupTotals>,
@@ -48,6 +51,7 @@ impl<'a> Overlay<'a> {
             undo: Vec::new(),
             written_bytes: 0,
             earlier_bytes: 0,
+            reads: AtomicUsize::new(0),
             sums: Decoded::default(),
             counters: Decoded::default(),
             totals: Decoded::default(),
@@ -69,6 +73,7 @@ impl<'a> Overlay<'a> {
     /// Sets a savepoint: the changes so far can no longer be rolled back.
     pub(crate) fn mark(&mut self) {
         self.undo.clear();
+        self.reads.store(0, Relaxed);
         self.earlier_bytes += std::mem::take(&mut self.written_bytes);
         self.sums.mark();
         self.counters.mark();
@@ -93,6 +98,15 @@ impl<'a> Overlay<'a> {
         self.sums.roll_back();
         self.counters.roll_back();
         self.totals.roll_back();
+    }
+
+    /// Returns the number of reads since the last savepoint. It is the same on all replicas.
+    pub(crate) fn reads(&self) -> usize {
+        self.reads.load(Relaxed)
+    }
+
+    fn count_read(&self, value: Option<&Bytes>) {
+        self.reads.fetch_add(1 + value.map_or(0, Bytes::len) / limits::BYTES_PER_READ, Relaxed);
     }
 
     pub(crate) fn into_changes(mut self) -> Changes {
@@ -178,10 +192,12 @@ impl ReadState for Overlay<'_> {
         if let Some(value) = self.decoded(family, key) {
             return Ok(Some(value));
         }
-        match self.changes.of(family).get(key) {
-            Some(value) => Ok(value.clone()),
-            None => self.base.get(family, key),
-        }
+        let value = match self.changes.of(family).get(key) {
+            Some(value) => value.clone(),
+            None => self.base.get(family, key)?,
+        };
+        self.count_read(value.as_ref());
+        Ok(value)
     }
 
     fn scan<'a>(
@@ -200,7 +216,10 @@ impl ReadState for Overlay<'_> {
             .of(family)
             .range::<[u8], _>((start, end))
             .map(|(key, value)| (key.clone(), value.clone()));
-        let rows = merged(base, changed, direction);
+        self.reads.fetch_add(limits::READS_PER_SCAN, Relaxed);
+        let rows: Rows<'a> = Box::new(merged(base, changed, direction).inspect(move |row| {
+            self.count_read(row.as_ref().ok().map(|(_, value)| value));
+        }));
         if !may_include_decoded(family, start, end) {
             return rows;
         }

@@ -38,7 +38,7 @@ use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{Reach, RequestFacts, UserRecord, WorkspaceScope};
 
-/// The id that takes the place of the workspace in the grant that lists a role's denials.
+/// A placeholder workspace id. A role's denials are stored as a grant on this id.
 pub const DENIALS: RecordId = RecordId([0; 16]);
 
 /// The circumstances of a request, on which security policies can depend.
@@ -53,7 +53,7 @@ pub struct Facts {
 /// An authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The id of the user, or of the link for its visitors.
+    /// The user's id, or the link's id if the caller is a visitor of a public link.
     pub user: RecordId,
     /// The login at the time of authentication, for display.
     pub login: String,
@@ -267,7 +267,7 @@ fn of_object(
     })
 }
 
-/// The holder of rights that an identity stands for.
+/// The user or link visitor that an [`Identity`] resolves to.
 enum Principal {
     User(Box<UserRecord>),
     /// A visitor of the public link with this id.

@@ -147,9 +147,13 @@ impl<'a> Transaction<'a> {
         self.overlay.mark();
     }
 
-    /// Rejects the command if it has written too much. A command that can write far more than its
-    /// own size calls this as it proceeds.
+    /// Rejects the command if it has read or written too much. A command that can touch far more
+    /// than its own size calls this as it proceeds.
     pub(crate) fn check_size(&self) -> Result<(), Stop> {
+        if self.overlay.reads() > limits::READS_MAX {
+            let detail = "this change reads too much metadata; split it into smaller ones";
+            return Err(refuse(RejectionCode::TooManyEntries, detail));
+        }
         if self.overlay.written_bytes <= limits::WRITTEN_BYTES_MAX {
             return Ok(());
         }
@@ -428,8 +432,8 @@ pub(crate) fn take(counter: &mut u64, amount: u64, what: &str) -> Result<(), Sta
     Ok(())
 }
 
-/// Subtracts from a counter, stopping at 0. This is for counters that older releases did not
-/// maintain, and that may therefore be too low.
+/// Subtracts from a counter, stopping at 0. This is for counters that may be too low, such as one
+/// that has stopped at its maximum.
 pub(crate) fn take_saturating(counter: &mut u64, amount: u64) {
     *counter = counter.saturating_sub(amount);
 }

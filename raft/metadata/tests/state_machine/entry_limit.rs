@@ -1,11 +1,11 @@
-//! Tests a datasource at its maximum number of entries.
+//! Tests a datasource at the limits of its counters.
 
 use prost::Message;
 use skep_metadata::keys::{StateKey, TotalsKey};
 use skep_metadata::state::policy;
 use skep_metadata::store::Changes;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, DeleteEntry, DeletedStrategy, PruneHistory, ReapEntries,
+    BatchStep, CreateFolder, DeleteEntry, DeletedStrategy, GroupTotals, PruneHistory, ReapEntries,
     RejectionCode, TreeBatch, VersioningPolicyRecord, batch_step, tree_command,
 };
 
@@ -16,6 +16,12 @@ const ENTRIES_MAX: u64 = 100_000_000;
 
 /// Adjusts the group's entry counter to simulate additional entries.
 fn shift(group: &mut Group, by: i64) {
+    change_totals(group, |totals| {
+        totals.entries_ever = totals.entries_ever.checked_add_signed(by).unwrap();
+    });
+}
+
+fn change_totals(group: &mut Group, change: impl FnOnce(&mut GroupTotals)) {
     let bytes = group
         .store
         .snapshot()
@@ -23,7 +29,7 @@ fn shift(group: &mut Group, by: i64) {
         .unwrap()
         .unwrap_or_default();
     let mut totals = <TotalsKey as StateKey>::Record::decode(bytes).unwrap();
-    totals.entries_ever = totals.entries_ever.checked_add_signed(by).unwrap();
+    change(&mut totals);
     let mut changes = Changes::new();
     changes.put(TotalsKey::FAMILY, TotalsKey {}.to_bytes(), totals.encode_to_vec().into());
     group.store.commit(changes).unwrap();
@@ -54,6 +60,19 @@ fn reap(group: &mut Group) {
         }
     }
     panic!("reaping does not finish");
+}
+
+#[test]
+fn a_file_is_reaped_after_the_count_of_deleted_bytes_was_full() {
+    let mut group = Group::datasource();
+    group.put("/a", b"too much to count").unwrap();
+    // Copies share their content, so their sizes can add up to more than any disk holds.
+    change_totals(&mut group, |totals| totals.unlinked_bytes += u64::MAX - 1);
+    let delete = DeleteEntry { path: path("/a"), permanently: true, ..DeleteEntry::default() };
+    group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
+    change_totals(&mut group, |totals| totals.unlinked_bytes -= u64::MAX - 1);
+    reap(&mut group);
+    group.check();
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The scan after a change of topology, moved shards and their old copies.
+//! Tests shard moves, the old copies that they leave, and the scan after a topology change.
 
 use super::collection::{record, repairs, totals};
 use super::group::{Group, code, drawn, stored};

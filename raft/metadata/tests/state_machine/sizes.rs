@@ -130,3 +130,30 @@ fn a_log_entry_that_has_written_too_much_turns_further_commands_away() {
         assert_eq!(is_busy.collect::<Vec<_>>(), [false, false, false, true]);
     }
 }
+
+#[test]
+fn a_batch_that_reads_too_much_is_rejected() {
+    let mut group = Group::datasource();
+    group.mkdir("/d").unwrap();
+    set_notes(&mut group, &["/d"]).unwrap();
+    let (namespace, json) = ("small".to_owned(), "1".to_owned());
+    let note = SetMeta { path: path("/d"), namespace, json, ..SetMeta::default() };
+    let steps = vec![BatchStep { what: Some(What::SetMeta(note)) }; 10_000];
+    let batch = tree_command::What::Batch(TreeBatch { steps });
+    assert_eq!(code(group.tree(batch)), RejectionCode::TooManyEntries);
+}
+
+#[test]
+fn the_search_for_a_free_name_does_not_overflow() {
+    let mut group = Group::datasource();
+    for folder in ["/a", "/recycle_bin", "/recycle_bin/a"] {
+        group.mkdir(folder).unwrap();
+    }
+    for power in 1..u64::BITS {
+        group.mkdir(&format!("/recycle_bin/a ({})", 1_u64 << power)).unwrap();
+    }
+    let delete =
+        DeleteEntry { path: path("/a"), recycle_root: path("/"), ..DeleteEntry::default() };
+    let refused = group.tree(tree_command::What::DeleteEntry(delete));
+    assert_eq!(code(refused), RejectionCode::LimitReached);
+}

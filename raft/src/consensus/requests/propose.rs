@@ -271,7 +271,7 @@ impl Context {
     /// this, an attempt sent to a hung leader just before an election would use up the deadline.
     async fn wait_for_other_leader(self: &Arc<Self>, destination: Destination) {
         if self.replica(destination.group).is_none() {
-            tokio::time::sleep(self.options.election_timeout_min).await;
+            tokio::time::sleep(self.options.election_timeout_min / 2).await;
             return Box::pin(self.ask_for_other_leader(destination)).await;
         }
         let leader = || Some(leader_of(&self.replica(destination.group)?.raft)?.1);

@@ -24,11 +24,14 @@ export type Filters = Partial<Record<keyof typeof FIELDS, string>>;
 
 export const termsOf = (filters: Filters) =>
   Object.entries(filters).map(
-    ([field, value]) => `+${field}:${JSON.stringify(['NodePath', 'UserAgent'].includes(field) ? `*${value}*` : value)}`,
+    ([field, value]) =>
+      `+${field}:${JSON.stringify(['NodePath', 'UserAgent'].includes(field) ? `*${value}*` : value)}`,
   );
 
 export const actionOf = ({ Action }: AuditEvent) =>
-  fromServer('audit', Action).replaceAll('-', ' ').replace(/^./, (first) => first.toUpperCase());
+  fromServer('audit', Action)
+    .replaceAll('-', ' ')
+    .replace(/^./, (first) => first.toUpperCase());
 
 export class AuditSearch {
   events = $state.raw<AuditEvent[]>();

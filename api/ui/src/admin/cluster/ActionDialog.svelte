@@ -6,7 +6,7 @@
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
-import { fromServer } from '../../language/server';
+  import { fromServer } from '../../language/server';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import Problem from '../../ui/Problem.svelte';
@@ -48,7 +48,11 @@ import { fromServer } from '../../language/server';
   {onsubmit}
   {onclose}
 >
-  {#if field?.options}<SelectField label={field.label} options={field.options} bind:value />{:else if field}<TextField {...field} bind:value />{/if}
+  {#if field?.options}<SelectField
+      label={field.label}
+      options={field.options}
+      bind:value
+    />{:else if field}<TextField {...field} bind:value />{/if}
   {#if trial.error}<Problem error={trial.error} retry={trial.refresh} />
   {:else if trial.value}<Outcome>
       <b class="strong">{t`Preview`}:</b>

@@ -22,10 +22,15 @@
   let isInside = $state(false);
   const pools = $derived(status.pools.map(({ id }) => id).join());
   const placements = resource(async (signal) => {
-    const load = (id: string) => get<Schema<'PoolPlacement'>>(`/a/skep/cluster/placement/${id}`, { signal });
-    return isInside ? (await Promise.all(pools.split(',').map(load))).flatMap(({ groups }) => groups) : [];
+    const load = (id: string) =>
+      get<Schema<'PoolPlacement'>>(`/a/skep/cluster/placement/${id}`, { signal });
+    return isInside
+      ? (await Promise.all(pools.split(',').map(load))).flatMap(({ groups }) => groups)
+      : [];
   });
-  const partners = $derived(new Set(placements.value?.flatMap(({ acting }) => (acting.includes(pointed) ? acting : []))));
+  const partners = $derived(
+    new Set(placements.value?.flatMap(({ acting }) => (acting.includes(pointed) ? acting : []))),
+  );
 
   function point({ target }: PointerEvent) {
     pointed = Number((target as Element).closest<HTMLElement>('.vessel')?.dataset.device);
@@ -33,7 +38,12 @@
   }
 </script>
 
-<div class={['cluster', { 'is-dense': isDense }]} role="presentation" onpointerover={point} onpointerleave={() => (isInside = false)}>
+<div
+  class={['cluster', { 'is-dense': isDense }]}
+  role="presentation"
+  onpointerover={point}
+  onpointerleave={() => (isInside = false)}
+>
   {#each zones as [zone, nodes] (zone)}
     <section class="zone">
       <h2>{zone || t`No zone`} <span>{plural(nodes.length, 'node')}</span></h2>
@@ -44,7 +54,13 @@
           status.groups.filter((group) => group.leader === node.id).map((group) => group.name),
         )}
         <article
-          class={['node', { 'is-dead': !node.alive, 'is-partner': partners.size && devices.some(({ id }) => partners.has(id)) }]}
+          class={[
+            'node',
+            {
+              'is-dead': !node.alive,
+              'is-partner': partners.size && devices.some(({ id }) => partners.has(id)),
+            },
+          ]}
           aria-label={t`Node ${name}, ${alive ? t`online` : t`offline`}`}
         >
           <header>
@@ -72,5 +88,7 @@
 </div>
 
 <style>
-.is-partner { outline: 2px solid var(--honey-edge); }
+  .is-partner {
+    outline: 2px solid var(--honey-edge);
+  }
 </style>

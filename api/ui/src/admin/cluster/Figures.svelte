@@ -60,5 +60,6 @@
       )} with parity and old versions.`}
       {#if foreign > space.total / 10}{t`Other data on the same disks takes ${formatBytes(foreign)}.`}{/if}
     </p>
-  <Forecast {overview} /></section>
+    <Forecast {overview} />
+  </section>
 </div>

@@ -9,23 +9,23 @@
 </script>
 
 <Table
-        {label}
-        columns={[t`Node`, t`Zone`, t`State`, t`Version`, t`Clock offset`]}
-        {rows}
-        menu={nodeMenu}
-      >
-        {#snippet cells(node)}
-          <td class="strong">{node.name}<span class="detail">{node.api}</span></td><td>
-            {node.zone}
-          </td>
-          <td>
-            <State
-              tone={!node.alive ? 'bad' : isLeaving(node) ? 'warn' : 'good'}
-              text={node.alive ? stateOf(node) : offlineText(node, time)}
-            />
-          </td>
-          <td>{node.version}</td><td>
-            {node.clock_offset_ms == null ? t`unknown` : t`${node.clock_offset_ms} ms`}
-          </td>
-        {/snippet}
-      </Table>
+  {label}
+  columns={[t`Node`, t`Zone`, t`State`, t`Version`, t`Clock offset`]}
+  {rows}
+  menu={nodeMenu}
+>
+  {#snippet cells(node)}
+    <td class="strong">{node.name}<span class="detail">{node.api}</span></td><td>
+      {node.zone}
+    </td>
+    <td>
+      <State
+        tone={!node.alive ? 'bad' : isLeaving(node) ? 'warn' : 'good'}
+        text={node.alive ? stateOf(node) : offlineText(node, time)}
+      />
+    </td>
+    <td>{node.version}</td><td>
+      {node.clock_offset_ms == null ? t`unknown` : t`${node.clock_offset_ms} ms`}
+    </td>
+  {/snippet}
+</Table>

@@ -26,9 +26,13 @@
           <Progress progress={status.progress} />
         </section>{/if}
       <NodeTable label={t`Nodes`} rows={status.nodes.filter((node) => !isLeaving(node))} {time} />
-{#if status.nodes.some(isLeaving)}<section class="section"><h2>{t`Leaving nodes`}</h2>
-<NodeTable label={t`Leaving nodes`} rows={status.nodes.filter(isLeaving)} {time} /></section>{/if}
-{#if status.removed_nodes.length}<Fold label={t`Removed nodes`}><p>{formatList(status.removed_nodes)}</p></Fold>{/if}
+      {#if status.nodes.some(isLeaving)}<section class="section">
+          <h2>{t`Leaving nodes`}</h2>
+          <NodeTable label={t`Leaving nodes`} rows={status.nodes.filter(isLeaving)} {time} />
+        </section>{/if}
+      {#if status.removed_nodes.length}<Fold label={t`Removed nodes`}>
+          <p>{formatList(status.removed_nodes)}</p>
+        </Fold>{/if}
       <section class="section">
         <h2>{t`Devices`}</h2>
         <DeviceTable {status} />

@@ -3,7 +3,7 @@
   import { formatTime, plural } from '../../core/format';
   import { isTyping, openDialog } from '../../core/overlays.svelte';
   import { t } from '../../language/language';
-import { fromServer } from '../../language/server';
+  import { fromServer } from '../../language/server';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';

@@ -9,7 +9,7 @@
   import PlacementMap from './PlacementMap.svelte';
 
   const cluster = useCluster();
-const checking = scrubbing();
+  const checking = scrubbing();
 </script>
 
 <Screen
@@ -47,7 +47,7 @@ const checking = scrubbing();
             <td>{formatNumber(scrub.damaged_shards + scrub.absent_shards)}</td>
           {/snippet}
         </Table>
-<div><button class="btn" onclick={checking.run}>{checking.label}</button></div>
+        <div><button class="btn" onclick={checking.run}>{checking.label}</button></div>
       </section>
     {/snippet}
   </Loaded>

@@ -40,15 +40,26 @@
           t`Largest lag`,
           t`Quorum`,
         ]}
-        rows={status.groups} menu={(group) => groupMenu(status, group)}
+        rows={status.groups}
+        menu={(group) => groupMenu(status, group)}
       >
         {#snippet cells(group)}
           {const spare = $derived(spareOf(group.voters))}
-          <td class="strong">{group.name}<span class="detail">{t`term ${group.term}`}</span></td><td>
+          <td class="strong">
+            {group.name}<span class="detail">{t`term ${group.term}`}</span>
+          </td><td>
             {group.leader ? names([group.leader]) : t`none`}
-{#if group.preferred_leader && group.voters.includes(group.preferred_leader)}<span class="detail">{t`preferred: ${nameOf(status, group.preferred_leader)}`}</span>{/if}
+            {#if group.preferred_leader && group.voters.includes(group.preferred_leader)}<span
+                class="detail"
+              >
+                {t`preferred: ${nameOf(status, group.preferred_leader)}`}
+              </span>{/if}
           </td><td>{names(group.voters)}</td><td>{names(group.learners)}</td>
-          <td>{formatNumber(group.applied)}<span class="detail">{t`${formatNumber(group.entries_since_snapshot)} since the snapshot`}</span></td><td>{plural(group.lag, 'entry', 'entries')}</td>
+          <td>
+            {formatNumber(group.applied)}<span class="detail">
+              {t`${formatNumber(group.entries_since_snapshot)} since the snapshot`}
+            </span>
+          </td><td>{plural(group.lag, 'entry', 'entries')}</td>
           <td>
             {#if spare > 0}<State
                 tone="good"

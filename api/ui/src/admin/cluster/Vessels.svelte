@@ -21,7 +21,8 @@
   {#each vessels as [id, state, percent] (id)}
     <span
       class={['vessel', { 'is-dead': isUnreachable({ state }), 'is-full': state === 'full' }]}
-      role="img" data-device={id}
+      role="img"
+      data-device={id}
       title={t`Device ${id}, ${stateOf({ state })}, ${percent}% full`}
     >
       {#if isUnreachable({ state })}<svg width="100%" height="100%">

@@ -5,7 +5,15 @@ import { openDialog, type MenuEntry } from '../../core/overlays.svelte';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
 import ActionDialog from './ActionDialog.svelte';
-import { isLeaving, isUnreachable, nameOf, type Device, type Node, type Status, type Worker } from './cluster';
+import {
+  isLeaving,
+  isUnreachable,
+  nameOf,
+  type Device,
+  type Node,
+  type Status,
+  type Worker,
+} from './cluster';
 
 export interface Action {
   label: string;
@@ -181,10 +189,14 @@ export const freezing = (datasource: string, frozen: boolean) =>
     text: frozen
       ? t`Everybody can still read, but nobody can add, change or delete files. Old versions and recycled items still expire.`
       : t`People can change its files again.`,
-    plan: () => [{ action: 'set_frozen', datasource, frozen }, ['datasource', 'freeze', datasource, ...(frozen ? [] : ['--undo'])]],
+    plan: () => [
+      { action: 'set_frozen', datasource, frozen },
+      ['datasource', 'freeze', datasource, ...(frozen ? [] : ['--undo'])],
+    ],
   });
 
-export const scrubbing = () => entry('shield', {
+export const scrubbing = () =>
+  entry('shield', {
     label: t`Check now`,
     name: t`Scrub`,
     text: t`Every shard is read in the background, and damage is repaired.`,
@@ -202,14 +214,20 @@ export function groupMenu(status: Status, subject: Status['groups'][number]) {
       name,
       text: t`It takes over within about a minute. If it fails, another voter leads until it is back.`,
       field: { label: t`Leader`, value: preferred, options: { ...options, '': t`Automatic` } },
-      plan: (node) => [{ action: 'set_leader', group: name, node: node || null }, ['raft', 'set-leader', name, ...(node ? [node] : [])]],
+      plan: (node) => [
+        { action: 'set_leader', group: name, node: node || null },
+        ['raft', 'set-leader', name, ...(node ? [node] : [])],
+      ],
     }),
     entry('move', {
       label: t`Replace a voter`,
       name,
       text: t`The new voter catches up before the old one leaves, so the group stays available.`,
       field: { label: t`Voter`, value: String(voters.at(-1)), options },
-      plan: (node) => [{ action: 'replace_voter', group: name, node }, ['raft', 'replace-voter', name, node]],
+      plan: (node) => [
+        { action: 'replace_voter', group: name, node },
+        ['raft', 'replace-voter', name, node],
+      ],
     }),
   ];
   return { name, entries: leader ? entries : [] };

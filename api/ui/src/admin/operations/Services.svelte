@@ -45,7 +45,7 @@
 
   const amountOf = (amount: number, { unit }: Worker) =>
     unit === 'bytes' ? formatBytes(amount) : formatNumber(amount);
-const speedOf = (amount: number, worker: Worker) => `${amountOf(amount, worker)}/s`;
+  const speedOf = (amount: number, worker: Worker) => `${amountOf(amount, worker)}/s`;
 </script>
 
 <Screen
@@ -96,7 +96,12 @@ const speedOf = (amount: number, worker: Worker) => `${amountOf(amount, worker)}
             />
           </td>
           <td>{formatNumber(sum(reports, (report) => report.queue))}</td>
-<td>{amountOf(sum(reports, (report) => report.done), first)}</td>
+          <td>
+            {amountOf(
+              sum(reports, (report) => report.done),
+              first,
+            )}
+          </td>
           <td>
             {rate ? speedOf(rate, first) : '–'}{#if first.limit_per_second}<span class="detail">
                 {t`at most ${speedOf(first.limit_per_second, first)} per node`}

@@ -38,7 +38,15 @@
   const api = $state({ actions: rule.actions.join(' '), resources: rule.resources.join('\n') });
   const roles = resource(listRoles);
   let path = $state('');
- const shown = $derived(kind === 'rest' ? { ...rule, actions: api.actions.split(' ').filter(Boolean), resources: api.resources.split('\n').filter(Boolean) } : rule);
+  const shown = $derived(
+    kind === 'rest'
+      ? {
+          ...rule,
+          actions: api.actions.split(' ').filter(Boolean),
+          resources: api.resources.split('\n').filter(Boolean),
+        }
+      : rule,
+  );
 
   async function onsubmit() {
     if (path) rule.resources = [`acl:${await idAt(path)}`];
@@ -111,5 +119,5 @@
     onFiles={kind === 'acl' && rule.effect === 'deny'}
     bind:conditions={rule.conditions}
   />
-<Fold label={t`As JSON`}><CopyBox label={t`Rule`} text={JSON.stringify(shown, null, 2)} /></Fold>
+  <Fold label={t`As JSON`}><CopyBox label={t`Rule`} text={JSON.stringify(shown, null, 2)} /></Fold>
 </Dialog>

@@ -8,7 +8,7 @@
   import type { Schema } from '../../core/schema';
   import { session } from '../../core/session.svelte';
   import { t } from '../../language/language';
-import { fromServer } from '../../language/server';
+  import { fromServer } from '../../language/server';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';

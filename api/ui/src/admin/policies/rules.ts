@@ -98,7 +98,12 @@ export const EXAMPLES: [label: string, key: string, type: string, options: objec
     { matches: 'Monday-Friday/09:00/18:30', zone: timeZone, not: true },
   ],
   [t`Date`, 'ServerTime', 'DateAfterCondition', { matches: `${nextYear}-01-01T00:00+0000` }],
-  [t`Period`, 'ServerTime', 'WithinPeriodCondition', { matches: `${nextYear}-01-01T00:00+0000/${nextYear}-02-01T00:00+0000` }],
+  [
+    t`Period`,
+    'ServerTime',
+    'WithinPeriodCondition',
+    { matches: `${nextYear}-01-01T00:00+0000/${nextYear}-02-01T00:00+0000` },
+  ],
   [t`App`, 'UserAgent', 'StringMatchCondition', { matches: 'rclone|curl' }],
   [t`File name`, 'NodeMetaName', 'StringMatchCondition', { matches: 'confidential' }],
   [t`File extension`, 'NodeMetaExtension', 'StringMatchCondition', { matches: '^(exe|bat)$' }],

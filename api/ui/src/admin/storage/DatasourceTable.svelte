@@ -25,11 +25,17 @@
   label={t`Datasources`}
   columns={[t`Name`, t`Profile`, t`Files`, t`Stored`, t`Versioning`]}
   rows={status.datasources}
-  menu={({ name, frozen }) => ({ name, entries: [editing(() => edit(name)), changingProfile(name), freezing(name, !frozen)] })}
+  menu={({ name, frozen }) => ({
+    name,
+    entries: [editing(() => edit(name)), changingProfile(name), freezing(name, !frozen)],
+  })}
 >
   {#snippet cells(row)}
     {const pool = $derived(status.pools.find(({ id }) => id === row.pool))}
-    <td class="strong">{row.name} {#if row.frozen}<span class="chip chip-flat">{t`frozen`}</span>{/if}</td>
+    <td class="strong">
+      {row.name}
+      {#if row.frozen}<span class="chip chip-flat">{t`frozen`}</span>{/if}
+    </td>
     <td>
       {pool && profileOf(pool)}
       {#if pool?.automatic}<span class="chip chip-flat">{t`auto`}</span>{/if}
@@ -45,6 +51,10 @@
       {row.available ? formatBytes(row.stored_bytes) : t`unknown`}
       {#if row.quota_bytes}<span class="soft">{t`of ${formatBytes(row.quota_bytes)}`}</span>{/if}
     </td>
-    <td>{row.policy}{#if row.available}<span class="detail">{plural(row.versions, 'version')}</span>{/if}</td>
+    <td>
+      {row.policy}{#if row.available}<span class="detail">
+          {plural(row.versions, 'version')}
+        </span>{/if}
+    </td>
   {/snippet}
 </Table>

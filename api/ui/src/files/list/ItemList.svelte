@@ -129,6 +129,8 @@
     else isScrolling = false;
   }
 
+  const isNear = (index: number) => lineOf(index) >= view.first && lineOf(index) < view.end;
+
   function reveal(index = active) {
     if (index >= 0) scrollTop = grid.scrollTop = view.scrollTopFor(lineOf(index));
   }
@@ -136,7 +138,7 @@
   // Live updates change the active row's index, but must not move the view. Neither must a
   // stretch that brings the active row back.
   $effect(() => {
-    if (activeId && height && lineHeight) untrack(() => paging || reveal());
+    if (activeId && height && lineHeight) untrack(() => (!paging || isNear(active)) && reveal());
   });
 
   onMount(() => {

@@ -81,8 +81,7 @@
   dialog {
     block-size: 100dvh;
   }
-  header {
-    gap: var(--s2);
+  .dialog > header { gap: var(--s2);
     padding-block: var(--s3);
     border-block-end: 1px solid var(--line-edge);
   }

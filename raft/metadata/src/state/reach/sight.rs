@@ -10,7 +10,7 @@ use super::{BIN, PRESENT_ONLY, rights_at};
 use crate::keys::{ByIdKey, CurrentKey, Descending, VersionKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rights::{bits, entry_rules};
-use crate::state::{lineage, read};
+use crate::state::{limits, lineage, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
     ByIdRecord, CurrentRecord, Entry, EntryKind, Reach, ReadPurpose, VersionRecord,
@@ -258,6 +258,11 @@ impl<'a> Sight<'a> {
             trail.is_too_old |= (1..self.since()).contains(&record.recycled_at);
             let with_origin = trail.with_origin.get_or_insert_with(|| trail.chain.clone());
             for folder in &record.recycled_from {
+                // Nested bins can add up to any length. What cannot be judged in full is hidden.
+                if with_origin.len() >= limits::JUDGED_FOLDERS_MAX {
+                    trail.is_too_old = true;
+                    break;
+                }
                 with_origin.push(read::stored_id(folder, "an entry id")?);
             }
         }
