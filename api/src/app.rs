@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::auth::authenticator::{Authenticator, LinkSession, SignInContext, SignedIn};
 use crate::auth::credentials::Credentials;
 use crate::auth::gate;
-use crate::budget::{Budget, BudgetPermit, network_of};
+use crate::budget::{Budget, BudgetPermit};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::page::peer_assets::PeerAssets;
@@ -26,6 +26,7 @@ use crate::refusals::Refusals;
 use crate::request_context::RequestContext;
 use crate::search::Search;
 use crate::service::{Service, ServiceParts};
+use crate::slots::{Slot, Slots};
 use crate::thumbnails::Thumbnails;
 use crate::ws::presence::ChatPresence;
 
@@ -106,7 +107,7 @@ struct AppState {
     /// Open change streams, sockets and long polls, per user.
     feeds: Budget<RecordId>,
     /// Sockets that have not authenticated yet, per address.
-    anonymous_sockets: Budget<IpAddr>,
+    anonymous_sockets: Slots,
     metrics: Mutex<Option<(Instant, Bytes)>>,
     refusals: Refusals,
     search: Search,
@@ -131,7 +132,7 @@ impl App {
             bodies: Budget::new(options.bodies_bytes, options.json_body_bytes),
             responses: Budget::new(limits::RESPONSES_BYTES, 0),
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST),
-            anonymous_sockets: Budget::new(
+            anonymous_sockets: Slots::new(
                 limits::ANONYMOUS_SOCKETS,
                 limits::ANONYMOUS_SOCKETS_MODEST,
             ),
@@ -205,11 +206,8 @@ impl App {
     }
 
     /// Reserves a slot for a socket that has not authenticated yet.
-    pub(crate) fn open_anonymous_socket(
-        &self,
-        remote: IpAddr,
-    ) -> Result<BudgetPermit<IpAddr>, Failure> {
-        self.inner.anonymous_sockets.try_take(&network_of(remote), 1).ok_or_else(|| {
+    pub(crate) fn open_anonymous_socket(&self, remote: IpAddr) -> Result<Slot, Failure> {
+        self.inner.anonymous_sockets.take(remote).ok_or_else(|| {
             Failure::new(ErrorCode::TooBusy, "too many unauthenticated sockets are open; try again")
         })
     }

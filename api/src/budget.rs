@@ -204,6 +204,14 @@ impl<K: Clone + Eq + Hash> BudgetPermit<K> {
         self.units += std::mem::take(&mut more.units);
     }
 
+    /// Charges the units to another holder, whatever it holds already.
+    pub(crate) fn hand_to(&mut self, holder: K) {
+        let mut ledger = self.budget.ledger();
+        ledger.release(self.budget.part, &self.holder, self.units);
+        ledger.take(self.budget.part, &holder, self.units);
+        self.holder = holder;
+    }
+
     /// Splits off up to `units` units into a separate permit.
     #[must_use]
     pub fn split(&mut self, units: usize) -> Self {

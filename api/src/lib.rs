@@ -47,6 +47,7 @@ pub mod search;
 pub mod server;
 pub mod service;
 mod sign_in;
+mod slots;
 mod thumbnails;
 pub mod tolerance;
 mod turns;

@@ -42,7 +42,7 @@ pub const STREAM_WINDOW_BYTES: u32 = 512 * 1024;
 pub const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
 /// The maximum number of concurrent streams per HTTP/2 connection.
 pub const STREAMS_PER_CONNECTION: u32 = 128;
-/// The maximum estimated memory of all open HTTP/2 requests, without their bodies.
+/// The maximum estimated memory of all open HTTP/2 requests, without authenticated bodies.
 pub const STREAMS_BYTES: usize = 256 << 20;
 /// The part of that memory per address that is exempt from the fairness rule.
 pub const STREAMS_BYTES_MODEST: usize = 1 << 20;

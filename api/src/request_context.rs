@@ -16,6 +16,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
 use crate::request_conditions::RequestConditions;
+use crate::slots::SignInMark;
 
 /// The header that lets a client retry a request without having it executed twice.
 ///
@@ -47,6 +48,8 @@ pub struct RequestContext {
     pub conditions: Arc<RequestConditions>,
     /// Set for a call from the command line, which needs no credentials.
     pub(crate) operator: Option<OperatorCall>,
+    /// Present if the request arrived over a connection.
+    pub(crate) mark: Option<SignInMark>,
     asker: Arc<ClientIdentity>,
     deadline: Instant,
 }
@@ -148,6 +151,7 @@ impl RequestContext {
             repeatable: None,
             conditions: Arc::default(),
             operator: None,
+            mark: None,
             asker: Arc::default(),
             deadline: Instant::now() + limits::METADATA_WAIT,
         }
@@ -161,6 +165,9 @@ impl RequestContext {
     /// Records the authenticated user.
     pub(crate) fn asked_by(&self, actor: Actor) {
         self.asker.authenticated.get_or_init(|| actor);
+        if let Some(mark) = &self.mark {
+            mark.set();
+        }
     }
 
     /// Returns the authenticated user, or else the claimed login, or `None` without credentials.

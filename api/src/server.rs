@@ -3,7 +3,7 @@
 //!
 //! It limits every resource that a client can hold, and drains in-flight requests at shutdown.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +23,6 @@ use tracing::Instrument;
 
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
-use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::client_address::client_address;
 use crate::error_code::{ErrorCode, Failure};
 use crate::metrics::{Interface, OpenConnection};
@@ -33,12 +32,14 @@ use crate::request_context::{
     IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport, request_id,
 };
 use crate::request_facts::{facts_of, path_without_secrets};
+use crate::slots::{Slot, Slots};
 use crate::{dav, health, limits, metrics, openapi, rest, web, ws};
 
 mod activity;
 mod connection;
 mod request_line;
 mod response_budget;
+mod stranger_bytes;
 mod stream_budget;
 mod write_timeout;
 
@@ -47,8 +48,8 @@ use connection::ConnectionHandler;
 /// The server's limits and timeouts.
 #[derive(Clone, Debug)]
 pub struct ServerOptions {
-    /// The maximum number of open connections. Excess connections are closed, as are new ones from
-    /// an address that already holds most of the slots.
+    /// The maximum number of open connections. One address cannot take them all, and those that
+    /// have never authenticated give way to newcomers.
     pub connections: usize,
     /// The timeout for receiving a request's headers. It also applies to idle connections.
     pub head_wait: Duration,
@@ -121,7 +122,7 @@ pub async fn serve(
     let server = Server {
         handler: ConnectionHandler::new(&options, routes(app.clone()), ending.clone()),
         tls: tls.map(TlsAcceptor::from),
-        slots: Budget::new(options.connections, limits::CONNECTIONS_MODEST),
+        slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST),
     };
     let answered = CancellationToken::new();
     let mut audit = JoinSet::new();
@@ -159,7 +160,7 @@ struct Server {
     handler: ConnectionHandler,
     tls: Option<TlsAcceptor>,
     /// The connection slots, counted per client network.
-    slots: Budget<IpAddr>,
+    slots: Slots,
 }
 
 impl Server {
@@ -175,7 +176,7 @@ impl Server {
                 () = &mut until => return,
                 Some(_ended) = connections.join_next(), if !connections.is_empty() => {}
                 accepted = listener.accept() => match accepted {
-                    Ok((stream, remote)) => match self.slots.try_take(&network_of(remote.ip()), 1) {
+                    Ok((stream, remote)) => match self.slots.take(remote.ip()) {
                         Some(slot) => { connections.spawn(self.connection(stream, remote, slot)); }
                         None => tracing::debug!(%remote, "connection limit reached; closing"),
                     },
@@ -193,26 +194,30 @@ impl Server {
         &self,
         stream: TcpStream,
         remote: SocketAddr,
-        slot: BudgetPermit<IpAddr>,
+        slot: Slot,
     ) -> impl Future<Output = ()> + Send + 'static {
         let (handler, tls) = (self.handler.clone(), self.tls.clone());
-        async move {
-            let _open = (OpenConnection::new(), slot);
+        let (mark, evicted) = (slot.mark.clone(), slot.evicted.clone());
+        let serving = Box::pin(async move {
             if let Err(error) = stream.set_nodelay(true) {
                 tracing::debug!(%error, "could not set TCP_NODELAY");
             }
             match tls {
-                None => handler.serve(stream, remote, Transport { secure: false }).await,
+                None => handler.serve(stream, remote, Transport { secure: false }, mark).await,
                 Some(acceptor) => match timeout(limits::HANDSHAKE_WAIT, acceptor.accept(stream))
                     .await
                 {
                     Ok(Ok(stream)) => {
-                        handler.serve(stream, remote, Transport { secure: true }).await;
+                        handler.serve(stream, remote, Transport { secure: true }, mark).await;
                     }
                     Ok(Err(error)) => tracing::debug!(%remote, %error, "a TLS handshake failed"),
                     Err(_too_slow) => tracing::debug!(%remote, "a TLS handshake took too long"),
                 },
             }
+        });
+        async move {
+            let _open = (OpenConnection::new(), slot);
+            evicted.run_until_cancelled(serving).await;
         }
     }
 }
@@ -242,6 +247,7 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
         Err(failure) => return rest::wire::RestFailure(failure).into_response(),
     };
     context.operator = request.extensions_mut().remove();
+    context.mark = request.extensions_mut().remove();
     request.extensions_mut().insert(context.clone());
     let interface = Interface::of_path(uri.path());
     let shown = path_without_secrets(uri.path());

@@ -13,6 +13,7 @@ use axum::extract::ws::{WebSocketUpgrade, close_code};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use axum::{Extension, Router};
+use futures_util::FutureExt;
 
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
@@ -56,7 +57,9 @@ async fn open(
         .max_frame_size(limits::SOCKET_MESSAGE_BYTES);
     Ok(upgrade
         .on_upgrade(move |socket| async move {
-            Socket::new(app, context.0, kind, socket, greeting).run().await;
+            let evicted = greeting.evicted.clone();
+            let serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();
+            evicted.run_until_cancelled(serving).await;
         })
         .into_response())
 }

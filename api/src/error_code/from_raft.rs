@@ -82,7 +82,7 @@ impl From<Rejection> for Failure {
         let (code, sentence) = sentence_of(rejection.code());
         let detail = if rejection.detail.is_empty() {
             sentence.to_owned()
-        } else if rejection.code() == RejectionCode::Unsafe {
+        } else if matches!(rejection.code(), RejectionCode::Unsafe | RejectionCode::TooFrequent) {
             rejection.detail
         } else {
             format!("{sentence} ({})", rejection.detail)

@@ -9,8 +9,11 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Buf;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
+
+use crate::slots::SignInMark;
 
 /// How long a connection may go without progress.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +32,7 @@ pub(super) struct Activity {
     /// The time of the last progress, in milliseconds after `began`.
     progress_ms: AtomicU64,
     open: AtomicUsize,
+    unclaimed_bytes: AtomicUsize,
 }
 
 /// A guard for an in-flight request, held by its body, its handler and its response.
@@ -42,6 +46,7 @@ impl Activity {
             began: Instant::now(),
             progress_ms: AtomicU64::new(0),
             open: AtomicUsize::new(0),
+            unclaimed_bytes: AtomicUsize::new(0),
         }
     }
 
@@ -56,6 +61,15 @@ impl Activity {
     pub(super) fn record_progress(&self) {
         let now = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.progress_ms.store(now, Ordering::Release);
+    }
+
+    pub(super) fn record_received(&self, bytes: usize) {
+        self.unclaimed_bytes.fetch_add(bytes, Ordering::AcqRel);
+    }
+
+    /// Returns the number of bytes received, less those that authenticated requests have read.
+    pub(super) fn unclaimed_bytes(&self) -> usize {
+        self.unclaimed_bytes.load(Ordering::Acquire)
     }
 
     /// Returns true if a request is in flight and its timeout has expired.
@@ -101,11 +115,13 @@ impl Drop for RequestInFlight {
 pub(super) struct CountedBody<B> {
     body: B,
     request: Arc<RequestInFlight>,
+    /// Absent for the body of a response.
+    mark: Option<SignInMark>,
 }
 
 impl<B> CountedBody<B> {
-    pub(super) fn new(body: B, request: Arc<RequestInFlight>) -> Self {
-        Self { body, request }
+    pub(super) fn new(body: B, request: Arc<RequestInFlight>, mark: Option<SignInMark>) -> Self {
+        Self { body, request, mark }
     }
 }
 
@@ -120,6 +136,12 @@ impl<B: Body + Unpin> Body for CountedBody<B> {
         let frame = Pin::new(&mut self.body).poll_frame(context);
         if frame.is_ready() {
             self.request.0.record_progress();
+        }
+        if let Poll::Ready(Some(Ok(piece))) = &frame
+            && let Some(data) = piece.data_ref()
+            && self.mark.as_ref().is_some_and(SignInMark::is_set)
+        {
+            self.request.0.unclaimed_bytes.fetch_sub(Buf::remaining(data), Ordering::AcqRel);
         }
         frame
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
-use http::StatusCode;
+use http::{StatusCode, Version};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
@@ -24,11 +24,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::request_line::FragmentScanner;
+use super::stranger_bytes::StrangerBytes;
 use super::write_timeout::WriteTimeout;
 use super::{ServerOptions, stream_budget};
 use crate::budget::Budget;
 use crate::limits;
 use crate::request_context::Transport;
+use crate::slots::SignInMark;
 
 /// The router and HTTP settings that all connections share.
 #[derive(Clone)]
@@ -48,8 +50,13 @@ impl ConnectionHandler {
         Self { builder: builder(options), router, head_wait: options.head_wait, streams, ending }
     }
 
-    pub(super) async fn serve<S>(self, stream: S, remote: SocketAddr, transport: Transport)
-    where
+    pub(super) async fn serve<S>(
+        self,
+        stream: S,
+        remote: SocketAddr,
+        transport: Transport,
+        mark: SignInMark,
+    ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Self { builder, router, head_wait, streams, ending } = self;
@@ -59,6 +66,8 @@ impl ConnectionHandler {
         }));
         let (stream, fragments) = FragmentScanner::new(stream);
         let counted = Arc::clone(&activity);
+        let strangers = StrangerBytes::new(streams.clone(), remote.ip());
+        let watcher = strangers.clone();
         let first_request = CancellationToken::new();
         let first = first_request.clone();
         let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
@@ -66,37 +75,44 @@ impl ConnectionHandler {
             let has_fragment = fragments.had_fragment(&request);
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
+            let mark = mark.for_request();
+            request.extensions_mut().insert(mark.clone());
+            let watched = (request.version() == Version::HTTP_2).then(|| watcher.watch(&mark));
             let open = counted.begin();
-            let request = request.map(|body| Body::new(CountedBody::new(body, Arc::clone(&open))));
+            let request = request
+                .map(|body| Body::new(CountedBody::new(body, Arc::clone(&open), Some(mark))));
             let (router, streams) = (router.clone(), streams.clone());
             async move {
                 let answered = if has_fragment {
-                    Ok((
-                        StatusCode::BAD_REQUEST,
-                        "the URL must not have a fragment: write # in a name as %23\n",
-                    )
-                        .into_response())
+                    let why = "the URL must not have a fragment: write # in a name as %23\n";
+                    Ok((StatusCode::BAD_REQUEST, why).into_response())
                 } else {
                     stream_budget::answer_within(streams, remote.ip(), router, request).await
                 };
-                answered.map(|response| response.map(|body| CountedBody::new(body, open)))
+                drop(watched);
+                answered.map(|response| response.map(|body| CountedBody::new(body, open, None)))
             }
         });
         let stream =
             TokioIo::new(WriteTimeout::new(stream, limits::SEND_WAIT, Arc::clone(&activity)));
         let mut connection =
             std::pin::pin!(builder.serve_connection_with_upgrades(stream, service).into_owned());
+        // Timers come first, because a busy connection uses up the task's time slice.
         let mut ended = tokio::select! {
-            ended = connection.as_mut() => Some(ended),
+            biased;
             () = wait_for_drain(&ending, &first_request) => None,
             () = activity.timed_out() => None,
+            ended = connection.as_mut() => Some(ended),
+            () = strangers.exceeded(&activity) => return,
         };
         if ended.is_none() && !activity.is_stuck() {
             connection.as_mut().graceful_shutdown();
             // A request may have just arrived, so give it time to complete.
             ended = tokio::select! {
-                ended = connection.as_mut() => Some(ended),
+                biased;
                 () = activity.timed_out_since(Instant::now(), limits::CLOSE_WAIT) => None,
+                ended = connection.as_mut() => Some(ended),
+                () = strangers.exceeded(&activity) => return,
             };
         }
         match ended {

@@ -19,7 +19,7 @@ const PROGRESS_BYTES_MIN: usize = 512;
 pub(super) struct WriteTimeout<S> {
     stream: S,
     timeout: Duration,
-    /// Notified whenever the client accepts data.
+    /// Notified whenever the client sends or accepts data.
     activity: Arc<Activity>,
     /// Restarted whenever writes become blocked.
     timer: Option<Pin<Box<Sleep>>>,
@@ -72,7 +72,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        let before = buffer.filled().len();
+        let read = Pin::new(&mut self.stream).poll_read(context, buffer);
+        self.activity.record_received(buffer.filled().len() - before);
+        read
     }
 }
 

@@ -5,6 +5,7 @@
 //! is reauthorized and retried, so only a caller who has really lost the right notices.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -207,13 +208,19 @@ impl Service {
         error: &ProposeError,
         context: &RequestContext,
     ) -> bool {
-        if Instant::now() + 2 * limits::RIGHTS_CHANGE_INTERVAL >= context.deadline() {
+        let pause = match error {
+            ProposeError::Rejected(rejection) if rejection.code() == RejectionCode::TooFrequent => {
+                Duration::from_secs(rejection.value)
+            }
+            _ => Duration::ZERO,
+        };
+        if Instant::now() + pause + 2 * limits::RIGHTS_CHANGE_INTERVAL >= context.deadline() {
             return false;
         }
         match rejection_code(error) {
             Some(RejectionCode::RightsStale) => true,
             Some(RejectionCode::TooFrequent) => {
-                tokio::time::sleep(limits::RIGHTS_CHANGE_INTERVAL).await;
+                tokio::time::sleep(pause + limits::RIGHTS_CHANGE_INTERVAL).await;
                 true
             }
             _ => self.release_orphaned_root(group, error, context).await,

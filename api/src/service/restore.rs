@@ -6,6 +6,9 @@
 //! If the path did not exist then, nothing is changed. If the subtree changes after planning, the
 //! command is rejected and planned again.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
 use skep_metadata::state::rights;
 use skep_metadata::undo::{UndoPlan, undo};
 use skep_metadata::wire::meta::v1::{
@@ -13,6 +16,7 @@ use skep_metadata::wire::meta::v1::{
     TreeBatch, answer, batch_step, query, tree_command,
 };
 
+use super::recycle::note_of_place;
 use super::tree::absent_or_fault;
 use super::{Service, id_bytes};
 use crate::auth::rights::{Authorized, WriteTree};
@@ -192,9 +196,45 @@ impl Service {
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
         let mut restored = Restored { looked_at: page.looked_at, ..Restored::default() };
-        let UndoPlan { steps, .. } = self.undo(place, &differences, &mut restored);
+        let UndoPlan { mut steps, .. } = self.undo(place, &differences, &mut restored);
+        self.return_to_bin(place, page, &mut steps)?;
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(steps);
         Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
+    }
+
+    /// Makes `steps` recycle, rather than destroy, what was in the recycle bin at the instant. The
+    /// bin is not restored, so such an entry would be left nowhere.
+    fn return_to_bin(
+        &self,
+        place: &Place,
+        page: &DiffPage,
+        steps: &mut [batch_step::What],
+    ) -> Result<(), Failure> {
+        let mut spared: BTreeSet<&Bytes> = BTreeSet::new();
+        let mut paths: BTreeMap<&Bytes, &[String]> = BTreeMap::new();
+        for difference in &page.differences {
+            if is_bin(place, &difference.names) {
+                spared.extend(difference.was.as_ref().map(|was| &was.entry));
+                // It may be inside a newer folder now.
+                spared.extend(difference.above.iter());
+            } else if let Some(is) = &difference.is {
+                paths.insert(&is.entry, difference.names.as_slice());
+            }
+        }
+        for step in steps {
+            let batch_step::What::DeleteEntry(delete) = step else { continue };
+            let entry = delete.path.as_ref().map(|path| path.base.clone()).unwrap_or_default();
+            if spared.contains(&entry)
+                && let Some(&names) = paths.get(&entry)
+            {
+                let origin = place.with_path(place.path().descendant(names)?);
+                delete.permanently = false;
+                delete.recycle_root = Some(place.root());
+                delete.bin = id_bytes(self.draw_entry().0);
+                delete.recycle_note_json = note_of_place(&origin);
+            }
+        }
+        Ok(())
     }
 
     /// Returns the steps that undo differences under a place, and adds their counts to `restored`.

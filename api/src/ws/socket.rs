@@ -7,7 +7,6 @@
 //! - An unauthenticated client takes none of the slots for signed-in users, and cannot extend its
 //!   deadline by sending messages.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use axum::extract::ws::{CloseFrame, Message, WebSocket};
@@ -26,6 +25,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 use crate::rest::wire::log;
+use crate::slots::Slot;
 
 /// A message from the client.
 #[derive(Debug, Default, Deserialize)]
@@ -39,7 +39,7 @@ struct ClientMessage {
 /// The budget slot that a socket occupies.
 enum SocketSlot {
     /// A slot for clients that have not authenticated yet.
-    Anonymous { _slot: BudgetPermit<IpAddr> },
+    Anonymous { _slot: Slot },
     /// One of a user's feed slots.
     User { user: RecordId, _slot: BudgetPermit<RecordId> },
 }
@@ -72,7 +72,7 @@ impl Socket {
         context: RequestContext,
         kind: SocketKind,
         socket: WebSocket,
-        greeting: BudgetPermit<IpAddr>,
+        greeting: Slot,
     ) -> Self {
         let now = Instant::now();
         let subscribe_by = now + limits::SOCKET_SUBSCRIBE_WAIT;

@@ -329,3 +329,17 @@ async fn user_groups_nest_and_are_deleted_only_when_empty() {
     assert_eq!(put(&node, &admin, "bob", json!({"GroupPath": "/crew/sales"})).await, 404);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_token_or_a_working_password_ends_the_control_of_the_owner() {
+    let node = Node::start().await;
+    let (admin, ana) = (node.admin().await, node.person("ana").await);
+    node.external(&ana, "by-token").await;
+    assert_eq!(put(&node, &ana, "by-basic", json!({})).await, 200);
+    assert_eq!(put(&node, &admin, "by-basic", json!({"Password": PASSWORD})).await, 200);
+    for login in ["by-token", "by-basic"] {
+        assert_eq!(put(&node, &ana, login, attribute("email", "ana@example.org")).await, 403);
+        assert_eq!(delete(&node, &ana, login).await, 403);
+    }
+    node.stop().await;
+}

@@ -1,11 +1,13 @@
 //! Tests that a folder can be restored atomically to a past instant, after any kind of change.
 
 use axum::body::Body;
+use bytes::Bytes;
 use serde_json::{Value, json};
+use skep_metadata::wire::meta::v1::{ContentCommand, PurgeDeleted, command, content_command};
 
 use crate::harness::Node;
 use crate::jobs::run;
-use crate::shortcuts::{now, now_plus};
+use crate::shortcuts::{COMMON, now, now_plus};
 
 async fn move_to(node: &Node, from: &str, to: &str) {
     let destination = format!("/dav/{to}");
@@ -22,6 +24,47 @@ async fn move_to(node: &Node, from: &str, to: &str) {
 
 async fn restore(node: &Node, token: &str, path: &str, at: &str) -> Value {
     run(node, token, "restore-instant", &json!({"node": path, "at": at})).await
+}
+
+/// Checks that full disks would not cost any version.
+async fn check_nothing_is_purged(node: &Node) {
+    let mut after = Bytes::new();
+    loop {
+        let purge = PurgeDeleted { after: after.clone(), bytes: u64::MAX, limit: 500 };
+        let content = ContentCommand { what: Some(content_command::What::PurgeDeleted(purge)) };
+        let done = node.propose_command(COMMON, command::What::Content(content)).await.done;
+        assert_eq!(done.count, 0, "a replaced folder keeps its versions");
+        if done.cursor == after {
+            return;
+        }
+        after = done.cursor;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restore_recycles_what_was_in_the_bin_at_the_instant() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let token = node.token().await;
+    for path in ["common-files/x", "common-files/y"] {
+        node.write(path, "kept").await;
+        let deleted = node.dav("DELETE", &format!("/dav/{path}"), &[], Body::empty()).await;
+        assert_eq!(deleted.status, 204);
+    }
+    let then = now();
+    node.mkdir("common-files/new").await;
+    move_to(&node, "common-files/recycle_bin/x", "common-files/x").await;
+    move_to(&node, "common-files/recycle_bin/y", "common-files/new/y").await;
+    let task = restore(&node, &token, "common-files", &then).await;
+    assert_eq!(task["Status"], "Finished", "{task}");
+    assert_eq!(node.names(&token, "common-files").await, ["recycle_bin"]);
+    for path in ["common-files/recycle_bin/x", "common-files/recycle_bin/new/y"] {
+        assert_eq!(node.read(path).await, Ok("kept".to_owned()), "{path}");
+    }
+    let noted = node.stat(&token, "common-files/recycle_bin/x").await;
+    assert_eq!(noted["MetaStore"]["pydio:recycle_restore"], "\"common-files/x\"");
+    worker.stop().await;
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -236,7 +279,7 @@ async fn large_restore_rebuilds_the_folder_and_swaps_it_atomically() {
         200
     );
     let then = now();
-    node.write("common-files/d/kept", "two").await;
+    node.write("common-files/d/kept", &"two".repeat(2_000)).await;
     for half in 0..2 {
         let folder = |number: usize| {
             json!({
@@ -259,6 +302,7 @@ async fn large_restore_rebuilds_the_folder_and_swaps_it_atomically() {
     let after = now();
     let listed = node.names(&token, &format!("common-files@{after}/d")).await;
     assert_eq!(listed, ["kept", "sub"], "the restored state is visible in the history");
+    check_nothing_is_purged(&node).await;
     worker.stop().await;
     node.stop().await;
 }
@@ -301,6 +345,7 @@ async fn workspace_is_restored_in_parts_and_keeps_its_root() {
     let then = now();
     fill(&node, &token, "common-files/d", 2_000).await;
     fill(&node, &token, "common-files/theirs/much", 10_002).await;
+    node.write("common-files/theirs/much/large", &"new".repeat(2_000)).await;
     for name in ["d/kept", "small/changed", "top"] {
         node.write(&format!("common-files/{name}"), "two").await;
     }
@@ -343,6 +388,7 @@ async fn workspace_is_restored_in_parts_and_keeps_its_root() {
     let of_before =
         node.stat(&token, &format!("common-files@{before}/theirs/much/new-10001")).await;
     assert_eq!(of_before["Type"], "COLLECTION", "{of_before}");
+    check_nothing_is_purged(&node).await;
     worker.stop().await;
     node.stop().await;
 }

@@ -145,6 +145,13 @@ async fn sockets_that_never_sign_in_take_no_slots_of_the_feed() {
         }
     }
     assert!(!sockets.is_empty() && refused > 0, "{} are open", sockets.len());
+    // Newcomers still find room when all slots are taken.
+    for host in 3..100 {
+        let mut stream = server.connect(&format!("127.0.0.{host}:0")).await;
+        stream.write_all(upgrade).await.expect("sent");
+        assert_eq!(first_line(&mut stream).await, "HTTP/1.1 101 Switching Protocols");
+        sockets.push(stream);
+    }
     let token = node.token().await;
     let feed = "/a/changes?workspace=common-files";
     let position = node.rest(&token, "GET", feed, &Value::Null).await.json()["Position"]
@@ -173,5 +180,53 @@ async fn request_needs_exactly_one_host_header() {
             .await;
         assert!(answer.ends_with(status), "HTTP/{version} with {hosts:?}: {answer}");
     }
+    server.stop(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_newcomer_evicts_the_oldest_stranger_of_the_largest_holder() {
+    let node = Node::start().await;
+    let options =
+        ServerOptions { connections: 4, head_wait: 10 * LIMIT, ..ServerOptions::default() };
+    let server = Server::start(&node, options).await;
+    let token = node.token().await;
+    let request =
+        format!("GET /a/user/admin HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {token}\r\n\r\n");
+    let mut signed_in = server.connect(OTHER_CLIENT).await;
+    signed_in.write_all(request.as_bytes()).await.expect("sent");
+    assert_eq!(first_line(&mut signed_in).await, "HTTP/1.1 200 OK");
+    let modest = server.connect("127.0.0.3:0").await;
+    let mut oldest = server.connect(OTHER_CLIENT).await;
+    let newest = server.connect(OTHER_CLIENT).await;
+
+    let healthz = b"GET /healthz HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
+    assert_eq!(server.send("127.0.0.1:0", healthz).await, "HTTP/1.1 200 OK");
+    timeout(LIMIT, oldest.read_u8()).await.expect("in time").expect_err("it was closed");
+    for mut kept in [signed_in, modest, newest] {
+        kept.write_all(healthz).await.expect("sent");
+        let mut answer = String::new();
+        kept.read_to_string(&mut answer).await.expect("answered and closed");
+        assert!(answer.contains("HTTP/1.1 200 OK"), "{answer}");
+    }
+    server.stop(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ignored_frames_beside_an_unauthenticated_request_are_charged() {
+    let node = Node::start().await;
+    let server = Server::start(&node, ServerOptions::default()).await;
+    let mut stream = server.connect(OTHER_CLIENT).await;
+    // The preface, empty settings, and the head of a POST whose body never arrives.
+    let start = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\
+        \0\0\x14\x01\x04\0\0\0\x01\x83\x86\x04\x0d/a/tree/stats\x01\x01x";
+    stream.write_all(start).await.expect("sent");
+    let mut ignored = vec![0_u8, 0x40, 0, 0xee, 0, 0, 0, 0, 0];
+    ignored.resize(9 + 0x4000, b' ');
+    let mut sent = 0;
+    while stream.write_all(&ignored).await.is_ok() {
+        sent += ignored.len();
+        assert!(sent < limits::STREAMS_BYTES, "the connection is still open");
+    }
+    assert!(sent > limits::STREAMS_BYTES / 4, "closed after only {sent} bytes");
     server.stop(node).await;
 }

@@ -43,6 +43,7 @@ mod node;
 mod note_index;
 mod note_user;
 mod part;
+mod pause;
 mod people;
 mod pg;
 mod pin;
@@ -113,6 +114,7 @@ pub use node::NodeKey;
 pub use note_index::NoteIndexKey;
 pub use note_user::NoteUserKey;
 pub use part::{Descending, KeyPart, TerminatedName, TrailingName};
+pub use pause::PauseKey;
 pub use people::{
     MemberKey, OwnedKey, OwnedKind, ProfileRolesKey, RetiredIdKey, RoleKey, UserByGroupKey,
     UserGroupByNameKey, UserGroupKey, UserRolesKey,
@@ -214,6 +216,7 @@ pub enum KeyKind {
     Signal = 58,
     MailDue = 59,
     DownloadCount = 60,
+    Pause = 61,
     Cluster = 64,
     Node = 65,
     Device = 66,

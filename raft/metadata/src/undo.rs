@@ -130,19 +130,22 @@ impl UndoPlanner<'_> {
     /// Returns true if the entry now at this path must be deleted: it is neither moved back nor
     /// reverted in place.
     fn must_delete(&self, difference: &Difference) -> bool {
-        let Some(is) = difference.is.as_ref().filter(|is| !self.moved.contains(&is.entry)) else {
-            return false;
-        };
-        difference.was.as_ref().is_none_or(|was| difference.moved || is.kind != was.kind)
+        difference.is.as_ref().is_some_and(|is| !self.moved.contains(&is.entry))
+            && !self.stays(difference)
+    }
+
+    /// Returns true if the entry now at this path is reverted in place.
+    fn stays(&self, difference: &Difference) -> bool {
+        let (Some(was), Some(is)) = (&difference.was, &difference.is) else { return false };
+        let leaves = difference.moved || difference.displaced || self.moved.contains(&is.entry);
+        !leaves && is.kind == was.kind
     }
 
     /// Plans the steps that restore `was` at its old path.
     fn put(&mut self, difference: &Difference, was: &CurrentRecord) {
         let path = self.path(&difference.names);
         self.plan.steps.extend(recreate_parents(&path, &difference.former_parents, self.draw));
-        let stays = difference.is.as_ref().filter(|is| {
-            !difference.moved && !self.moved.contains(&is.entry) && is.kind == was.kind
-        });
+        let stays = difference.is.as_ref().filter(|_| self.stays(difference));
         if difference.moved {
             self.plan.steps.push(moving(&was.entry, path));
             self.plan.moved += 1;
@@ -153,6 +156,10 @@ impl UndoPlanner<'_> {
                 }));
             }
         } else if !is_folder(was) {
+            // An equal file that came from outside needs no new version.
+            if !difference.pruned && stays.is_some_and(|is| is_same_file(was, is)) {
+                return;
+            }
             let use_version = self.file(difference, was, stays);
             self.plan.steps.push(What::UseVersion(use_version));
             if stays.is_some() { self.plan.reverted += 1 } else { self.plan.made += 1 }
@@ -224,6 +231,12 @@ fn moving(entry: &Bytes, to: EntryPath) -> What {
 
 fn by_id(entry: &Bytes) -> EntryPath {
     EntryPath { base: entry.clone(), names: Vec::new() }
+}
+
+/// Returns true if two file records have the same content and mtime.
+pub(crate) fn is_same_file(was: &CurrentRecord, is: &CurrentRecord) -> bool {
+    let has_same_bytes = was.size == is.size && was.blake3 == is.blake3 && !was.blake3.is_empty();
+    (was.version == is.version || has_same_bytes) && was.mtime == is.mtime
 }
 
 fn is_folder(record: &CurrentRecord) -> bool {

@@ -8,7 +8,7 @@
 //! - While a session is open, every outcome that its sender still awaits is retained.
 //! - A proposal for an unknown session never opens that session implicitly.
 
-use super::audit;
+use super::{audit, pace};
 use crate::command;
 use crate::keys::{AnswerKey, SessionKey};
 use crate::state::rejection::Stop;
@@ -92,6 +92,7 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
         }
         Err(Stop::Failed(error)) => return Err(error),
     };
+    pace::count(transaction, command);
     audit::record_outcome(transaction, command, &what, before)?;
     transaction.keep();
     Ok(outcome(transaction, what))
@@ -106,6 +107,7 @@ fn execute_once(transaction: &mut Transaction<'_>, command: &Command) -> Result<
     {
         return Ok(What::Done(done));
     }
+    pace::check(transaction, command)?;
     let before = quota::before(transaction, command)?;
     if_header::check(transaction, command)?;
     let what = command::apply(transaction, command)?;

@@ -116,7 +116,12 @@ fn check(transaction: &Transaction<'_>, user: &UserRecord, user_id: RecordId) ->
     }
 }
 
-fn write(transaction: &mut Transaction<'_>, user: UserRecord, user_id: RecordId) {
+fn write(transaction: &mut Transaction<'_>, mut user: UserRecord, user_id: RecordId) {
+    // HTTP Basic leaves no trace, so an owner's control ends as soon as it would work.
+    let has_own_password = !user.password_phc.is_empty() && !user.must_change_password;
+    if has_own_password && !user.owner.is_empty() && user.first_sign_in == 0 {
+        user.first_sign_in = transaction.stamp();
+    }
     transaction.put(
         &UserByLoginKey { login: TrailingName(user.login.clone()) },
         &Bytes::copy_from_slice(&user_id.0),

@@ -19,6 +19,7 @@ use crate::state::rights::bits;
 use crate::state::tree::bytes_of;
 use crate::state::{entry, limits, lineage, read};
 use crate::store::StateError;
+use crate::undo::is_same_file;
 use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
 
 /// The maximum number of differences listed in one answer.
@@ -269,7 +270,7 @@ impl DiffWalk<'_> {
                 }
             }
             (Some(was), Some(is))
-                if !is_folder(&was) && !is_folder(&is) && is_same_file(&was, &is) =>
+                if !is_folder(&was) && !is_folder(&is) && self.is_unchanged_file(&was, &is)? =>
             {
                 if self.until != 0 {
                     self.note_if_replaced(&was.entry, &is);
@@ -291,10 +292,24 @@ impl DiffWalk<'_> {
         if was.entry == is.entry || self.names.is_empty() || !self.moves {
             return Ok(true);
         }
+        Ok(self.is_new(is)? && self.moved_to(was)?.is_none())
+    }
+
+    /// Returns true if file `is` can stand for `was`. An equal file that existed elsewhere at the
+    /// instant cannot, because it may be moved back there.
+    fn is_unchanged_file(
+        &self,
+        was: &CurrentRecord,
+        is: &CurrentRecord,
+    ) -> Result<bool, StateError> {
+        Ok(is_same_file(was, is) && (was.entry == is.entry || !self.moves || self.is_new(is)?))
+    }
+
+    /// Returns true if an entry was created after the instant.
+    fn is_new(&self, is: &CurrentRecord) -> Result<bool, StateError> {
         let entry = read::stored_id(&is.entry, "an entry id")?;
-        let is_new = read::get(self.sight.state, &ByIdKey { entry })?
-            .is_some_and(|record| record.created_at > self.at);
-        Ok(is_new && self.moved_to(was)?.is_none())
+        let record = read::get(self.sight.state, &ByIdKey { entry })?;
+        Ok(record.is_some_and(|record| record.created_at > self.at))
     }
 
     fn differs(
@@ -370,8 +385,20 @@ impl DiffWalk<'_> {
             }
             Some(_) | None => false,
         };
-        let mut difference =
-            Difference { names: self.names.clone(), was, is, pruned, ..Difference::default() };
+        let displaced = match (&was, &is) {
+            (Some(was), Some(is)) if is_folder(was) && is_folder(is) => {
+                !self.is_restored_in_place(was, is)?
+            }
+            _ => false,
+        };
+        let mut difference = Difference {
+            names: self.names.clone(),
+            was,
+            is,
+            pruned,
+            displaced,
+            ..Difference::default()
+        };
         if let Some(located) = moved {
             difference.moved = true;
             difference.mtime_now = located.current.mtime;
@@ -383,12 +410,6 @@ impl DiffWalk<'_> {
         self.page.differences.push(difference);
         Ok(())
     }
-}
-
-/// Returns true if two file records have the same content and mtime.
-fn is_same_file(was: &CurrentRecord, is: &CurrentRecord) -> bool {
-    let has_same_bytes = was.size == is.size && was.blake3 == is.blake3 && !was.blake3.is_empty();
-    (was.version == is.version || has_same_bytes) && was.mtime == is.mtime
 }
 
 fn is_folder(record: &CurrentRecord) -> bool {

@@ -14,6 +14,12 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
 /// The maximum number of reads of a batch or a copy. The whole group waits for them.
 pub(crate) const READS_MAX: usize = 3_000_000;
+/// The number of reads up to which a batch or a copy can be followed by another at once.
+pub(crate) const READS_WITHOUT_PAUSE: usize = 1_000_000;
+/// The number of further reads for which the user must pause for a second.
+pub(crate) const READS_PER_PAUSE_SECOND: usize = 50_000;
+/// The longest such pause. Jobs retry for longer than this.
+pub(crate) const PAUSE_SECONDS_MAX: u64 = 45;
 /// The number of bytes of a record that count as one more read.
 pub(crate) const BYTES_PER_READ: usize = 256;
 /// The number of reads that starting a scan counts as.

@@ -147,6 +147,11 @@ impl<'a> Transaction<'a> {
         self.overlay.mark();
     }
 
+    /// Returns the number of reads of the current command, even if it was rolled back.
+    pub(crate) fn reads(&self) -> usize {
+        self.overlay.reads()
+    }
+
     /// Rejects the command if it has read or written too much. A command that can touch far more
     /// than its own size calls this as it proceeds.
     pub(crate) fn check_size(&self) -> Result<(), Stop> {

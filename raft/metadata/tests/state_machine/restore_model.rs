@@ -9,8 +9,8 @@ use proptest::prelude::*;
 use skep_metadata::undo::undo;
 use skep_metadata::wire::meta::v1::{
     BatchStep, ContentQuery, CreateFolder, CurrentRecord, DeleteEntry, DiffPage, DiffQuery,
-    Difference, EntryKind, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, TreeBatch,
-    UseVersion, answer, batch_step::What, query, tree_command,
+    Difference, EntryKind, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, SetTimes,
+    TreeBatch, UseVersion, answer, batch_step::What, query, tree_command,
 };
 use std::collections::BTreeMap;
 
@@ -110,17 +110,11 @@ fn plan_in_parts(
         } else if was.is_some_and(is_folder) {
             build(group, then, name, number);
             let by_id = |base: &Bytes| Some(EntryPath { base: base.clone(), names: Vec::new() });
-            steps.extend(is.map(|is| {
-                What::DeleteEntry(DeleteEntry {
-                    path: by_id(&is.entry),
-                    permanently: true,
-                    ..DeleteEntry::default()
-                })
-            }));
             let from = by_id(&id(number + 1));
             steps.push(What::MoveEntry(MoveEntry {
                 from,
                 to: path(&format!("/{name}")),
+                overwrite: is.is_some(),
                 ..MoveEntry::default()
             }));
         } else {
@@ -215,6 +209,49 @@ fn a_file_that_was_moved_over_another_goes_back_and_so_does_the_other() {
             "what was moved is the same entry, with all its versions"
         );
         group.check();
+    }
+}
+
+/// Moves one entry over another, and checks that a single restore of `/d` undoes that.
+fn check_overwrite_is_undone(group: &mut Group, from: &str, to: &str) {
+    let at = group.next_stamp() - 1;
+    let before = split(plain_now(group), "/d").0;
+    let over =
+        MoveEntry { from: path(from), to: path(to), overwrite: true, ..MoveEntry::default() };
+    group.tree(tree_command::What::MoveEntry(over)).unwrap();
+    let page = diff(group, "/d", at, true).unwrap();
+    group.tree(tree_command::What::Batch(TreeBatch { steps: plan("/d", &page) })).unwrap();
+    assert_eq!(split(plain_now(group), "/d").0, before, "{from} was moved over {to}");
+    let again = diff(group, "/d", at, true).unwrap();
+    assert_eq!(plan("/d", &again).len(), 1, "a second restore has only its guard");
+    group.check();
+}
+
+#[test]
+fn a_file_that_was_overwritten_by_an_equal_one_is_restored() {
+    for copy in ["/d/a", "/d/c", "/outside"] {
+        let mut group = Group::datasource();
+        group.mkdir("/d").unwrap();
+        for file in ["/d/b", copy] {
+            group.put(file, b"same").unwrap();
+            let what = Some(What::SetTimes(SetTimes { path: path(file), mtime: 7 }));
+            let steps = vec![BatchStep { what }];
+            group.tree(tree_command::What::Batch(TreeBatch { steps })).unwrap();
+        }
+        check_overwrite_is_undone(&mut group, copy, "/d/b");
+    }
+}
+
+#[test]
+fn a_folder_that_was_overwritten_by_an_older_one_is_restored() {
+    for (draft, name) in [("/draft", "new"), ("/draft", "old"), ("/d/draft", "old")] {
+        let mut group = Group::datasource();
+        for folder in ["/d", "/d/live", draft] {
+            group.mkdir(folder).unwrap();
+        }
+        group.put("/d/live/old", b"live").unwrap();
+        group.put(&format!("{draft}/{name}"), b"draft").unwrap();
+        check_overwrite_is_undone(&mut group, draft, "/d/live");
     }
 }
 

@@ -2,12 +2,12 @@
 
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, MoveEntry,
+    Actor, BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, MoveEntry,
     OpenSession, Proposal, Rejection, RejectionCode, SetMeta, TreeBatch, WalkQuery, answer,
     command, outcome, query, tree_command,
 };
 
-use super::group::{Group, code, path, tree};
+use super::group::{Group, code, id, path, tree};
 
 /// Sets a note of the maximum size on each path, in one batch.
 fn set_notes(group: &mut Group, paths: &[&str]) -> Result<Done, Rejection> {
@@ -132,15 +132,28 @@ fn a_log_entry_that_has_written_too_much_turns_further_commands_away() {
 }
 
 #[test]
-fn a_batch_that_reads_too_much_is_rejected() {
+fn a_batch_that_reads_too_much_is_rejected_and_its_user_must_pause() {
     let mut group = Group::datasource();
     group.mkdir("/d").unwrap();
     set_notes(&mut group, &["/d"]).unwrap();
     let (namespace, json) = ("small".to_owned(), "1".to_owned());
     let note = SetMeta { path: path("/d"), namespace, json, ..SetMeta::default() };
-    let steps = vec![BatchStep { what: Some(What::SetMeta(note)) }; 10_000];
-    let batch = tree_command::What::Batch(TreeBatch { steps });
-    assert_eq!(code(group.tree(batch)), RejectionCode::TooManyEntries);
+    let refusal = |group: &mut Group, user: u64, count: usize| {
+        let steps = vec![BatchStep { what: Some(What::SetMeta(note.clone())) }; count];
+        let what = Some(tree(tree_command::What::Batch(TreeBatch { steps })));
+        let actor = Some(Actor { user: id(user), ..Actor::default() });
+        let command = Some(Command { what, actor, ..Command::default() });
+        match group.batch(vec![Proposal { command, ..Proposal::default() }]).remove(0).what {
+            Some(outcome::What::Rejection(rejection)) => Some(rejection.code()),
+            _ => None,
+        }
+    };
+    assert_eq!(refusal(&mut group, 1, 100), None);
+    assert_eq!(refusal(&mut group, 1, 10_000), Some(RejectionCode::TooManyEntries));
+    assert_eq!(refusal(&mut group, 1, 100), Some(RejectionCode::TooFrequent));
+    assert_eq!(refusal(&mut group, 2, 100), None);
+    group.clock += 45_000_000;
+    assert_eq!(refusal(&mut group, 1, 100), None);
 }
 
 #[test]

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, EntryPath, HoldsStill,
-    MoveEntry, Precondition, TreeBatch, answer, batch_step, tree_command,
+    BatchStep, CurrentRecord, DiffPage, DiffQuery, Difference, EntryPath, HoldsStill, MoveEntry,
+    Precondition, TreeBatch, answer, batch_step, tree_command,
 };
 use skep_placement::ids::EntryId;
 
@@ -192,14 +192,6 @@ impl<'a> MultipartRestore<'a> {
                 return Ok(true);
             }
         }
-        if let Some(is) = is {
-            let path = Some(EntryPath { base: is.entry.clone(), names: Vec::new() });
-            plan.steps.push(batch_step::What::DeleteEntry(DeleteEntry {
-                path,
-                permanently: true,
-                ..DeleteEntry::default()
-            }));
-        }
         // Address the part by id, which is short, so that a full batch fits into one command.
         let part = id_bytes(StagedCopy::part_entry(self.running, names, &was.entry).0);
         let from = Some(EntryPath { base: part.clone(), names: Vec::new() });
@@ -208,6 +200,8 @@ impl<'a> MultipartRestore<'a> {
             from,
             to,
             expected: part,
+            // Unlike a deleted tree, an overwritten one keeps its versions when the disks are full.
+            overwrite: is.is_some(),
             ..MoveEntry::default()
         }));
         plan.parts.push(names.to_vec());

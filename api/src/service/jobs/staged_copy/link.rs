@@ -2,8 +2,8 @@
 //! it replaces.
 
 use skep_metadata::wire::meta::v1::{
-    BatchStep, DeleteEntry, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, Query,
-    StatQuery, TreeBatch, answer, batch_step, query, tree_command,
+    BatchStep, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, Query, StatQuery,
+    TreeBatch, answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
@@ -168,19 +168,11 @@ impl StagedCopy<'_> {
     /// Builds the batch that replaces the target with the staged copy if `condition` still holds.
     fn replacement(&self, condition: &Precondition, moved: MoveEntry) -> TreeBatch {
         let path = Some(self.endpoints.target.subject().entry());
-        let mut steps = vec![batch_step::What::HoldsStill(HoldsStill {
-            path: path.clone(),
-            condition: Some(condition.clone()),
-            ..HoldsStill::default()
-        })];
-        if !condition.must_not_exist {
-            steps.push(batch_step::What::DeleteEntry(DeleteEntry {
-                path,
-                permanently: true,
-                ..DeleteEntry::default()
-            }));
-        }
-        steps.push(batch_step::What::MoveEntry(moved));
+        let still =
+            HoldsStill { path, condition: Some(condition.clone()), ..HoldsStill::default() };
+        // Unlike a deleted tree, an overwritten one keeps its versions when the disks are full.
+        let moved = MoveEntry { overwrite: !condition.must_not_exist, recycle_root: None, ..moved };
+        let steps = [batch_step::What::HoldsStill(still), batch_step::What::MoveEntry(moved)];
         TreeBatch { steps: steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect() }
     }
 
