@@ -149,8 +149,7 @@ fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
     if format != FORMAT {
         return Err(OpenError::Format { folder: folder.to_owned(), found: format });
     }
-    let stored: DeviceIdentityFile =
-        serde_json::from_str(&text).map_err(|_malformed| damaged())?;
+    let stored: DeviceIdentityFile = serde_json::from_str(&text).map_err(|_malformed| damaged())?;
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }
