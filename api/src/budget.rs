@@ -4,9 +4,12 @@
 //! Invariants:
 //! - Held and free units always add up to the total, regardless of cancellation.
 //! - Each part of a budget can always get its reserved units, whatever the other parts hold.
-//! - A holder gets more units only if it then holds at most [`GREED`] times what remains free for
-//!   its part. One greedy holder leaves a quarter free and two leave a seventh, so the next holder
-//!   still finds room.
+//! - A holder's request is granted only if, afterwards, the holder has at most [`GREED`] times as
+//!   many units as are still free for its part. One greedy holder leaves a quarter free and two
+//!   leave a seventh, so the next holder still finds room.
+//!
+//! A *holder* is whoever the units are charged to, such as a user or a client address. A budget can
+//! be divided into *parts*, each with some units reserved for it.
 //!
 //! Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
 //! Switches", 1998.
@@ -204,7 +207,7 @@ impl<K: Clone + Eq + Hash> BudgetPermit<K> {
         self.units += std::mem::take(&mut more.units);
     }
 
-    /// Charges the units to another holder, whatever it holds already.
+    /// Charges the units to another holder, even if that exceeds the holder's fair share.
     pub(crate) fn hand_to(&mut self, holder: K) {
         let mut ledger = self.budget.ledger();
         ledger.release(self.budget.part, &self.holder, self.units);
@@ -260,8 +263,8 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         held <= self.modest || held <= left.saturating_mul(GREED)
     }
 
-    /// Returns true if a request in this part is waiting for lack of free units, as opposed to
-    /// exceeding its fair share.
+    /// Returns true if a request in this part is waiting because too few units are free. Requests
+    /// that wait because they exceed their fair share do not count.
     fn has_blocked_waiter(&self, part: usize) -> bool {
         let free = self.free_for(part);
         self.waiting.iter().any(|waiting| {
@@ -375,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_of_ipv6_is_one_holder() {
+    fn an_ipv6_prefix_counts_as_one_holder() {
         let network = |text: &str| network_of(text.parse().expect("an address")).to_string();
         assert_eq!(network("2001:db8:1:2:3:4:5:6"), "2001:db8:1:2::");
         assert_eq!(

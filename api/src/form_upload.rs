@@ -39,7 +39,7 @@ const PROOF_BYTES: usize = 1_024;
 struct ReadAhead(Arc<AtomicUsize>);
 
 impl ReadAhead {
-    /// Resets the counter because the parser has produced `answer`, and returns that.
+    /// Resets the counter, because the parser has produced output. Returns `answer` unchanged.
     fn found<T>(&self, answer: T) -> T {
         self.0.store(0, Ordering::Relaxed);
         answer

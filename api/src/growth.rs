@@ -23,7 +23,8 @@ pub struct StorageGrowth {
 pub struct UsageHistory(BTreeMap<u64, u64>);
 
 impl UsageHistory {
-    /// Adds a sample. It drops old samples, and those from a clock that was ahead.
+    /// Adds a sample. Also drops old samples, and samples dated in the future because the clock was
+    /// ahead.
     pub fn record(&mut self, now_seconds: u64, bytes: u64) {
         let kept = now_seconds.saturating_sub(limits::GROWTH_DAYS * DAY_SECONDS)..now_seconds;
         self.0.retain(|time, _| kept.contains(time));

@@ -40,7 +40,7 @@ pub(crate) fn current() -> &'static str {
     LANGUAGE.try_with(|tag| *tag).unwrap_or(ENGLISH)
 }
 
-/// Translates a text. One that the catalogue lacks stays in English.
+/// Translates a text. If the catalogue has no translation, the text stays in English.
 pub(crate) fn text(english: &str) -> &str {
     CATALOGUES[current()].get(english).map_or(english, String::as_str)
 }

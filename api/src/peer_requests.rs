@@ -1,6 +1,7 @@
 //! The requests that one node's API makes of another's.
 //!
-//! They arrive only over the RPC port, from nodes of the cluster, which have checked the rights.
+//! They arrive only over the RPC port, from nodes of the cluster. The sending node has already
+//! checked the user's rights.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -93,8 +93,8 @@ impl Refusals {
     }
 }
 
-/// Returns true if the failure should be recorded. A challenge to a request without credentials is
-/// not a refusal, because clients normally start that way.
+/// Returns true if the failure should be recorded. A 401 for a request without credentials is not
+/// recorded, because clients normally send their first request without them.
 fn is_for_audit(failure: &Failure, context: &RequestContext) -> bool {
     match failure.audit {
         AuditRule::Already => false,

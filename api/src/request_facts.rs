@@ -22,7 +22,8 @@ pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
         value.map(|value| bounded(&String::from_utf8_lossy(value.as_bytes()))).unwrap_or_default()
     };
     let mut path = percent_decode_str(request.uri().path()).decode_utf8_lossy();
-    // A run of slashes must not push the part that a rule names beyond the length limit.
+    // Collapse repeated slashes. Otherwise a client could pad the path until the part that a rule
+    // tests is cut off by the length limit.
     while path.contains("//") {
         path = Cow::Owned(path.replace("//", "/"));
     }

@@ -1,8 +1,8 @@
 //! The pages for signing in, which work without scripts, and the OpenID Connect provider.
 //!
 //! Invariant: an OAuth client gets an authorization code only after the user has entered the
-//! password for it. The browser's own session is never used for that, so no link can authorize a
-//! client silently.
+//! password specifically to authorize that client. The browser's own session is never used for
+//! that, so no link can authorize a client silently.
 
 mod oidc;
 mod pages;

@@ -22,7 +22,7 @@ pub struct BenchCli {
     pub run: RunOptions,
 }
 
-/// Roles of processes that a run starts.
+/// The roles in which a run starts further copies of this binary.
 #[derive(Debug, Subcommand)]
 pub enum InternalCommand {
     /// Execute a program that exits with its parent

@@ -154,7 +154,8 @@ impl BenchCluster {
         Ok(())
     }
 
-    /// Opens a session. Sessions expire after an hour, so each row opens a new one.
+    /// Opens a session. Sessions expire after an hour, so a new one is opened for each benchmark
+    /// row.
     ///
     /// # Errors
     /// If the sign-in is rejected.
@@ -266,8 +267,8 @@ fn leader_of(status: &Value) -> Option<u64> {
     status["groups"].as_array()?.iter().find(|group| group["name"] == *name)?["leader"].as_u64()
 }
 
-/// Returns whether every group has all its voters and every pool uses the code for this cluster
-/// size.
+/// Returns whether every group has all its voters and every pool uses the erasure code that is
+/// expected for this cluster size.
 fn is_formed(status: &Value, nodes: usize) -> bool {
     let codes = BTreeMap::from([(1, "1+0"), (2, "1+1"), (6, "4+2")]);
     let code = codes.get(&nodes).copied().unwrap_or("2+1");
@@ -307,7 +308,7 @@ mod tests {
     use super::{is_formed, leader_of};
 
     #[test]
-    fn the_leader_of_the_files_is_found() {
+    fn the_leader_of_the_first_datasource_is_found() {
         let groups = json!([{"name": "system", "leader": 1}, {"name": "files", "leader": 3}]);
         assert_eq!(
             leader_of(
@@ -319,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_formed_cluster_has_all_voters_and_its_code() {
+    fn a_formed_cluster_has_all_voters_and_the_expected_erasure_code() {
         let status = |voters: &[u8], code: &str| {
             let group = json!({"voters": voters});
             json!({"groups": [group, group, group], "pools": [{"incomplete": 0, "code": code}]})

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn right_bytes_pass_and_every_fault_is_found() {
+    fn correct_bytes_pass_and_every_mismatch_is_detected() {
         let content = Content { seed: 9, length: 3_000_000 };
         let bytes = content.bytes();
         let check = |offset: usize, bytes: &[u8], length: u64| {

@@ -60,7 +60,7 @@ mod tests {
     use super::Fault;
 
     #[test]
-    fn the_innermost_place_and_advice_stay() {
+    fn the_first_location_and_advice_are_not_overwritten() {
         let fault = Fault::new("PUT answered 503")
             .at("node 2")
             .at("row x")

@@ -44,7 +44,7 @@ impl Latencies {
     }
 }
 
-/// One round of one side.
+/// The measurements of one round (a timed run) on one side (a system being measured).
 #[derive(Clone, Debug, Default)]
 pub struct Round {
     /// The latency of each request.
@@ -53,11 +53,11 @@ pub struct Round {
     pub units: f64,
     /// The time from the first request to the last response.
     pub seconds: f64,
-    /// Bytes of contents that were written.
+    /// The bytes of file content that the clients wrote.
     pub logical_written_bytes: f64,
     /// CPU time of the servers.
     pub server_cpu_seconds: f64,
-    /// CPU time of the generator.
+    /// CPU time of the load generator.
     pub generator_cpu_seconds: f64,
     /// Peak memory of the largest server; 0 if not known.
     pub peak_resident_bytes: u64,
@@ -96,7 +96,7 @@ pub struct Summary {
     pub peak_resident_bytes: u64,
     /// Calls of fdatasync in all rounds, if known.
     pub syncs: Option<f64>,
-    /// The units completed per log sync of one node, if known.
+    /// The completed units divided by the mean number of log syncs per node, if known.
     #[serde(default)]
     pub units_per_log_sync: Option<f64>,
     /// The bytes written to devices per byte of content. `None` if the row writes no content.

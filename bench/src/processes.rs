@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn this_process_has_counters_and_a_dead_one_none() {
+    fn a_live_process_has_counters_and_a_dead_one_has_none() {
         assert!(super::resident_bytes(&[std::process::id()]) > 0);
         assert_eq!(counters(&[u32::MAX]).written_bytes, 0);
     }

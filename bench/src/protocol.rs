@@ -141,7 +141,7 @@ impl ExpectedBody {
     }
 }
 
-/// A request header that carries the saved value, with its prefix and suffix.
+/// A request header that carries the saved ETag or lock token between a prefix and a suffix.
 #[derive(Clone, Copy, Debug)]
 struct SavedValueHeader {
     header: &'static str,
@@ -219,7 +219,12 @@ impl CheckedRequest {
         Self { saves: Some(header), ..self }
     }
 
-    fn sending_held(self, header: &'static str, before: &'static str, after: &'static str) -> Self {
+    fn sending_saved(
+        self,
+        header: &'static str,
+        before: &'static str,
+        after: &'static str,
+    ) -> Self {
         Self { sends: Some(SavedValueHeader { header, before, after }), ..self }
     }
 }
@@ -387,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listing_is_compared_by_its_number_and_its_ends() {
+    fn a_listing_is_checked_by_its_length_and_its_first_and_last_names() {
         let ends = |offset, limit, step| ListingPage { offset, limit, step }.ends();
         assert_eq!(ends(10, 5, 1), ("f0000010".to_owned(), "f0000014".to_owned()));
         assert_eq!(ends(0, 2, 2), ("f0000001".to_owned(), "f0000003".to_owned()));

@@ -93,7 +93,7 @@ pub enum Unit {
 /// The performance target of a row.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Aim {
-    /// At least this percentage of the limit's rate.
+    /// At least this percentage of the limit program's rate.
     PercentOfLimit(f64),
     /// At most this multiple of the base workload's time.
     TimesOfBase(f64),
@@ -145,7 +145,7 @@ impl Row {
         self.work.unit()
     }
 
-    /// Returns the base row to compare with, if any.
+    /// Returns the base row, a plainer workload to compare with, if there is one.
     pub fn base(&self) -> Option<Self> {
         let (work, clients) = self.work.base(self.clients)?;
         Some(Self { work, clients, aim: None, ..self.clone() })

@@ -26,7 +26,7 @@ pub struct Side {
     pub client: Arc<ProtocolClient>,
     /// The nodes that are up.
     pub addresses: Vec<Arc<Address>>,
-    /// Their processes; empty if not known.
+    /// The process ids of those nodes; empty if not known.
     pub pids: Vec<u32>,
 }
 
@@ -156,7 +156,7 @@ pub struct Syncs {
     pub each_log: f64,
 }
 
-/// The sum of a counter over its labels in Prometheus' text.
+/// Sums a counter over all its labels, given metrics in the Prometheus text format.
 fn counter(text: &str, name: &str) -> Option<f64> {
     let values = text.lines().filter_map(|line| {
         let rest = line.strip_prefix(name)?;

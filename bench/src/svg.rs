@@ -1,6 +1,6 @@
-//! Plots a family of rows as bars that show the percentage of the limit and the spread of the
-//! rounds. Rows that the limit program does not support are shown relative to their base and
-//! labelled so.
+//! Plots a family of rows as bars. A bar shows a rate as a percentage of the limit program's rate,
+//! and the spread of the rounds. A row that the limit program does not support is shown relative to
+//! its base workload instead, and its label says so.
 
 use std::fmt::Write;
 

@@ -1,4 +1,5 @@
-//! Formats results as terminal and Markdown tables, with one line per row and side.
+//! Formats results as terminal and Markdown tables, with one line per benchmark row and measured
+//! system.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table};
 

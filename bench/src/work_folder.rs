@@ -15,7 +15,7 @@ const PREFIX: &str = "skep-bench-";
 const FREE_BYTES_MIN: u64 = 10 << 30;
 /// The free space needed for a full run. Space is not reclaimed until a cluster is deleted.
 const FREE_BYTES_MIN_OF_ALL: u64 = 54 << 30;
-/// Nodes reject writes when the free space falls below the disk size divided by this.
+/// Nodes reject writes when the free space falls below `disk size / LEFT_FREE_PART`.
 const LEFT_FREE_PART: u64 = 20;
 
 /// Locks the folder until the returned file is dropped, and removes leftover clusters.

@@ -1,4 +1,4 @@
-//! The clients that run a row's workload against one side for one round.
+//! The clients that run a row's workload for one round against one side (a system being measured).
 
 mod across;
 mod data;
@@ -36,7 +36,7 @@ struct ClientTotals {
 /// Measures one round of a row on one side.
 ///
 /// # Errors
-/// The first request that failed; nothing is measured then.
+/// Returns the error of the first failed request. The round then has no result.
 pub async fn round(
     side: &Side,
     row: &Row,

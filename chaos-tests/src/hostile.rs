@@ -39,8 +39,8 @@ type PossibleContents = Vec<Option<StockContent>>;
 struct TrackedFolder {
     places: Vec<String>,
     files: BTreeMap<String, PossibleContents>,
-    /// The number of retired names per file number. An unanswered request may still take effect,
-    /// even after a later request completed, so its file is never modified again.
+    /// The number of retired names per file number. A name is retired (never modified again) after
+    /// an unanswered request, because that request may still take effect, even after later ones.
     left_alone: BTreeMap<u32, u32>,
 }
 
@@ -232,7 +232,7 @@ impl HostileClient {
             // This is another datasource, so a job stores the contents again.
             to = format!("/personal-files/copy{}", to.replace('/', "-"));
         }
-        // A file that may still change is not certain in the copy either.
+        // If a file's content is uncertain in the source, it is uncertain in the copy too.
         let files = self.folders[folder].files.clone();
         self.tally.folders += 1;
         if transfer(&client, "COPY", &self.folders[folder].places[0], &to).await

@@ -145,7 +145,7 @@ impl Disk {
             fs::File::options().append(true).create(true).open(self.mount.join("ballast"));
         let ballast = ballast.map_err(|error| error.to_string())?;
         let length = fs::metadata(&self.image).map_err(|error| error.to_string())?.len();
-        // ext4 keeps the blocks that it has allocated when it runs out of them.
+        // If ext4 runs out of space midway, the file keeps the blocks allocated so far.
         match fallocate(&ballast, FallocateFlags::empty(), 0, length) {
             Err(rustix::io::Errno::NOSPC) => Ok(()),
             other => Err(format!("the disk did not fill up: {other:?}")),

@@ -92,8 +92,8 @@ pub fn failpoints() -> Vec<String> {
 /// Returns the first of `count` consecutive free ports.
 pub fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Linux gives ports from 32,768 on to outgoing connections. One of those could take the port of
-    // a node while it restarts.
+    // Stay below 32,768. Linux assigns higher ports to outgoing connections, so a connection could
+    // take a node's port while the node restarts.
     let start = 20_000 + u16::try_from(std::process::id() % 100).expect("below 100") * 100;
     loop {
         let port = start + NEXT.fetch_add(count + 1, Ordering::Relaxed) % 2_000;

@@ -201,7 +201,7 @@ macro_rules! calls {
                 }
             )*
 
-            // Each status makes this call to each node, so it is not logged.
+            // This call is not logged, because every status request sends it to every node.
             async fn list_workers(
                 &self,
                 _request: Request<wire::ListWorkersRequest>,

@@ -8,7 +8,7 @@
 //! Invariants:
 //! - A write returns only after every chunk has a write quorum of durable shards.
 //! - A read never returns a byte that failed a checksum.
-//! - Shards of different instances are never combined.
+//! - Shards of different instances are never combined. An instance is one encoding of a chunk.
 //! - Memory use stays within the budget ([`memory`]).
 //! - An instance that a record may reference is never deleted ([`owned_instances`]).
 
@@ -103,13 +103,13 @@ struct ChunkIoContext {
 pub struct Times {
     /// How long a client may take to fill a chunk before the partial chunk is stored.
     pub chunk_fill_max: Duration,
-    /// The duration after which a write becomes a registered upload.
+    /// The duration after which a write is registered as an upload in the metadata.
     pub unregistered_max: Duration,
     /// The interval at which stored chunks are appended to their upload.
     pub append_after: Duration,
     /// How long a shard read may take before another shard is requested as a hedge.
     pub hedge_after: Duration,
-    /// How long a content without versions is kept. Long reads pin their content.
+    /// How long a content is kept once no version refers to it. Long reads pin their content.
     pub grace: Duration,
     /// How long fetched chunks are kept for a stalled client.
     pub unread_max: Duration,
@@ -224,8 +224,8 @@ impl ChunkIoContext {
         readable.map(|device| device.id).filter(|device| self.health.answers(*device)).collect()
     }
 
-    /// Runs `work` in a task that continues if the caller is cancelled. An unclaimed result is
-    /// dropped inside the task, so shutdown also waits for any cleanup that the drop starts.
+    /// Runs `work` in a task that continues if the caller is cancelled. If the caller is gone, the
+    /// task itself drops the result, so shutdown also waits for any cleanup that the drop starts.
     fn spawn<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,

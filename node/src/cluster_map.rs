@@ -1,7 +1,7 @@
 //! This node's snapshot of the cluster: nodes, devices, pools, placement groups and datasources.
 //!
-//! The map is built from the local replica of the system group, which may lag. That is safe:
-//! each chunk record lists its devices, and a group queues every chunk that was placed for an
+//! The map is built from the local replica of the system group, which may lag. That is safe: each
+//! chunk record lists its devices, and a group queues a chunk for repair if it was placed under an
 //! outdated topology.
 //!
 //! Invariant: a map is immutable and is only ever replaced by a newer one.
@@ -38,7 +38,7 @@ pub struct PoolMap {
     pub automatic: bool,
     /// The number of placement groups.
     pub count: PgCount,
-    /// The topology that the device sets were computed for.
+    /// The topology version that the device sets were computed for.
     pub topology: u64,
     /// The placement groups, by index.
     pub groups: Vec<PlacementGroup>,
@@ -130,14 +130,14 @@ impl ClusterMap {
         self.pools.values().all(|pool| pool.topology == self.topology)
     }
 
-    /// Returns true if the datasource with these totals has queued every chunk that does not fit
-    /// the current topology.
+    /// Returns true if a datasource, given by its `totals`, has queued for repair every chunk that
+    /// does not fit the current topology.
     pub fn is_scanned(&self, totals: &meta::GroupTotals) -> bool {
         totals.scanned_topology >= self.topology.max(totals.topology)
     }
 
-    /// Compares a chunk with its placement group's devices. Also returns the topology that the
-    /// result holds for.
+    /// Compares a chunk with its placement group's devices. Also returns the topology version for
+    /// which the result is valid.
     pub fn assess(
         &self,
         datasource: DatasourceId,

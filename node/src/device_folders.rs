@@ -17,7 +17,8 @@ use crate::durable_file::{self, FileError, MODE_PLAIN};
 const FILE: &str = "devices.json";
 const FORMAT: u32 = 1;
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// The number of offers that are kept. Older ones were refused or never proposed.
+/// The number of offers (folders that await a device id) that are kept. Older ones were refused or
+/// never proposed.
 const OFFERS_MAX: usize = 64;
 const GIB: u64 = 1 << 30;
 
@@ -36,7 +37,7 @@ pub struct DeviceFolder {
     /// True if a command added the folder, so that it is used without being configured.
     #[serde(default)]
     pub added: bool,
-    /// The top folder of its file system when it was last opened or offered.
+    /// The mount point of the folder's file system when the folder was last opened or offered.
     pub mount_point: Option<PathBuf>,
 }
 
@@ -158,7 +159,8 @@ impl DeviceFolders {
         self.store().map(|()| nonce)
     }
 
-    /// Turns each offer that has got an id into the entry of its folder.
+    /// Accepts each offer to which the cluster has assigned an id: the offer becomes its folder's
+    /// entry in the list.
     pub(crate) fn accept_offers(
         &mut self,
         id_of: impl Fn([u8; 16]) -> Option<DeviceId>,

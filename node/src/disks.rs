@@ -162,9 +162,9 @@ impl Disks {
 
 /// Returns true if a device shares its file system with the metadata.
 ///
-/// Such a device reserves twice the free space below which the metadata accepts only commands that
-/// free space. Otherwise file data alone could block the creation of small files, folders and
-/// users.
+/// Below a threshold of free space, the metadata accepts only commands that free space. Such a
+/// device keeps twice that threshold free. Otherwise file data alone could block the creation of
+/// small files, folders and users.
 fn shares_file_system(device: &Path, data_folder: &Path) -> bool {
     let number = |path: &Path| {
         path.ancestors().find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())

@@ -242,8 +242,8 @@ impl DataFolder {
         read_identity(&self.path)
     }
 
-    /// Checks that the folder can become a new node: it holds nothing, or what an interrupted `skep
-    /// init` left.
+    /// Checks that the folder can become a new node: it must be empty, except for leftovers of an
+    /// interrupted `skep init`.
     ///
     /// # Errors
     /// [`IdentityError::Occupied`] or [`IdentityError::NotEmpty`].

@@ -150,7 +150,8 @@ impl MasterKey {
         self.cluster
     }
 
-    /// Derives the key with which the API seals its secrets. It cannot open the CA's key.
+    /// Derives the key with which the API seals its secrets. The derived key cannot decrypt the
+    /// CA's key.
     pub fn derive_for_api(&self) -> Zeroizing<[u8; KEY_BYTES]> {
         let key = hmac::Key::new(hmac::HMAC_SHA256, self.expose());
         let mut derived = Zeroizing::new([0; KEY_BYTES]);

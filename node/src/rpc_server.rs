@@ -47,7 +47,8 @@ const HANDSHAKES_MODEST: usize = 8;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a new connection may take to send its first byte.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of open connections without a certificate, as joining nodes use.
+/// The maximum number of open connections without a certificate. Joining nodes use such
+/// connections.
 const JOINERS_MAX: usize = 32;
 /// The number of such connections that any one address is allowed even under load.
 const JOINERS_MODEST: usize = 2;

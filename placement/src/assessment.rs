@@ -13,7 +13,8 @@ use crate::repair_plan::ChunkRecord;
 /// The differences between a chunk and its profile. In a mask, bit i stands for shard i.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Assessment {
-    /// The mask of the shards on devices that are lost or out.
+    /// The mask of the shards on devices that are lost, or out (unresponsive beyond their grace
+    /// period).
     pub gone: u32,
     /// The mask of the shards that belong on other devices. It is 0 if the erasure code has to
     /// change.

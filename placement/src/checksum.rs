@@ -10,8 +10,8 @@
 use crate::ids::InstanceId;
 use crate::limits::CHECKSUM_BLOCK_LENGTH_BYTES;
 
-/// Identifies one shard of one instance. The chunk is implied, since an instance belongs to one
-/// chunk.
+/// Identifies one shard of one instance (one encoding of a chunk). The chunk is implied, since an
+/// instance belongs to one chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ShardAddress {
     /// The instance that the shard belongs to.
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_bytes_elsewhere_fail() {
+    fn the_same_bytes_at_another_address_fail_verification() {
         let here = address(1, 2, 3, 4);
         let checksum = here.block_checksum(5, b"skep");
         assert_eq!(verify_block(here, 5, b"skep", checksum), Ok(()));

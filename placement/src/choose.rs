@@ -16,6 +16,8 @@
 //! The caller handles timeouts by reporting `Slow`, and must delete nothing if the outcome of a
 //! commit is unknown. After the acknowledgement, the plan only reports late shards. Shards that
 //! stay missing are left to the repair queue.
+//!
+//! An *instance* is one encoding of a chunk into k+m shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,8 +115,8 @@ pub enum WriteDecision {
         /// The erasure code of the new instance.
         code: Code,
     },
-    /// A device stored its shard after it had been replaced. Delete the shard, since no record will
-    /// refer to it.
+    /// A device stored its shard after the plan had already chosen another device instead. Delete
+    /// the shard, since no record will refer to it.
     Discard {
         /// The instance that the shard belongs to.
         instance: InstanceId,
@@ -312,8 +314,8 @@ impl WritePlan {
             shard.device == device && !(shard.durable && failure == DeviceFailure::Slow)
         });
         let Some((index, _)) = concerned else { return Vec::new() };
-        // A durable shard no longer counts if its device dies before the acknowledgement, which
-        // promises that the chunk survives w−k *further* losses.
+        // A durable shard no longer counts if its device dies before the acknowledgement. The
+        // acknowledgement promises that the chunk survives w−k *further* losses.
         if let Some(substitute) = self.substitute(device, false) {
             return vec![self.send(index, substitute)];
         }

@@ -125,7 +125,7 @@ impl Device {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterView {
     devices: BTreeMap<DeviceId, Device>,
-    /// For each device that replaced another, the first device in that line of replacements.
+    /// The original device behind each replacement. If C replaced B, which replaced A, C maps to A.
     ancestors: BTreeMap<DeviceId, DeviceId>,
 }
 

@@ -1,6 +1,6 @@
-//! Chooses a device in a distinct failure domain for every shard of an instance. A shard goes to
-//! its home (its position in the placement group's set) if that is writable, and otherwise to the
-//! most preferred device.
+//! Chooses a device in a distinct failure domain for every shard of an instance (one encoding of a
+//! chunk). A shard goes to its home (its position in the placement group's set) if that is
+//! writable, and otherwise to the most preferred device.
 //!
 //! Invariant: a [`Layout`] has k+m devices in k+m different domains. m is as requested, and k is
 //! never larger than requested.
@@ -27,7 +27,8 @@ struct Candidate {
     device: DeviceId,
     /// The number of its failure domain among those of the view.
     domain: u32,
-    /// Its number among the devices, which serves as its domain in a degraded write.
+    /// The device's own number. It serves as the domain in a degraded write, which spreads over
+    /// devices because too few failure domains are up.
     own: u32,
     draining: bool,
 }
@@ -137,8 +138,8 @@ impl Candidates {
         }
     }
 
-    /// Assigns each shard to its home device, then fills the gaps by preference. Home positions
-    /// apply only to the profile's erasure code, because they are its shard indexes.
+    /// Assigns each shard to its home device, then fills the gaps by preference. Home positions are
+    /// the shard indexes of the profile's erasure code, so they do not apply to any other code.
     fn devices_for(
         &self,
         code: Code,

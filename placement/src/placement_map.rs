@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn places_move_only_to_or_from_the_device_that_changed() {
+    fn shards_move_only_to_or_from_the_device_that_changed() {
         use crate::cluster_view::DeviceState::{Draining, Lost};
         let was = ClusterBuilder::nodes(8).devices_per_node(2).zones(4).view();
         let first = || was.device(DeviceId(1)).unwrap().clone();

@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn m_stays_and_k_shrinks() {
+    fn too_few_domains_reduce_data_shards_but_not_parity() {
         assert_eq!(code("2+1").shrunk_to(2), Some(code("1+1")));
         assert_eq!(code("4+2").shrunk_to(5), Some(code("3+2")));
         assert_eq!(code("4+2").shrunk_to(9), Some(code("4+2")));
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_have_their_classes() {
+    fn the_length_determines_the_size_class() {
         let profile: Profile = "4+2/zone".parse().unwrap();
         let of = |length| Code::for_length(profile, length).map(|code| code.to_string());
         assert_eq!(of(0), None);

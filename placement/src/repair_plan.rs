@@ -5,6 +5,9 @@
 //! - A record lists no device twice, and a plan never adds a shard to a failure domain in which
 //!   another shard stays.
 //! - A shard that is on any device of its home stays there, so no more data moves than necessary.
+//!
+//! A chunk's *home* is the device set of its placement group. An *instance* is one encoding of the
+//! chunk.
 
 use std::collections::BTreeSet;
 
@@ -123,8 +126,8 @@ impl<'a> Repair<'a> {
             return RepairPlan::Wait(WaitReason::TooFewShards { found, needed });
         }
         let lost = self.shards(|shard, device| record.lacks(shard) || view.state(device).is_gone());
-        // Re-encoding a damaged chunk without parity would add no protection. Keep its remaining
-        // shards, if there are several, until there are devices to rebuild the others on.
+        // Re-encoding a damaged chunk without parity would add no protection. If several of its
+        // shards remain, keep them until there are devices on which to rebuild the missing ones.
         let is_worth_it =
             self.wanted.parity() > 0 || lost.is_empty() || lost.len() + 1 == record.devices.len();
         if record.code != self.wanted
@@ -148,7 +151,8 @@ impl<'a> Repair<'a> {
         let home = self.request.group.home(self.record.code);
         let mut shards = Vec::new();
         for shard in displaced {
-            // A shard that stays missing keeps its device, so no other shard may take that one.
+            // A shard that stays missing is still listed with its old device, so no other shard may
+            // take that device.
             let others = home.iter().chain(self.request.preference);
             let others = others.filter(|device| !devices.contains(device));
             let mut choices = devices.get(usize::from(*shard)).into_iter().chain(others).copied();

@@ -250,7 +250,7 @@ fn is_quorum(voters: &[BTreeSet<u64>], those: &BTreeSet<u64>) -> bool {
 pub struct Recovered {
     /// The node that hosts the replica.
     pub node: NodeId,
-    /// The new Raft id of its group's only member.
+    /// The replica's new Raft id. It is now the only member of its group.
     pub raft_id: RaftId,
 }
 

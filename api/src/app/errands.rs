@@ -1,5 +1,5 @@
-//! The background work that is done with the rights of a user outside any request: mails about
-//! notices, and the archive of the audit log.
+//! Background work that uses a user's rights without a request from that user: mailing inbox
+//! notices, and archiving the audit log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,17 +37,18 @@ impl App {
         digest::queue_due(self).await
     }
 
-    /// Archives the days that have ended, if this node leads the system group.
+    /// Archives the audit lines of the days that have ended, if this node leads the system group.
     ///
     /// # Errors
-    /// A file cannot be written. Its lines are kept meanwhile.
+    /// A file cannot be written. Its lines stay in the audit log until it can.
     pub async fn archive_audit(&self) -> Result<(), Failure> {
         let worker = self.service().metadata().worker(WorkerName::AuditArchive);
         while archive::write_next_day(self, &worker).await? {}
         Ok(())
     }
 
-    /// Returns a user as a caller without an address or a client, unless it is disabled or gone.
+    /// Returns a caller that acts for a user outside a request, so it has no address and no client.
+    /// A disabled or deleted user gets none.
     pub(crate) async fn absent_caller(
         &self,
         user: RecordId,

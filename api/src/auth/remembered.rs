@@ -19,19 +19,21 @@ use crate::ports::Random;
 /// An account at a specific revision.
 #[derive(Clone, Copy, Debug)]
 pub struct AccountRevision<'a> {
-    /// The salted hash of the password. A login would not do, because a new account can reuse it.
+    /// The salted hash of the password. The login would not identify the account, because a new
+    /// account can reuse a login.
     pub phc: &'a str,
     /// The user's revision as read for this request.
     pub revision: u64,
 }
 
-/// The point of a sign-in at which the cache is asked.
+/// The stage of a sign-in at which the cache is consulted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked {
-    /// A wrong guess may never be counted, because the queue is full or the client leaves. Each
-    /// cached password therefore stops answering here after a few misses.
+    /// The request has not queued for its password check yet. A wrong guess here may never be
+    /// counted, because the queue may be full or the client may leave. So after a few wrong
+    /// guesses, a cached password is no longer accepted at this stage.
     BeforeQueue,
-    /// The request has its turn, and a wrong guess is counted at once.
+    /// The request is at the front of the queue, and a wrong guess is counted at once.
     InTurn,
 }
 
@@ -171,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn guesses_that_never_get_a_turn_are_limited() {
+    fn guesses_against_the_cache_are_limited_even_if_they_never_queue() {
         let (memory, now) = (memory(10), Instant::now());
         let (right, wrong) = (Secret::new("right".to_owned()), Secret::new("wrong".to_owned()));
         let alice = AccountRevision { phc: "alice", revision: 4 };

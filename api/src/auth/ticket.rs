@@ -33,7 +33,7 @@ pub(crate) fn hash(ticket: &Secret) -> [u8; 32] {
     token::hash(&Secret::new(format!("ticket:{}", ticket.expose())))
 }
 
-/// Returns the one failure for all tickets that cannot be spent.
+/// Returns the failure for an unusable ticket. It is the same whatever the reason.
 pub(crate) fn ended() -> Failure {
     Failure::new(ErrorCode::Unauthorized, "this has expired or was already used; start again")
 }
@@ -41,7 +41,8 @@ pub(crate) fn ended() -> Failure {
 /// The first half of an authorization code and of all refresh tokens that descend from it.
 ///
 /// It contains the user's id and a secret from which the session's id is derived. An old refresh
-/// token therefore still identifies its session, although its record is long gone.
+/// token therefore still identifies its session, even after the token's own record has been
+/// deleted.
 pub(crate) struct Lineage([u8; 32]);
 
 impl Lineage {

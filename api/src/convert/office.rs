@@ -12,8 +12,8 @@ pub(super) fn text(bytes: &[u8]) -> Option<String> {
     Some(without_markup(&office_markup(bytes)?))
 }
 
-/// A reader that fails after a number of bytes. The members of a crafted archive overlap, so that
-/// the same bytes would be unpacked thousands of times.
+/// A reader that fails after a number of bytes. The members of a crafted archive can overlap, so
+/// without this limit the same bytes could be unpacked thousands of times.
 struct MeteredReader<'a> {
     bytes: Cursor<&'a [u8]>,
     left: usize,

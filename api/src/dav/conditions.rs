@@ -1,7 +1,7 @@
 //! HTTP conditional requests.
 //!
 //! The conditions of a read are evaluated here. Those of a write become part of its command and are
-//! evaluated when that is applied.
+//! evaluated when the command is applied.
 //!
 //! Source: RFC 9110, section 13.
 

@@ -46,7 +46,8 @@ pub(crate) async fn serve(
     }
 }
 
-/// Renders a failure. Each link has its own realm, so clients do not offer it another's password.
+/// Renders a failure. Each link has its own realm, so clients do not send one link's password to
+/// another link.
 pub(crate) fn refusal(failure: &Failure, method: &Method, hash: &str) -> Response {
     let mut response = error_response(failure, method);
     let realm = HeaderValue::from_str(&format!("Basic realm=\"Link {hash}\", charset=\"UTF-8\""));

@@ -63,7 +63,8 @@ impl PropertyUpdate {
         }
     }
 
-    /// Limits the size of the new values, each of which repeats the declarations around it.
+    /// Limits the size of the new values. They can be larger than the request, because each value
+    /// repeats the namespace declarations of its enclosing elements.
     fn check_size(&self) -> Result<(), Failure> {
         let values = self.patch.changes.iter().filter_map(|change| change.element.as_ref());
         if values.map(String::len).sum::<usize>() > crate::limits::PROPERTY_PATCH_BYTES {

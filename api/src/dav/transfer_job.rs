@@ -3,6 +3,8 @@
 //! Locks, preconditions and the `If` header are checked before the job starts, and again by the
 //! command that puts the entry at its target. That command also replaces any existing target, so
 //! the replacement is atomic.
+//!
+//! A *state list* is one list of conditions in the `If` header.
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -88,8 +90,9 @@ async fn target_is_free(
 
 /// Checks locks and conditions before the job starts, and returns the context for the job.
 ///
-/// Within one datasource, the context keeps all state lists. Across datasources, it keeps the lists
-/// about the target, or none if a list about the source is already satisfied.
+/// Within one datasource, the context keeps all state lists. Across datasources, it keeps only the
+/// lists about the target. If a list about the source is already satisfied, it keeps none, because
+/// one satisfied list is enough.
 async fn check_conditions(
     caller: &Caller,
     kind: TransferMethod,

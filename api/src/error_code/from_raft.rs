@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn every_rejection_has_a_sentence() {
+    fn every_rejection_has_a_message() {
         for number in (0..=31).chain(33..=36) {
             let rejection =
                 Rejection { code: number, detail: "plan.pdf".to_owned(), ..Rejection::default() };

@@ -20,7 +20,7 @@ use crate::turns::Turns;
 /// The assets that this node has fetched.
 #[derive(Debug)]
 pub(crate) struct PeerAssets {
-    /// Limits the calls to peers, which anybody can cause.
+    /// Limits the calls to peers, because any anonymous client can trigger them.
     turns: Turns<IpAddr>,
     fetched: ByteCache<String>,
 }

@@ -1,4 +1,4 @@
-//! Lets a page that was loaded from one node continue through the others.
+//! Lets the web page send its requests to other nodes than the one that it was loaded from.
 //!
 //! Invariant: only the origins of this cluster's nodes may read responses, and never with cookies.
 //!

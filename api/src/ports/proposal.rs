@@ -10,7 +10,8 @@ use skep_raft::handle::Proposed;
 /// A callback that reauthorizes a command. It yields `None` if the command must not be repeated.
 type Renewal = dyn Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync;
 
-/// A command that is repeated while it is rejected only because rights have changed.
+/// A command that is reauthorized and retried if its only reason for rejection is that rights have
+/// changed.
 pub struct Proposal {
     command: Command,
     renewal: Option<Box<Renewal>>,

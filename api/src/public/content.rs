@@ -18,8 +18,9 @@ use crate::service::user_path::UserPath;
 
 const THUMBNAIL_PIXELS: u32 = 1_024;
 
-/// Returns true if a GET may count as a download. If downloads are limited, it must come from a
-/// media player or from a resumed download, and not from a mail scanner that follows every address.
+/// Returns true if a GET may count as a download. On a link with a download limit, the GET must
+/// come from a media player or a resumed download. This keeps mail scanners, which follow every
+/// URL, from using up downloads.
 pub(super) fn is_deliberate(visit: &Visit, parts: &Parts) -> bool {
     !visit.link.is_limited() || (visit.has_returned && parts.headers.contains_key(RANGE))
 }
@@ -66,7 +67,8 @@ pub(super) async fn view(
     headers.remove(CONTENT_DISPOSITION);
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     if kind == "application/pdf" {
-        // Browsers refuse to start their PDF viewer in a sandbox. The viewer has its own.
+        // Browsers refuse to start their PDF viewer in a sandbox. The viewer has a sandbox of its
+        // own.
         let policy = "script-src 'none'; frame-ancestors 'none'";
         headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
     }

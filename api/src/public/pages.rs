@@ -184,8 +184,8 @@ fn download_button(visit: &Visit, below: &UserPath, text: &str, size: u64) -> Ma
     }
 }
 
-/// Renders a control that counts as a download. If downloads are limited it is a form, which mail
-/// scanners skip.
+/// Renders a control that counts as a download. If downloads are limited, the control is a form
+/// instead of a link, because mail scanners do not submit forms.
 fn counted(visit: &Visit, address: &str, class: &str, label: &Markup) -> Markup {
     html! {
         @if visit.link.is_limited() {
@@ -333,7 +333,7 @@ fn date(micros: u64) -> String {
         let month = time.month().to_string();
         match language::current() {
             "en" => format!("{} {month:.3} {}", time.day(), time.year()),
-            // The form of ISO 8601 needs no names of months.
+            // The ISO 8601 format has no month names to translate.
             _ => time.date().to_string(),
         }
     })

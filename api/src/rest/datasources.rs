@@ -140,7 +140,8 @@ pub(crate) async fn change(
         return Err(Failure::new(ErrorCode::NotFound, why).into());
     }
     let mut change = parse_change(&sent)?;
-    // Responses show the default as 0, and a client may send that back. Any other 0 is refused.
+    // Responses show the default history as 0, and a client may send that value back unchanged. In
+    // any other case, 0 is refused.
     if change.history_seconds == Some(0) && datasource_named(view, &name)?.history_seconds == 0 {
         change.history_seconds = None;
     }

@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/graph/relation/{user}", get(contacts::relation))
 }
 
-/// Returns the rows that are in force for an object.
+/// Returns the policy rows (access rules) that are in force for an object.
 pub(crate) fn policies_json(resource: &str, object: &Visibility) -> Vec<PolicyMessage> {
     let message = |row: &ResourcePolicy| PolicyMessage {
         resource: resource.to_owned(),
@@ -49,8 +49,8 @@ pub(crate) fn policies_json(resource: &str, object: &Visibility) -> Vec<PolicyMe
     object.rows.iter().map(message).collect()
 }
 
-/// Parses the rows that a client sent. Rows that it was shown as locked are dropped, because they
-/// may name a former member or owner by now.
+/// Parses the rows that a client sent. Rows marked as locked are dropped: the server computed them,
+/// and they may name someone who is no longer a member or the owner.
 pub(crate) fn policies_of(sent: &[PolicyMessage]) -> Result<Vec<ResourcePolicy>, Failure> {
     sent.iter().filter(|row| !row.locked).map(policy_of).collect()
 }

@@ -25,7 +25,7 @@ pub(super) fn routes() -> Router<App> {
         .route("/skep/audit/settings", get(audit::audit_settings).put(audit::put_audit_settings))
 }
 
-/// Authenticates an administrator, before anything of the body is looked at.
+/// Authenticates an administrator, before the body is parsed.
 async fn administrator(request: &RestRequest) -> Result<Caller, Failure> {
     let caller = request.caller().await?;
     let _proof = caller.administer()?;

@@ -1,4 +1,4 @@
-//! `/a/share` and `/a/skep/share`: cells and public links.
+//! `/a/share` and `/a/skep/share`: cells (folders shared with other users) and public links.
 
 mod archive;
 mod cards;
@@ -113,7 +113,8 @@ fn selection_of(nodes: &[SentNode]) -> Result<Vec<Selected>, Failure> {
     nodes.iter().map(selected).collect()
 }
 
-/// Converts seconds to a stamp. It refuses milliseconds, with which a share would never end.
+/// Converts Unix seconds to a stamp. Times from the year 10000 on are refused: the client has
+/// probably sent milliseconds, and the share would in effect never expire.
 fn stamp_of(field: &str, seconds: i64) -> Result<u64, Failure> {
     const YEAR_10000: u64 = 253_402_300_800;
     let seconds = u64::try_from(seconds).ok().filter(|seconds| *seconds < YEAR_10000);

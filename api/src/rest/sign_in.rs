@@ -78,7 +78,7 @@ fn account(caller: &Caller, uri: &Uri) -> Result<AccountProof, Failure> {
     let Some(login) = query.user.filter(|login| login != caller.login()) else {
         return caller.own();
     };
-    // This comes before the lookup, so that nobody else learns whether the login exists.
+    // Check this before the lookup, so that only administrators learn whether the login exists.
     let _may_administer = caller.administer()?;
     caller.authorize(Account(record_id(&by_login(caller.view(), &login)?.id)))
 }

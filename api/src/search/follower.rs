@@ -74,7 +74,8 @@ impl FeedFollower {
         result.map(|()| has_changes)
     }
 
-    /// Adds texts to the entries that they still belong to. The next catch-up commits them.
+    /// Adds each fetched text to its entry, unless the file has changed since. The next catch-up
+    /// commits them.
     pub(super) async fn add_texts(&mut self, texts: Vec<FetchedText>) -> Result<(), IndexingError> {
         for text in texts {
             let tree =

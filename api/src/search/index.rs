@@ -198,7 +198,8 @@ impl SearchIndex {
         }
         for (field, words) in [(self.name, &indexed.name), (self.tags, &indexed.tags)] {
             for word in split(words) {
-                // Otherwise a search for one digit would have to visit every number.
+                // Index the prefixes too. Otherwise a search for one digit would have to visit
+                // every number.
                 for (end, _) in word.char_indices().skip(1).take(limits::PREFIX_LETTERS_MAX) {
                     document.add_text(field, &word[..end]);
                 }

@@ -38,7 +38,8 @@ impl SearchTerms {
     }
 }
 
-/// A subtree to search. Leaving out its hidden parts keeps them from crowding out the results.
+/// A subtree to search. The parts that are hidden from the caller are left out, so that their
+/// matches do not crowd out the visible ones.
 #[derive(Clone, Debug)]
 pub(crate) struct SearchScope {
     pub(crate) top: SubtreeKey,

@@ -1,7 +1,8 @@
-//! Limits the memory of all open HTTP/2 requests, and of all others with a large head.
+//! Limits the memory of all open HTTP/2 requests, and of HTTP/1 requests with a large head (request
+//! line and headers).
 //!
-//! The limit on connections does not: each one carries many requests, and compression lets a few
-//! bytes stand for thousands of headers.
+//! The limit on connections is not enough for that: each connection carries many requests, and
+//! compression lets a few bytes stand for thousands of headers.
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -21,9 +22,11 @@ use crate::rest::charged_response::hold_until_sent;
 const REQUEST_BYTES: usize = 32 * 1024;
 /// The size of a header beyond its name and value. Source: RFC 9113, section 6.5.2.
 const HEADER_BYTES: usize = 32;
-/// The memory per byte of a head, which is parsed, and may be escaped and repeated in the response.
+/// The memory needed per byte of a head. The head is parsed, and may be escaped and repeated in the
+/// response.
 const HEAD_FACTOR: usize = 8;
-/// The estimate up to which the limit on connections is enough for an HTTP/1 request.
+/// The estimated size up to which an HTTP/1 request is not charged, because the limit on
+/// connections already bounds such requests.
 const HTTP1_BYTES_FREE: usize = 3 * REQUEST_BYTES;
 
 /// Answers a request, and charges its peer for it until the response has been sent.
@@ -38,7 +41,8 @@ pub(super) async fn answer_within(
         return router.oneshot(request).await;
     }
     let Some(permit) = budget.try_take(&network_of(peer), bytes) else {
-        // A body would stay in memory for as long as the client does not read it.
+        // The refusal has no body, because a body would stay in memory for as long as the client
+        // does not read it.
         return Ok((StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response());
     };
     router.oneshot(request).await.map(|response| hold_until_sent(response, permit))

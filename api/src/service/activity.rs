@@ -1,7 +1,10 @@
 //! Watches, inboxes and the activity of files and people.
 //!
-//! Invariant: stored notices contain only ids. Each is shown only if its reader may see its object
-//! at that moment, according to a system view that was read after the notice.
+//! Invariant: stored notices contain only ids. A notice is shown only if the reader may see the
+//! entry or share that it is about, according to a system view that was read after the notice.
+//!
+//! A *watch* is a user's subscription to the changes of an entry. A *notice* is the stored record
+//! of one event, and is shown to clients as an *activity*.
 
 pub(crate) mod digest;
 mod notify;

@@ -114,7 +114,7 @@ impl Service {
         }
     }
 
-    /// Returns the audit line of something that was done without a command.
+    /// Builds the audit line for an action that involved no Raft command, such as a read.
     fn audit_line<A: Action, S: Subject>(
         &self,
         proof: &Authorized<A, S>,

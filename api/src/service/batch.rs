@@ -143,7 +143,8 @@ impl Step {
         }
     }
 
-    /// Repeats the step's decisions against `view`, and returns its reaches.
+    /// Repeats the step's decisions against `view`, and returns the reaches (the caller's rights in
+    /// each folder) that result.
     fn reaches(&self, view: &SystemView, now_micros: u64) -> Result<StepReach, Failure> {
         let reach = match self {
             Step::CreateFolder { at, .. } | Step::Delete { at, .. } | Step::SetMeta { at, .. } => {
@@ -254,7 +255,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<Vec<Entry>, Failure> {
         let datasource = check(&steps)?;
-        // The first step of each group stands for all that need the same decisions.
+        // Group the steps that need the same authorization, and check only the first of each group.
         let mut groups: BTreeMap<_, (usize, Vec<u32>)> = BTreeMap::new();
         for (number, (index, step)) in (0..).zip(steps.iter().enumerate()) {
             groups

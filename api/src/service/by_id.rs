@@ -78,8 +78,8 @@ pub(crate) fn readable_roots(caller: &Caller) -> Result<Vec<Place>, Failure> {
     Ok(roots(caller)?.into_iter().map(|root| root.place).collect())
 }
 
-/// Returns the caller's readable roots. Admin workspaces come first, because they show more of the
-/// past than shares.
+/// Returns the caller's readable roots. Admin workspaces come before shares, because a share hides
+/// the history from before it was created.
 fn roots(caller: &Caller) -> Result<Vec<VisibleRoot>, Failure> {
     let visible = |proof: &Authorized<ReadTree, Place>| {
         Some(VisibleRoot { base: proof.subject().root_id()?, place: proof.subject().clone() })

@@ -54,7 +54,8 @@ impl CheckedDownload {
         if !is_renewed || self.proof.reach().is_none() {
             return Ok(());
         }
-        // Only the group knows whether the reach covers the file, which may have been renamed.
+        // The file may have been renamed, so only its Raft group can tell whether the caller's
+        // rights still cover it.
         let (place, at) = (self.proof.subject(), self.proof.subject().instant());
         let by_id = EntryPath { base: self.file.clone(), names: Vec::new() };
         let path = Some(if at == 0 { by_id } else { place.entry() });

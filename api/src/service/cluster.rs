@@ -28,8 +28,8 @@ impl Service {
         // Probing a node may have used up the deadline.
         let mut context = context.continued();
         if prepared.join_token.is_some() {
-            // A repeated request has generated a new secret, which is valid only if it is stored
-            // too.
+            // A retry generates a new secret, which is valid only if it is stored. So the retry
+            // must not be deduplicated.
             context = context.repeatable(None);
         }
         self.propose_cluster(&proof, prepared.command.clone(), &context).await?;

@@ -1,5 +1,5 @@
-//! Limits the memory that requests use for results that are not streamed. A limit on their
-//! number is not enough, because an entry can have large notes and a long path.
+//! Limits the memory that requests use for results that are not streamed. A limit on the number of
+//! results is not enough, because an entry can have large notes and a long path.
 
 use bytes::Bytes;
 use skep_metadata::query::path_bytes;
@@ -14,7 +14,8 @@ use crate::limits;
 #[derive(Debug)]
 pub(crate) struct CollectedSize {
     bytes: usize,
-    /// The free allowance, which is also the size of each permit.
+    /// The number of bytes that may be collected without using the node's budget. Beyond that, the
+    /// budget is taken in steps of this size.
     step: usize,
     budget: Budget<Bytes>,
     user: Bytes,
@@ -26,7 +27,7 @@ impl CollectedSize {
         Self { bytes: 0, step: limits::COLLECTED_BYTES_FREE, budget, user, permits: Vec::new() }
     }
 
-    /// Gives a new count the smaller allowance of a listing.
+    /// Switches to the smaller free allowance for listings. Call this before anything is counted.
     pub(crate) fn for_listing(self) -> Self {
         Self { step: limits::LISTING_BYTES_FREE, ..self }
     }
@@ -65,7 +66,7 @@ impl CollectedSize {
     }
 
     /// Charges the budget in steps of the free allowance. It never waits, because requests that
-    /// already hold memory would wait for each other.
+    /// already hold memory could deadlock waiting for each other.
     fn charge(&mut self) -> Result<(), Failure> {
         while self.bytes > (1 + self.permits.len()) * self.step {
             let Some(permit) = self.budget.try_take(&self.user, self.step) else {

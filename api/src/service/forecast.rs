@@ -9,8 +9,9 @@ use super::place::Place;
 use crate::app::Caller;
 use crate::limits;
 
-/// Returns the stamp of each removal by version number, given all versions, newest first. Returns
-/// `None` if that takes too much work, and in a share, which hides older versions.
+/// Takes all versions, newest first, and returns the stamp at which each will be removed, by
+/// version number. Returns `None` if that takes too much work, or if the file is seen through a
+/// share, which hides older versions.
 pub(crate) fn removals(
     caller: &Caller,
     place: &Place,

@@ -1,7 +1,7 @@
 //! Outgoing mail: its settings, and the queue in the system group.
 //!
 //! Invariants: a mail is encoded once, so every attempt has the same `Message-ID`. Its link starts
-//! with the configured URL, never with a `Host` header that a stranger could have chosen.
+//! with the configured URL, never with a `Host` header that an attacker could have chosen.
 
 mod delivery;
 pub(crate) mod share_mail;

@@ -12,7 +12,8 @@ use skep_metadata::wire::meta::v1::{EntryPage, EntryPath};
 use crate::limits;
 use crate::service::place::Place;
 
-/// The number of members between two marks of a page.
+/// The number of members between two marks. A mark is a name that a query reports along the way,
+/// and from which a later page can start.
 const MARKED_EVERY: u64 = 1_000;
 
 /// Identifies a page by folder, instant, member kind and offset.
@@ -31,8 +32,8 @@ pub(crate) struct PageKey {
 pub(crate) struct PageHint {
     /// The folder's id.
     folder: Bytes,
-    /// The last change in the folder's subtree. It is 0 for a past instant that is final and after
-    /// which the folder has changed.
+    /// The time of the last change in the folder's subtree. It is 0 if the hint is for a past
+    /// instant that can no longer change, and the folder has changed since that instant.
     changed_at: u64,
     /// The name after which the page begins.
     pub(crate) after: String,

@@ -25,7 +25,7 @@ use crate::auth::rights::{ChangeAccount, ReadAccount, Subject};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-/// A user who looks at other people, with the view on which that is decided.
+/// A user who looks at other people, and the system view that decides whom that user may see.
 #[derive(Clone, Debug)]
 pub(crate) struct Viewer {
     pub view: SystemView,
@@ -97,8 +97,8 @@ impl Viewer {
     }
 }
 
-/// Plans a command on a fresh view and proposes it, and plans it again if rights or the record
-/// change in between. A plan of `None` changes nothing. Returns a viewer that sees the result.
+/// Plans a command on a fresh view and proposes it. If rights or the record change in between,
+/// plans it again. A plan of `None` changes nothing. Returns a viewer that sees the result.
 async fn change(
     caller: &Caller,
     plan: impl Fn(&Viewer) -> Result<Option<What>, Failure>,
@@ -119,7 +119,7 @@ async fn change(
     }
 }
 
-/// A change that a user was found to be allowed to make at one revision of the rights.
+/// A change that was authorized for a user at one revision of the rights.
 struct Planned {
     user: RecordId,
     revision: u64,

@@ -200,7 +200,7 @@ mod tests {
     use super::PreviewTally;
 
     #[test]
-    fn a_content_is_freed_by_the_last_page_that_drops_it() {
+    fn a_content_counts_as_freed_once_its_last_version_is_pruned() {
         let partly =
             |content, dropped| PartlyDropped { content, dropped, references: 3, bytes: 10 };
         let page = |partly: Vec<PartlyDropped>| PruneAnswer {

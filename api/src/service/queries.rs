@@ -1,6 +1,7 @@
 //! The one way in which entries are queried on behalf of a caller.
 //!
-//! Invariant: an answer was filtered by a reach that is at least as recent as its data.
+//! Invariant: every answer is filtered by the caller's *reach* (the rights in each folder), and
+//! that reach is at least as recent as the data in the answer.
 
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Answer, answer, query};

@@ -1,9 +1,9 @@
 //! Early quota checks and usage reports. Quotas are enforced at commit; checking early only avoids
 //! reading a body needlessly.
 //!
-//! Invariants: a place without quotas costs no query. The commit would also refuse any write that
-//! is refused here, unless space is freed in the meantime or, for a datasource quota, the bytes are
-//! already stored.
+//! Invariants: a place without quotas costs no query. A write that is refused here would also be
+//! refused at commit, with two exceptions: space is freed in the meantime, or the quota is a
+//! datasource's and the bytes are already stored.
 
 use futures_util::StreamExt;
 use skep_metadata::system_view::SystemView;
@@ -90,8 +90,8 @@ impl Service {
     }
 
     /// Ends a body of unknown length once it alone exceeds a quota, so that it cannot fill the
-    /// disks. A body of one chunk is left to the commit, whose refusal reports the usage and the
-    /// limit.
+    /// disks. A body that fits into one chunk is not cut off, because the commit's refusal is more
+    /// helpful: it reports the usage and the limit.
     pub(super) fn within_quota<A: Action>(
         &self,
         proof: &Authorized<A, Place>,
@@ -146,7 +146,8 @@ impl Service {
         Ok(usage)
     }
 
-    /// Reads the counters that a quota limits, which may lie beyond the caller's reach.
+    /// Reads the counters that a quota limits, even if they belong to a folder that the caller may
+    /// not see.
     async fn counters(
         &self,
         place: &Place,

@@ -76,7 +76,8 @@ impl Service {
                 break;
             }
             if page.too_old {
-                // The page names the position at which the feed begins, so this window is the last.
+                // The window starts before the oldest retained change. The page says where the feed
+                // begins, so read from there and make this window the last.
                 start = 0;
             } else if !page.more || page.last_index > end {
                 if start == 0 {

@@ -19,7 +19,8 @@ pub(super) struct RightsPace {
 }
 
 impl RightsPace {
-    /// Waits until the user's bucket has room. Fails at once if that is after the deadline.
+    /// Waits until the user's bucket has room. Fails at once if the wait would go past the
+    /// deadline.
     pub(super) async fn wait(&self, user: RecordId, deadline: Instant) -> Result<(), Failure> {
         let now = Instant::now();
         let empty_at =

@@ -1,5 +1,5 @@
-//! Stores and deletes security policies. The check that their author is not locked out is part of
-//! every proposal, so it is repeated whenever rights have changed in the meantime.
+//! Stores and deletes security policies. Every proposal checks that the change does not lock out
+//! its author, so that check is repeated whenever rights have changed in the meantime.
 
 pub(crate) mod dry_run;
 

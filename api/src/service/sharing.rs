@@ -1,10 +1,13 @@
 //! Creates, changes and deletes shares, which are cells and public links.
 //!
-//! This module decides who may do what with a share as an object. Access to its files is decided
-//! like any other, and is always limited by the owner's present rights. So the checks here that
-//! concern files only give early and clear answers.
+//! This module decides who may see, change or delete the share itself. Access to the shared files
+//! is authorized like any other file access, and is always limited by the owner's current rights.
+//! The checks on files in this module therefore only serve to give early and clear errors.
 //!
 //! Invariant: a share whose card the caller may not read is answered like one that does not exist.
+//!
+//! A *cell* shares files and folders with other users. A share's *card* is its name, description
+//! and members.
 
 pub(crate) mod cells;
 mod downloads;
@@ -121,7 +124,8 @@ impl Share {
         Visibility::of_workspace(&self.record, &self.roles())
     }
 
-    /// Applies the resource policies. An excluded person gains nothing from the members' rows.
+    /// Applies the resource policies. The policy rows for members do not apply to a person who is
+    /// excluded from the cell.
     pub(crate) fn allows(&self, subjects: &Subjects, action: ObjectAction) -> bool {
         let roles = if self.has_member(subjects) { subjects.roles.as_slice() } else { &[] };
         Visibility::of_workspace(&self.record, roles).allows(subjects, action)
@@ -314,7 +318,8 @@ pub(crate) fn no_share() -> Failure {
     Failure::not_found("the share")
 }
 
-/// Builds the one answer for links that are unknown, closed, ended or used up.
+/// Builds the failure for a link that is unknown, closed, expired or out of downloads. It is the
+/// same in all these cases.
 pub(crate) fn link_ended() -> Failure {
     Failure::new(ErrorCode::NotFound, "This link does not exist or has ended.")
 }

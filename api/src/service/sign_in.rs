@@ -1,7 +1,7 @@
 //! Leads a user from the password to a session, through the steps that the account needs.
 //!
-//! Invariant: between the steps the client holds only a ticket, and the next step is always
-//! derived from the current state of the account.
+//! Invariant: between the steps the client holds only a ticket (a secret that is good only for the
+//! next step), and the next step is always derived from the current state of the account.
 
 pub(crate) mod factors;
 mod families;
@@ -100,7 +100,8 @@ impl Service {
             }
             Some(SignInStep::Enrol) => {
                 let seed = Seed::derive(&input.ticket.secret);
-                // The password alone must not add a factor beside one that was set up meanwhile.
+                // If a factor was set up in the meantime, someone who knows only the password must
+                // not be able to add another.
                 let factor =
                     NewFactor { seed, code: input.code, label: String::new(), only_first: true };
                 recovery_codes = self.put_factor(&proof, factor, context).await?;

@@ -95,7 +95,7 @@ impl Service {
     }
 }
 
-/// Describes the top level. Its ETag changes with that of any root.
+/// Describes the top level. Its ETag changes whenever the ETag of any root does.
 fn folder_of(place: &Place, roots: &[Entry]) -> Entry {
     let mut hasher = FileHasher::new();
     for root in roots {

@@ -116,8 +116,8 @@ pub(super) fn check_copy(from: &Place, to: &Place) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Refuses to move a root, or to move anything out of a share: there the owner could not restore
-/// it, and the versions from before it was shared would become visible.
+/// Refuses to move a root, or to move anything out of a share. Outside the share, the owner could
+/// not restore the entry, and its versions from before it was shared would become visible.
 pub(super) fn check_move(from: &Place, to: &Place) -> Result<(), Failure> {
     if from.is_workspace_root() {
         return Err(root_is_fixed());
@@ -132,8 +132,9 @@ pub(super) fn check_move(from: &Place, to: &Place) -> Result<(), Failure> {
     check_bins(from, to)
 }
 
-/// Refuses the moves after which deleted entries would silently lose the protection of the folders
-/// that they came from. Only the direct members of a folder named like a bin keep it.
+/// Refuses moves that would silently strip deleted entries of the access restrictions of the
+/// folders that they were deleted from. An entry keeps those restrictions only while it is directly
+/// inside a folder that has the name of a recycle bin.
 fn check_bins(from: &Place, to: &Place) -> Result<(), Failure> {
     let (Some((name, source)), Some((new_name, target))) =
         (from.below().split_last(), to.below().split_last())

@@ -154,7 +154,8 @@ async fn token(
     let context = context.continued();
     let found = app.caller_by_ticket(secret.clone(), &[kind], &context).await;
     if found.as_ref().is_err_and(|failure| failure.code == ErrorCode::Unauthorized) {
-        // If this ticket was spent earlier, two parties have it, and one of them is a thief.
+        // If this code or refresh token was used before, it must have been stolen, so end its
+        // session.
         app.service().revoke_session(&secret, &context).await?;
     }
     let (caller, ticket) = found?;

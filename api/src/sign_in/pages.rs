@@ -17,7 +17,8 @@ use crate::language::{self, text, text_with};
 use crate::limits;
 use crate::refusals::Refused;
 
-/// Browsers apply `form-action` to the redirect after a form, so it names the OAuth clients too.
+/// Browsers apply `form-action` to the redirect after a form, so the policy must also allow the
+/// addresses of the OAuth clients.
 const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self' data:; \
                       form-action 'self' http://localhost:* cellsauth:; base-uri 'none'; \
                       frame-ancestors 'none'";
@@ -200,7 +201,8 @@ impl Door {
             (CONTENT_TYPE, "text/html; charset=utf-8"),
             (CACHE_CONTROL, "no-store"),
             (CONTENT_SECURITY_POLICY, POLICY),
-            // Paths contain tickets. With `no-referrer`, forms would be sent without their origin.
+            // Paths contain secrets, so the referrer must not include them. With `no-referrer`,
+            // forms would be sent without their origin.
             (REFERRER_POLICY, "strict-origin"),
         ];
         let mut response = (headers, page.into_string()).into_response();

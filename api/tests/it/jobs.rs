@@ -336,7 +336,8 @@ async fn stop_job(node: &Node, token: &str, job: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_job_deletes_its_copy_and_does_not_link_it() {
-    // A job that stays blocked is abandoned. One that continues gets as far as the link.
+    // A job that stays blocked is abandoned. A job that continues runs until just before it would
+    // link its copy into place.
     for stays_blocked in [true, false] {
         let node = Node::start().await;
         let worker = node.start_worker();

@@ -66,7 +66,7 @@ fn attribute(name: &str, value: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_user_made_by_an_administrator_has_the_first_table_of_rules() {
+async fn a_user_made_by_an_administrator_has_the_documented_default_rules() {
     let node = Node::start().await;
     let (admin, ana) = (node.admin().await, node.person("ana").await);
     for profile in ["admin", "standard", "shared"] {
@@ -83,7 +83,7 @@ async fn a_user_made_by_an_administrator_has_the_first_table_of_rules() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_external_user_has_the_second_table_of_rules() {
+async fn an_external_user_has_the_documented_default_rules() {
     let node = Node::start().await;
     let (admin, a) = (node.admin().await, node.person("a").await);
     let (member, other) = (node.person("member").await, node.person("other").await);
@@ -220,7 +220,7 @@ async fn nobody_hides_from_administrators_or_owners_or_shows_themselves() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deleting_a_user_shows_nobody_anything_new() {
+async fn deleting_a_user_makes_nothing_hidden_visible() {
     let node = Node::start().await;
     let (admin, ana) = (node.admin().await, node.person("ana").await);
     let bob = node.person("bob").await;
@@ -278,7 +278,7 @@ async fn guessing_logins_by_creating_users_is_limited() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_older_form_does_not_bring_back_a_removed_role() {
+async fn saving_an_outdated_user_record_does_not_bring_back_a_removed_role() {
     let node = Node::start().await;
     let (admin, bob) = (node.admin().await, node.person("bob").await);
     let role = node.role(json!({"Label": "Payroll"})).await;

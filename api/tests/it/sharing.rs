@@ -101,7 +101,7 @@ impl Office {
         TestShare::of(&self.node.rest(&self.ana.token, "PUT", "/a/share/link", &request).await)
     }
 
-    /// Sends a request below a link as a stranger who has not been there before.
+    /// Sends a request below a link as an anonymous visitor without a session.
     async fn stranger(&self, method: &str, link: &TestShare, below: &str) -> TestResponse {
         self.node.visit(method, &format!("{}{below}", link.url), &[], "").await
     }

@@ -184,7 +184,7 @@ async fn request_needs_exactly_one_host_header() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_newcomer_evicts_the_oldest_stranger_of_the_largest_holder() {
+async fn a_newcomer_evicts_the_oldest_anonymous_connection_of_the_busiest_network() {
     let node = Node::start().await;
     let options =
         ServerOptions { connections: 4, head_wait: 10 * LIMIT, ..ServerOptions::default() };

@@ -100,7 +100,7 @@ impl BatchAppender {
         read.await.map_err(io::Error::other)?
     }
 
-    /// Calls of fdatasync so far.
+    /// Returns the number of fdatasync calls so far.
     pub(super) fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Relaxed)
     }

@@ -21,8 +21,8 @@ use super::record::LimitChunk;
 /// Larger chunks are hashed and encoded on a blocking thread, as in Skep.
 const OWN_THREAD_BYTES: usize = 64 << 10;
 
-/// Chooses a chunk's code from the cluster size. Short chunks are replicated, and k shrinks when
-/// nodes are dead.
+/// Chooses a chunk's erasure code from the cluster size. Short chunks are replicated, and k shrinks
+/// when nodes are dead.
 fn code(length: usize, count: usize, alive: usize) -> io::Result<Code> {
     let (data, parity) = match count {
         1 => (1, 0),
@@ -108,7 +108,8 @@ async fn shard(node: &LimitNode, home: u8, place: u64, length: usize) -> io::Res
     peer.call(PeerCallKind::GetShard, &asked.freeze()).await
 }
 
-/// Reads a range of a chunk as pieces. A whole chunk is verified.
+/// Reads a range of a chunk as pieces. The checksum is verified only if the range is the whole
+/// chunk.
 pub(super) async fn read(
     node: Arc<LimitNode>,
     chunk: LimitChunk,
@@ -165,7 +166,7 @@ mod tests {
     use super::code;
 
     #[test]
-    fn codes_are_those_of_the_store() {
+    fn erasure_codes_match_those_of_skep() {
         let text = |length, count, alive| code(length, count, alive).unwrap().to_string();
         assert_eq!(
             [text(1 << 20, 1, 1), text(1 << 20, 3, 3), text(1 << 20, 6, 6)],

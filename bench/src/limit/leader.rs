@@ -20,7 +20,7 @@ type Queue = mpsc::UnboundedReceiver<(u64, Bytes)>;
 #[derive(Debug, Default)]
 struct Progress {
     next: u64,
-    /// The last durable number of each voter, starting with the leader.
+    /// The highest log number that is durable on each voter. The leader comes first.
     matched: Vec<u64>,
     committed: u64,
     waiting: BTreeMap<u64, oneshot::Sender<u64>>,
@@ -74,7 +74,7 @@ impl Leader {
         progress.matched[voter] = number;
         let mut sorted = progress.matched.clone();
         sorted.sort_unstable();
-        // A majority has reached the lower median.
+        // The lower median is the highest log number that a majority of the voters has stored.
         progress.committed = progress.committed.max(sorted[(sorted.len() - 1) / 2]);
         let later = progress.committed + 1;
         let pending = progress.waiting.split_off(&later);

@@ -1,4 +1,5 @@
-//! One limit node: its files, its peers, its copy of the log, and the calls it answers.
+//! One node of the limit program: its files, its peers, its copy of the log, and the calls it
+//! answers.
 
 use std::collections::HashMap;
 use std::io;
@@ -132,7 +133,8 @@ async fn accept_peers(node: Arc<LimitNode>, listener: TcpListener, acceptor: Tls
     }
 }
 
-/// Fetches one read id at a time, and shares it among all readers that queued before the fetch.
+/// Fetches read ids (the leader's committed log number) one at a time. All readers that queued
+/// before a fetch share its result.
 async fn fetch_read_ids(node: Arc<LimitNode>, mut queue: mpsc::UnboundedReceiver<ReadIdAnswer>) {
     while let Some(first) = queue.recv().await {
         let mut readers = vec![first];
@@ -281,7 +283,7 @@ impl LimitNode {
         Ok(committed)
     }
 
-    /// Calls of fdatasync so far.
+    /// Returns the number of fdatasync calls so far.
     pub(super) fn syncs(&self) -> u64 {
         self.device.syncs() + self.log.syncs()
     }

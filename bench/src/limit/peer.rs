@@ -1,5 +1,5 @@
-//! RPC between limit nodes. A request is a kind byte, a length and a payload; a response is a
-//! length and a payload. Each connection carries one call at a time.
+//! RPC between the nodes of the limit program. A request is a kind byte, a length and a payload; a
+//! response is a length and a payload. Each connection carries one call at a time.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Mutual TLS between limit nodes, which all share one self-signed certificate.
+//! Mutual TLS between the nodes of the limit program, which all share one self-signed certificate.
 
 use std::fs;
 use std::io;

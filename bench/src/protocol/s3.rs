@@ -1,5 +1,6 @@
-//! Any S3 server, path style, requests signed with version 4, bodies unsigned. Source: AWS,
-//! "Authenticating Requests (Signature Version 4)".
+//! Maps operations to path-style requests for any S3 server. Requests are signed with Signature
+//! Version 4, but their bodies are not. Source: AWS, "Authenticating Requests (Signature Version
+//! 4)".
 
 use http::header::AUTHORIZATION;
 use http::{HeaderValue, Method, Request};

@@ -167,7 +167,7 @@ pub(super) fn put_if(path: &str, content: Content) -> Result<CheckedRequest, Fau
     Ok(CheckedRequest::new(Method::PUT, path)?
         .sending(content)
         .saving("etag")
-        .sending_held("if-match", "", ""))
+        .sending_saved("if-match", "", ""))
 }
 
 /// Builds an exclusive LOCK. The returned token already has the angle brackets needed to send it.
@@ -180,12 +180,12 @@ pub(super) fn lock(path: &str) -> Result<CheckedRequest, Fault> {
 
 /// Builds a PUT with the saved lock token.
 pub(super) fn put_locked(path: &str, content: Content) -> Result<CheckedRequest, Fault> {
-    Ok(CheckedRequest::new(Method::PUT, path)?.sending(content).sending_held("if", "(", ")"))
+    Ok(CheckedRequest::new(Method::PUT, path)?.sending(content).sending_saved("if", "(", ")"))
 }
 
 /// Builds an UNLOCK with the saved lock token.
 pub(super) fn unlock(path: &str) -> Result<CheckedRequest, Fault> {
-    Ok(CheckedRequest::new(method("UNLOCK"), path)?.sending_held("lock-token", "", ""))
+    Ok(CheckedRequest::new(method("UNLOCK"), path)?.sending_saved("lock-token", "", ""))
 }
 
 /// Returns the change feed's URL path. Without a position, the feed returns its current position.

@@ -31,7 +31,8 @@ const fn setting(nodes: usize, one_dead: bool) -> Setting {
 const SETTINGS: [Setting; 5] =
     [setting(3, false), setting(3, true), setting(1, false), setting(6, false), setting(6, true)];
 
-/// The rows that the default run measures on each cluster other than `3n`.
+/// The rows that the default run measures on each cluster other than `3n`, the healthy three-node
+/// cluster.
 const DEFAULT_ELSEWHERE: [(&str, &[&str]); 4] = [
     (
         "3n-1",
@@ -399,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_name_rows() {
+    fn a_filter_selects_rows_by_name() {
         assert_eq!(ids(Some("3n/put/4k/c64"), false), ["3n/put/4k/c64"]);
         assert_eq!(
             ids(Some("3n/put/4k/c16,3n/stat/c1"), false),

@@ -44,8 +44,8 @@ pub enum Workload {
         entries: u64,
         /// Entries of a page.
         page: u64,
-        /// The percentage of entries changed since. At 100, each was changed 20 times and half were
-        /// then deleted.
+        /// The percentage of entries changed since. At 100, each entry was changed 20 times, and
+        /// half of the entries were then deleted.
         changed: u64,
     },
     /// Lists a page of the current state of the [`Workload::ListAt`] folder.

@@ -1,4 +1,5 @@
-//! A stage: one cluster per side, all of the same size, and the rows that run on them.
+//! A stage: one cluster for each side (a system being measured), and the rows that run on these
+//! clusters. All clusters of a stage have the same size.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The files and folders that rows read. They are created once per side, when first needed.
+//! The files and folders that rows read. They are created once per side (a system being measured),
+//! when first needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};

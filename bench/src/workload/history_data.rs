@@ -1,5 +1,5 @@
-//! The data for rows about history, tags, quotas and other datasources. It is created once per
-//! side, when first needed.
+//! The data for rows about history, tags, quotas and other datasources. It is created once per side
+//! (a system being measured), when first needed.
 
 use std::collections::BTreeMap;
 

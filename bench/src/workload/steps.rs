@@ -172,7 +172,8 @@ impl Steps {
         }
     }
 
-    /// Undoes an unpaired folder rename, and verifies the per-client files.
+    /// Renames the folder back if the round left it under its other name, and verifies the
+    /// per-client files.
     pub(super) async fn tear_down(
         &self,
         side: &Side,

@@ -39,7 +39,7 @@ pub struct ReplicaRebuild {
 
 #[derive(Clone, Debug, Default, Hash, PartialEq, Eq)]
 struct Replica {
-    /// The last term in which it has voted or followed a leader.
+    /// The last term in which the replica has voted or followed a leader.
     term: u8,
     leads: bool,
     log: Vec<u8>,
@@ -53,10 +53,10 @@ enum Phase {
     Intact,
     Damaged,
     Fetched(Vec<u8>),
-    /// It is stopped, and has the new state beside its unchanged log.
+    /// The victim is stopped, and has the new state beside its unchanged log.
     Swapped,
     LogLost,
-    /// It has a new Raft id, which does not vote yet.
+    /// The victim has a new Raft id, which does not vote yet.
     Learner,
 }
 

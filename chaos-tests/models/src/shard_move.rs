@@ -1,9 +1,10 @@
-//! One shard that moves between devices, with its record as the only truth.
+//! A model of one shard that moves between devices. Its record alone says where the shard is.
 //!
 //! Invariants:
 //! - The device that the record names has the shard, on the leader and on a lagging voter.
 //! - A reader never gives up on the shard.
-//! - When the scan for a topology is complete, the shard is at home or in the repair queue.
+//! - When the scan for a topology is complete, the shard is on the device that the topology assigns
+//!   to it (its home), or in the repair queue.
 //!
 //! Two movers act on maps of any age, and may pause or die at any step. A deletion that was sent
 //! may arrive at any later time, and many times. The shards of a chunk move independently, so one

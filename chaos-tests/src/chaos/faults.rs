@@ -21,8 +21,8 @@ use crate::power::Disk;
 
 /// The time for which a paused node must have kept a client waiting.
 const PAUSE_NOTICED: Duration = Duration::from_millis(500);
-/// The jumps of a clock, in seconds. Jumps ahead are short, because orphans that are dated in the
-/// future stay until that time has come.
+/// The jumps of a clock, in seconds. Forward jumps are short, because an orphaned shard that is
+/// dated in the future is not collected until that time has come.
 const CLOCK_JUMPS: [i64; 5] = [-86_400, -3_600, -15, 5, 15];
 const PROFILES: [&str; 3] = ["1+1", "1+2", "2+1"];
 
@@ -141,7 +141,8 @@ impl InjectedFault {
             | FaultKind::LossyLink => host.network()?.dropped_packets()? > 0,
             FaultKind::SlowLink => host.network()?.delayed_packets()? > 0,
             FaultKind::FullDisk => {
-                // Collection and the purging of the log keep freeing space.
+                // Fill the disk again, because garbage collection and log purging keep freeing
+                // space.
                 host.disks[self.disk].fill()?;
                 has_logged(&["No space left", "is full", "nearly full"])
                     || device().await?["state"] == "full"
@@ -224,8 +225,8 @@ fn separate_pair(testbed: &Testbed, victim: usize, random: &mut StdRng) -> Resul
         .filter([&format!("ip saddr {other}"), &format!("ip daddr {other}")])
 }
 
-/// Blocks the connections of one direction. Blocking the packets of one direction would stall TCP
-/// in both, like a symmetric partition.
+/// Blocks the connections that are opened in one direction. Blocking all packets in one direction
+/// would instead stall TCP both ways, like a symmetric partition.
 fn block_one_way(host: &Host, random: &mut StdRng) -> Result<(), String> {
     let [calls, answers] = ["dport", "sport"].map(|end| format!("tcp {end} {}", host.rpc_port));
     host.network()?.filter(if random.random() { [&calls, &answers] } else { [&answers, &calls] })

@@ -26,7 +26,7 @@ pub(super) struct NodeNetwork {
 
 impl Bridge {
     pub(super) fn create() -> Result<Self, String> {
-        // Without a fixed address, a bridge changes its own whenever a node joins.
+        // Without a fixed address, a bridge changes its MAC address whenever a node joins.
         run_tool(&mut ip("link add bridge0 address 02:00:00:00:00:01 up type bridge"))?;
         let bridge = Self;
         run_tool(&mut ip(&format!("address add {RUNNER_ADDRESS}/24 dev bridge0")))?;
@@ -80,7 +80,7 @@ impl NodeNetwork {
         self.run("nft delete table ip chaos").map(drop)
     }
 
-    /// Limits the rate at which the node sends, to clients too.
+    /// Limits the rate at which the node sends. The limit also applies to its traffic to clients.
     pub(super) fn throttle(&self, kilobits_per_second: u32) -> Result<(), String> {
         let bucket = format!("tbf rate {kilobits_per_second}kbit burst 8kb latency 600ms");
         self.run(&format!("tc qdisc add dev eth0 root {bucket}")).map(drop)

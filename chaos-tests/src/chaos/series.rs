@@ -20,7 +20,8 @@ use super::testbed::{DATASOURCE, NODES_MAX, Testbed};
 use super::workload::{self, Workload};
 use super::{eventually, say, verdict};
 
-/// The time for which all faults of a run are in force. It mostly outlasts an election.
+/// The time for which all faults of a run are in force. It is usually longer than an election
+/// takes.
 const HOLD_MILLISECONDS: std::ops::Range<u64> = 1_000..3_500;
 
 struct Series<'a> {

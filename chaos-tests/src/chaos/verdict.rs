@@ -6,7 +6,8 @@ use super::workload::{ROOT, Workload};
 use super::{eventually, history, require};
 use crate::client::{Client, Outcome};
 
-/// Words that no node may ever log. A diverged replica is rebuilt, so only its log would tell.
+/// Words that no node may ever log. A diverged replica is rebuilt automatically, so only the node's
+/// log reveals the divergence.
 const ALARMS: [&str; 2] = ["panicked", "DIFFER"];
 
 /// Reads everything back and checks the histories. A lost write shows as a stale read.

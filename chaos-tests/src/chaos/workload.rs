@@ -190,7 +190,8 @@ impl Workload {
         self.observed().wrong_bytes.clone().map_or(Ok(()), Err)
     }
 
-    /// Aborts the resumable uploads that faults have interrupted. They would stay for a day.
+    /// Aborts the resumable uploads that faults have interrupted. Otherwise they would stay open
+    /// for a day.
     pub(super) async fn abort_uploads(&self, client: &Client) -> Result<(), String> {
         let uploads = std::mem::take(&mut self.observed().open_uploads);
         for upload in uploads {
@@ -204,7 +205,8 @@ impl Workload {
         Ok(())
     }
 
-    /// Succeeds once this many operations have been answered, with changes to every kind of key.
+    /// Succeeds once this many operations have been answered and every kind of key has been
+    /// changed.
     pub(super) fn has_done(&self, operations: usize) -> Result<(), String> {
         let is_change = |operation: &KeyOperation| {
             operation.returned.is_some()

@@ -123,7 +123,7 @@ async fn the_entrypoint_forms_one_cluster() {
     start_container(&mut cluster, 1, "n2");
     start_container(&mut cluster, 0, "n1");
     cluster.wait_ready(1).await;
-    // The third is told that it is the founder, but must join because the others answer.
+    // The third node is told to found the cluster, but must join because the others answer.
     start_container(&mut cluster, 2, "n3");
     cluster.wait_ready(2).await;
     settled(&cluster, 3, |_status| true).await;

@@ -33,8 +33,8 @@ fn pdf(filters: &str, form: &str) -> String {
     )
 }
 
-/// Returns a document that unpacks to 2 GiB: each filter repeats the first two bytes 64 times.
-/// The others are the nested end marks.
+/// Returns a document that unpacks to 2 GiB: each filter repeats the first two bytes 64 times. The
+/// remaining bytes are the end marks of the nested filters.
 fn memory_bomb() -> String {
     pdf(&format!("/ASCIIHexDecode{}", "/RunLengthDecode".repeat(5)), "8181 06040200 8080808080>")
 }

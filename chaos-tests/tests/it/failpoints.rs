@@ -15,7 +15,8 @@ use crate::collection::{start_with_short_retention, wait_until_no_shard_is_left}
 
 /// How long a point may take to be reached.
 const REACHED_WITHIN: Duration = Duration::from_secs(60);
-/// How long a node that fell behind may take to get a snapshot, and how often it is tried.
+/// How long a node that fell behind may take to get a snapshot, and the number of attempts to make
+/// it need one.
 const INSTALLED_WITHIN: Duration = Duration::from_secs(20);
 const INSTALL_TRIES: u32 = 5;
 /// The number of the log sync that fails. Startup needs fewer syncs than this.

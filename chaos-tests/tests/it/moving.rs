@@ -1,4 +1,5 @@
-//! Data follows changes of the cluster: no more moves than must, and no old copy stays behind.
+//! Data follows changes of the cluster: no more data moves than necessary, and no old copy stays
+//! behind.
 
 mod crashes;
 mod turnover;
@@ -63,7 +64,7 @@ async fn until(
         if holds(&status, &shards) {
             return Ok(status);
         }
-        // A move cannot be quick while `skep status` takes all the processor's time.
+        // Pause between polls, or `skep status` would use all the CPU and slow the move down.
         tokio::time::sleep(Duration::from_millis(200)).await;
         Err(format!("shards {shards:?}, warnings {}: {status}", status["warnings"]))
     })

@@ -46,7 +46,8 @@ async fn people_share_chat_and_are_audited_while_a_node_dies() {
     let victim = wait_for("a leader", LIMIT, leader).await;
     let (doomed, spare) = (cluster.client(victim), cluster.client((victim + 1) % 3));
 
-    // In the morning, Ben, Erik and the strangers use the node that is going to die.
+    // In the morning, Ben, Erik and the anonymous visitors of the link use the node that is going
+    // to die.
     let [mut ana, mut ben, mut erik] = ["ana", "ben", "erik"]
         .map(|login| ChatClient::new(&day.tokens[login], &text(&day.cell["Uuid"])));
     ana.join(&spare).await;
@@ -157,8 +158,9 @@ impl Day {
         self.call("ana", Method::PUT, "/a/share/link", request).await
     }
 
-    /// Lets three strangers race on two nodes for the two downloads that are left. The first
-    /// stranger, whom the dead node has counted, repeats the download for free.
+    /// Lets three anonymous visitors race on two nodes for the link's two remaining downloads. A
+    /// fourth visitor, the first in `strangers`, repeats a download that the dead node has already
+    /// counted, and so uses up none.
     async fn use_up(&self, link: &Value, strangers: &[String]) {
         let visits = strangers.iter().zip(self.nodes.iter().cycle());
         let mut statuses =
@@ -244,7 +246,8 @@ impl Day {
         file.lines().skip(1).map(str::to_owned).collect()
     }
 
-    /// Reads a file of the cell through every node. The first definite answer of each counts.
+    /// Reads a file of the cell through every node. Only each node's first definite answer is
+    /// checked.
     async fn expect_everywhere(&self, login: &str, status: u16) {
         let path = format!("/dav/{}/Drawings/Piers.txt", text(&self.cell["Slug"]));
         for node in &self.nodes {
@@ -272,7 +275,7 @@ impl Day {
     }
 }
 
-/// Enters the link's password, and returns the stranger's cookie.
+/// Enters the link's password, and returns the visitor's cookie.
 async fn unlock(node: &Client, link: &Value) -> String {
     let browser = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build();
     let url = format!("{}/public/{}/unlock", node.base(), text(&link["LinkHash"]));

@@ -72,7 +72,7 @@ fn run_micro(filter: &str) -> Result<ExitCode, Fault> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Builds the load generator and the limit program.
+/// Builds the load generator and the limit program, the minimal server that Skep is compared with.
 fn build_bench() -> Result<PathBuf, Fault> {
     let mut command = target::cargo()?;
     command.args(["build", "--release", "--quiet", "--package", "skep-bench"]);
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_replaces_what_is_there() {
+    fn a_copy_replaces_an_existing_file() {
         let folder = tempfile::tempdir().expect("a temporary folder can be created");
         let (from, to) = (folder.path().join("a"), folder.path().join("b"));
         fs::write(&from, "new").expect("the folder is writable");
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_commit_is_named() {
+    fn the_error_names_an_unknown_commit() {
         let folder = tempfile::tempdir().expect("a temporary folder can be created");
         let fault = build_commit(folder.path(), "no-such-commit", folder.path())
             .expect_err("there is none")

@@ -251,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn package_ids_give_names() {
+    fn names_are_extracted_from_package_ids() {
         assert_eq!(
             package_name("registry+https://example.org/index#librocksdb-sys@0.20.0+11.1"),
             "librocksdb-sys"
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn units_move_the_bar() {
+    fn finished_units_advance_the_progress_bar() {
         let bar = ProgressBar::hidden();
         bar.set_length(1);
         let compiling = Mutex::new(Compiling(vec!["a".into()]));

@@ -11,7 +11,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<ExitCode, Fault> {
     let (root, target) = (target::workspace_root(), target::target_dir()?);
     packages::ensure(&packages::TO_BUILD)?;
     let mut cargo = target::cargo()?;
-    // These flags select the dependency features of the tests, so that their build is reused.
+    // These flags enable the same dependency features as a test build, so that cargo can reuse that
+    // build.
     cargo.args(["build", "--workspace", "--examples", "--bin", "skep-chaos"]);
     cargo.args(["--features", "skep/failpoints,skep-chaos-tests/porcupine"]);
     succeed(&mut cargo, "the chaos runner cannot be built")?;

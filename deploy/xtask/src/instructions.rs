@@ -40,8 +40,8 @@ pub(crate) fn run(options: &InstructionsOptions) -> Result<ExitCode, Fault> {
     }
 }
 
-/// Counts all cases and compares them with the baseline. Skips the comparison if valgrind is
-/// missing or the baseline is from another compiler or platform.
+/// Counts the instructions of each case and compares the counts with the baseline. Skips the
+/// comparison if valgrind is missing or the baseline is from another compiler or platform.
 pub(crate) fn check() -> Result<InstructionCheck, Fault> {
     let callgrind = match Callgrind::find() {
         Some(callgrind) => callgrind,

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_taken_port_is_named() {
+    fn the_error_names_a_port_that_is_in_use() {
         let taken = TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
         let port = taken.local_addr().expect("a bound socket has an address").port();
         let fault = check_ports(port, 1).expect_err("the port is taken").to_string();

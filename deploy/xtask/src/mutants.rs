@@ -1,7 +1,8 @@
 //! `cargo xtask mutants`: proves that the tests catch deliberate bugs.
 //!
-//! The bugs are source replacements, each behind a switch in the environment. All are applied to a
-//! copy of the workspace, so one build serves them all and no production source contains one.
+//! Each bug replaces a piece of source text, and is active only when an environment variable names
+//! it. All bugs are applied to one copy of the workspace, so a single build is enough and the real
+//! sources never contain a bug.
 //!
 //! Invariant: a bug counts as caught only if its test passes with every bug off, and fails with
 //! only this bug on.
@@ -101,7 +102,8 @@ struct MutatedTests {
 impl MutatedTests {
     fn build(folder: &Path) -> Result<Self, Fault> {
         let folder = folder.canonicalize().map_err(|cause| Fault::at("find", folder, cause))?;
-        // The same packages and features as in `cargo xtask test` give the same dependency builds.
+        // Use the same packages and features as `cargo xtask test`, so that cargo reuses its builds
+        // of the dependencies.
         let built = target::cargo()?
             .current_dir(&folder)
             .args(["test", "--no-run", "--tests", "--workspace", "--features", "skep/failpoints"])

@@ -11,7 +11,7 @@ use skep_placement::profile::Code;
 
 use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 
-/// Identifies one shard of one instance.
+/// Identifies one shard of an instance. An instance is one stored encoding of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardKey {
     /// The instance it belongs to.

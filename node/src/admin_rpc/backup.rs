@@ -59,8 +59,9 @@ fn sources(view: &SystemView, own: NodeId) -> Result<Vec<BackupSource>, StateErr
     Ok(sources)
 }
 
-/// Returns `None` while a move between datasources makes its copy visible and removes its source.
-/// The job saves no progress between those two steps, so the fingerprint would not change.
+/// Returns the system group's fingerprint, or `None` while a move between datasources is making its
+/// copy visible and removing its source. The move saves no progress between those two steps, so the
+/// fingerprint would not reveal them.
 fn fingerprint(view: &SystemView) -> Result<Option<Bytes>, StateError> {
     let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
     digest.update(&view.rights_revision()?.to_be_bytes());

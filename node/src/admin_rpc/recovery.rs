@@ -23,7 +23,8 @@ use crate::rpc_server::PeerIdentity;
 const START_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The polling interval of that wait.
 const START_POLL: Duration = Duration::from_millis(100);
-/// The maximum size of each list, so that the reply fits in one message. The log has every line.
+/// The maximum size of each list, so that the reply fits in one message. The node's log still gets
+/// the complete list.
 const LISTED_BYTES_MAX: usize = 256 << 10;
 
 /// Lists the surviving replicas of a group.

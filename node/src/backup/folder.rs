@@ -72,7 +72,8 @@ impl Backup {
         }
     }
 
-    /// Passes the rows of a group to `take`, page by page. They are valid only if this succeeds.
+    /// Passes the rows of a group to `take`, page by page. The caller may trust the rows only if
+    /// the whole call succeeds.
     pub(super) fn read_rows(
         &self,
         group: GroupId,

@@ -28,7 +28,7 @@ pub(super) const EXTENSION: &str = "inventory";
 /// The first message of an inventory.
 #[derive(Clone, Message)]
 pub(crate) struct InventoryHead {
-    /// The time of the backup that it was made for, which identifies that backup.
+    /// The backup that this inventory was made for, identified by its creation time.
     #[prost(uint64, tag = "1")]
     pub(crate) backup: u64,
     /// Microseconds since the Unix epoch.

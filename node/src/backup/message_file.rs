@@ -1,8 +1,8 @@
 //! A file of protobuf messages, as used for the rows of a group and for an inventory.
 //!
-//! Each message follows its length and the CRC32C of all messages up to it, both as little-endian
-//! 32-bit numbers. An empty message ends the file. Invariant: a file that was changed, reordered or
-//! cut short cannot be read to its end.
+//! Two little-endian 32-bit numbers precede each message: its length, and the running CRC32C of all
+//! messages so far. An empty message ends the file. Invariant: a file that was changed, reordered
+//! or cut short cannot be read to its end.
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};

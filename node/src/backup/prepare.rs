@@ -119,7 +119,8 @@ fn cluster_map(backup: &Backup) -> Result<SystemView, BackupError> {
     Ok(SystemView::new(store.snapshot()))
 }
 
-/// Returns the configured folders that hold devices. An empty one becomes a new device later.
+/// Returns the configured folders that hold devices. An empty folder is skipped, and becomes a new
+/// device later.
 fn find_devices(config: &Config, cluster: ClusterId) -> Result<Vec<FoundDevice<'_>>, BackupError> {
     let mut devices: Vec<FoundDevice<'_>> = Vec::new();
     for device in &config.devices {

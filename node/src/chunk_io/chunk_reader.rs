@@ -4,7 +4,7 @@
 //! or missing, the range is reconstructed from the same blocks of k other shards.
 //!
 //! Invariants that keep corrupt bytes from being returned:
-//! - Only shards of the instance in the chunk record are combined.
+//! - Only shards of one instance (encoding of the chunk) are combined: the one in the chunk record.
 //! - For part of a chunk, the device and the reader both verify every block's checksum.
 //! - A whole chunk is verified against its BLAKE3 hash. On a mismatch, it is read again with block
 //!   checksums, and then other combinations of shards are tried ([`shard_search`]).
@@ -111,7 +111,7 @@ impl ChunkSource {
     fn anywhere(mut self, shared: &ChunkIoContext) -> Self {
         let devices = shared.answering_devices();
         self.order.fill(devices);
-        // A device that lacks a shard is then not reported as damage.
+        // Mark all shards as missing, so that no damage is reported when a device lacks one.
         Self { missing: u32::MAX, ..self }
     }
 }

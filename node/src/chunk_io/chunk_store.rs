@@ -270,8 +270,8 @@ impl ChunkWrite {
         }));
     }
 
-    /// Deletes a shard from a device that was replaced during the write. If the deletion is late,
-    /// it spares a copy that has been moved there meanwhile.
+    /// Deletes a shard from a device that was replaced during the write. If the deletion arrives
+    /// late and the shard has meanwhile been moved to that device, the moved copy is kept.
     fn discard(&self, instance: InstanceId, device: DeviceId) {
         let transport = Arc::clone(&self.shared.transport);
         let shards = 0..self.encoded.writing.code.total();
@@ -336,8 +336,8 @@ impl ChunkWrite {
         let length = u32::try_from(self.plaintext.bytes.len()).expect("a chunk is at most 4 MiB");
         let missing = missing.iter().fold(0, |mask, index| mask | 1 << index);
         let placed = ChunkRecord { code, length: u64::from(length), devices, missing };
-        // If the chunk cannot be assessed, the topology defaults to 0. That is older than every
-        // real one, so the group queues the chunk for repair.
+        // If the chunk cannot be assessed, the topology version defaults to 0. That is older than
+        // every real version, so the group queues the chunk for repair.
         let (Assessment { away, below_profile, .. }, topology) = self
             .shared
             .maps

@@ -74,7 +74,8 @@ struct ContentRead {
     given_at: Instant,
     /// True if read-ahead is disabled because the client is slow.
     is_slow: bool,
-    /// Set as soon as any chunk's fetch has to be deferred.
+    /// Protects the content from garbage collection. It is set as soon as the fetch of any chunk
+    /// has to be deferred.
     pin: Option<ContentPin>,
 }
 

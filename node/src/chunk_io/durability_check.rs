@@ -28,7 +28,7 @@ pub(super) struct AppendedChunks {
     counters: BTreeMap<DeviceId, Vec<u64>>,
     /// Any one of the ids, which supplies the node and boot number.
     like: InstanceId,
-    /// The oldest topology that one of the chunks was placed for.
+    /// The oldest topology version under which any of the chunks was placed.
     topology: Option<u64>,
 }
 
@@ -185,8 +185,8 @@ fn too_many_gone(record: &meta::ChunkRecord, out: &BTreeSet<DeviceId>) -> Option
     (!has_write_quorum(record, gone, 0)).then_some(gone)
 }
 
-/// Returns whether the chunk has a write quorum without the shards in `gone` but with `made`
-/// rebuilt shards.
+/// Returns whether the chunk has a write quorum if the shards in `gone` are lost and `made` shards
+/// are rebuilt.
 fn has_write_quorum(record: &meta::ChunkRecord, gone: u32, made: usize) -> bool {
     record.code.as_ref().and_then(code).is_some_and(|code| {
         let lacking = usize::try_from((record.missing | gone).count_ones()).unwrap_or(usize::MAX);

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn pieces_give_the_hash_of_the_whole() {
+    async fn hashing_in_pieces_gives_the_hash_of_the_whole_file() {
         let whole: Bytes = (0..200_000_u32).flat_map(u32::to_le_bytes).collect();
         let mut hashes = FileHashes::new(true);
         for piece in [0..0, 0..3, 3..100_000, 100_000..whole.len()] {

@@ -1,7 +1,9 @@
 //! Chooses the start stamp of new instances, so that wrong clocks do not block writes.
 //!
-//! A group rejects instances started before its collection horizon, which never moves back. The
-//! horizon is ahead of this node's clock if that clock is slow, or if a fast clock has set it.
+//! A group's *collection horizon* is a point in time that never moves back. The orphan sweep may
+//! delete unrecorded instances (encodings of chunks) that were started before it, so the group
+//! refuses to record them. The horizon can be ahead of this node's clock, either because this clock
+//! is slow or because a node with a fast clock set the horizon.
 //!
 //! Any stamp is safe, because the sweep and the commit compare the same stamp with the horizon.
 
@@ -25,7 +27,8 @@ impl Horizons {
         super::clock_stamp().max(horizon)
     }
 
-    /// Remembers the group's horizon if a command was rejected because of it.
+    /// Remembers the group's horizon if a command was rejected for an instance older than the
+    /// horizon.
     pub(super) fn note(&self, group: GroupId, answer: &Result<Proposed, ProposeError>) {
         if let Err(ProposeError::Rejected(rejection)) = answer
             && rejection.code() == RejectionCode::InstanceTooOld

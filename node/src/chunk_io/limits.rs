@@ -5,16 +5,16 @@ use std::time::Duration;
 /// Reads and writes up to this size use a separate memory budget.
 pub const SMALL_REQUEST_BYTES_MAX: u64 = 256 << 10;
 
-/// The most bytes of a body that are charged to the memory budget in one step.
+/// The most bytes of a body for which memory is reserved from the budget in one step.
 pub const CHARGED_AT_ONCE_BYTES: usize = 256 << 10;
 
 /// The most chunks of one file that are encoded and sent concurrently.
 pub const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 
-/// The size above which a write becomes a registered upload.
+/// The size above which a write is registered as an upload in the metadata.
 pub const UNREGISTERED_BYTES_MAX: u64 = 64 << 20;
 
-/// The duration after which a write becomes a registered upload.
+/// The duration after which a write is registered as an upload in the metadata.
 pub const UNREGISTERED_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The most chunks in one append command. The format allows up to 1,024.
@@ -39,8 +39,8 @@ pub const BUDGET_WAIT_MAX: Duration = Duration::from_secs(30);
 /// holds.
 pub const SHORT_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// How long an acknowledged chunk waits for its last shards before they are left to the repair
-/// queue.
+/// How long a write waits for a chunk's remaining shards once the write quorum is reached. Later
+/// shards are left to the repair queue.
 pub const LINGER: Duration = Duration::from_millis(30);
 
 /// How long a write waits for this process to be registered with the cluster.
@@ -49,7 +49,7 @@ pub const REGISTRATION_WAIT_MAX: Duration = Duration::from_secs(4);
 /// The total size of the chunks that one node repairs or moves at a time.
 pub const REPAIRS_MIB_MAX: usize = 16;
 
-/// How often a writer tries to repair a chunk whose record background work keeps changing.
+/// How often a writer tries to repair a chunk while background work keeps changing its record.
 pub const REPAIR_ATTEMPTS_MAX: usize = 3;
 
 /// The timeout for commands and queries that a client waits for. It ensures that the client gets an
@@ -65,8 +65,8 @@ pub const READ_AHEAD_CHUNKS: usize = 3;
 /// How long fetched chunks are kept for a stalled client. They are refetched when it resumes.
 pub const UNREAD_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The size of the pieces copied for a client once too many clients hold whole chunks. It bounds
-/// the memory that each further stalled client can hold.
+/// Once too many clients hold whole chunks, further clients get copied pieces of this size. This
+/// bounds the memory that each further stalled client can hold.
 pub const COPIED_PIECE_BYTES: usize = 128 << 10;
 
 /// The number of chunks requested per manifest page.
@@ -75,7 +75,7 @@ pub const MANIFEST_PAGE: u32 = 256;
 /// How long a shard read may take before another shard is requested as a hedge.
 pub const HEDGE_AFTER: Duration = Duration::from_millis(250);
 
-/// How long a content without versions is kept.
+/// How long a content is kept once no version refers to it.
 pub const GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The most times a read refetches a chunk record that keeps changing.

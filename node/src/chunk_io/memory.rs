@@ -1,9 +1,10 @@
 //! The node's memory budget for file contents.
 //!
 //! Invariants:
-//! - Memory is charged for bytes that have arrived. Only a fast upload reserves its next chunk.
-//! - It is released when the last reference to the bytes is dropped, which may be in a slow
-//!   client's connection or a slow device's queue.
+//! - Memory is reserved only for bytes that have arrived. The exception is a fast upload, which
+//!   reserves its next chunk in advance.
+//! - A reservation is released when the last reference to the bytes is dropped, which may be in a
+//!   slow client's connection or a slow device's queue.
 //! - A write that waits for more memory releases what it holds after [`SHORT_WAIT_MAX`], so writes
 //!   cannot deadlock.
 //! - Small requests, reads and writes each have a reserved share, and no user can exhaust a share.
@@ -134,7 +135,7 @@ impl FillingChunk {
                 .len()
                 .min(CHUNK_LENGTH_BYTES_MAX - self.buffer.len())
                 .min(CHARGED_AT_ONCE_BYTES);
-            // Charge twice the size: the buffer grows by doubling, and parity is added later.
+            // Reserve twice the size: the buffer grows by doubling, and parity is added later.
             let patience = if self.held.is_none() { BUDGET_WAIT_MAX } else { SHORT_WAIT_MAX };
             let Some(more) = self.budget.take(&self.user, 2 * bytes, patience).await else {
                 return if self.held.is_some() {

@@ -1,8 +1,8 @@
-//! Ownership of instances that this process has written but no record references yet. Dropping the
-//! owner deletes their shards.
+//! Ownership of the instances (encodings of chunks) that this process has written but that no
+//! record references yet. Dropping the owner deletes their shards.
 //!
-//! **Nothing else in a gateway decides to delete an instance**, and an instance is deleted only if
-//! no record can ever reference it:
+//! **Nothing else in a gateway (the node that serves a request) decides to delete an instance**,
+//! and an instance is deleted only if no record can ever reference it:
 //! - Until it is proposed, an instance has an owner. Cancelling the request at any `await` drops
 //!   that owner.
 //! - [`OwnedInstances::propose`] moves the owner and the command into a task that cannot be

@@ -1,4 +1,4 @@
-//! Fetches the shard blocks for one byte range of one instance.
+//! Fetches the shard blocks for one byte range of one instance (encoding of a chunk).
 //!
 //! The read starts with the data shards that overlap the range. If one is slow or fails, it tries
 //! other devices and then reconstructs the range from any k shards (a degraded read).
@@ -158,8 +158,8 @@ impl<'a> RangeRead<'a> {
         }
     }
 
-    /// Returns the data shards, with a remote one replaced by a parity shard on this node.
-    /// Decoding it costs less than fetching it over TLS.
+    /// Returns the data shards, with a remote one replaced by a parity shard on this node. Decoding
+    /// the remote shard from parity costs less than fetching it over TLS.
     fn shards_with_local_parity(&self) -> Option<Vec<u8>> {
         let code = self.source.code;
         let data = 0..code.data();

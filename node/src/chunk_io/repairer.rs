@@ -192,8 +192,9 @@ impl<'a> ChunkRepair<'a> {
     async fn copy(&self, shard: u8, to: DeviceId) -> Result<bool, RepairError> {
         let recorded = self.seen.devices.get(usize::from(shard)).copied();
         // The device may have the shard from a late write, an interrupted repair or an earlier
-        // placement. A copy older than the next revision is safe from deletion only if no copy of
-        // this instance was ever listed as surplus.
+        // placement. If that copy was written for a revision before the next one, a pending
+        // deletion could remove it. So it is safe only if no copy of this instance was ever listed
+        // as surplus.
         let is_safe = |there: &ShardBlocks| {
             there.header.revision >= self.next_revision()
                 || (self.record.revision == 0 && recorded == Some(to))
@@ -228,7 +229,7 @@ impl<'a> ChunkRepair<'a> {
         }
         let devices: BTreeSet<_> = self.seen.filled(&found).devices.into_iter().collect();
         if devices.len() < self.seen.devices.len() {
-            // A record lists no device twice.
+            // A record must not list the same device for two shards.
             let holder = |device: &DeviceId| self.seen.devices.iter().position(|id| id == device);
             found.retain(|(shard, device)| {
                 holder(device).is_none_or(|at| at == usize::from(*shard))

@@ -4,8 +4,8 @@
 //! then hide the acknowledged version before it.
 //!
 //! Invariants:
-//! - A file is reverted only if devices answer that they lack more shards of a chunk than its
-//!   erasure code tolerates. An unreachable device proves nothing.
+//! - A file is reverted only if a chunk has lost more shards than its erasure code tolerates, and
+//!   the devices themselves confirm each loss. An unreachable device proves nothing.
 //! - A revert adds a version by compare-and-set. It deletes nothing and never hides a newer write.
 
 use std::collections::BTreeSet;
@@ -83,8 +83,8 @@ impl<'a> TailCheck<'a> {
         Self { group, groups, maps, transport, unreachable: BTreeSet::new(), report }
     }
 
-    /// Checks the current versions that the log entries in `tail` made. Failures are reported, not
-    /// returned, because the recovery itself has succeeded.
+    /// Checks the files whose current version was created by a log entry in `tail`. Failures are
+    /// reported, not returned, because the recovery itself has succeeded.
     pub async fn run(mut self, tail: Range<u64>) -> TailReport {
         let walked = timeout(TAIL_CHECK_TIME_MAX, self.walk(tail)).await;
         if let Err(error) = walked.unwrap_or(Err(TailError::TimedOut)) {
@@ -132,7 +132,8 @@ impl<'a> TailCheck<'a> {
         Ok(())
     }
 
-    /// Reverts a file to its newest version that is not gone, unless that is the current one.
+    /// Reverts a file to the newest version whose data is not lost. Does nothing if that is the
+    /// current version.
     async fn check_file(&mut self, path: &str, file: &meta::Entry) -> Result<(), TailError> {
         let query = Query::Versions(meta::VersionsQuery {
             path: Some(meta::EntryPath { base: file.entry.clone(), names: Vec::new() }),
@@ -174,7 +175,8 @@ impl<'a> TailCheck<'a> {
         let deadline = Instant::now() + BACKGROUND_DEADLINE;
         let mut answer = self.groups.propose(self.group, command.clone(), deadline).await;
         if matches!(answer, Err(ProposeError::Unknown { .. })) {
-            // The recovery may have lost this node's session. The condition makes a retry safe.
+            // The recovery may have lost this node's session. A retry is safe, because the command
+            // is a compare-and-set.
             answer = self.groups.propose(self.group, command, deadline).await;
         }
         answer.map(|_proposed| ())

@@ -80,7 +80,7 @@ impl ShardClient {
         Self { local, directory, dialer, idle: Mutex::new(Idle::new()) }
     }
 
-    /// Asks the node of a device to repair a chunk. Returns false if that is this node, or if the
+    /// Asks the node of a device to repair a chunk. Returns false if the device is local, or if the
     /// other node has not confirmed the repair.
     pub async fn delegate_repair(
         &self,

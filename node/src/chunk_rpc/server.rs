@@ -66,7 +66,8 @@ impl LocalDevices {
         table.stores.insert(store.device(), store);
     }
 
-    /// Stops serving a device and returns its store. With a reason, it is reported as failed.
+    /// Stops serving a device and returns its store. If a reason is given, the device is reported
+    /// as failed.
     pub(crate) fn take(
         &self,
         device: DeviceId,

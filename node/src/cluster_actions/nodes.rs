@@ -72,7 +72,8 @@ impl ActionRequest<'_> {
             && self.actions.devices_of(NodeId(node.id)).await.is_some()
     }
 
-    /// Checks that the other nodes can take over a node's votes and data. Returns its bytes.
+    /// Checks that the other nodes can take over a node's votes and data. Returns the size of that
+    /// data in bytes.
     fn check_departure(&self, node: &meta::NodeRecord, what: What) -> Result<u64, Failure> {
         self.check_command(what.into())?;
         let alive = self.actions.health.alive();
@@ -101,7 +102,8 @@ impl ActionRequest<'_> {
     }
 }
 
-/// Looks up a node by id, or else by name. A current node hides removed ones of the same name.
+/// Looks up a node by id, or else by name. If a current node and a removed one share the name, the
+/// current node is chosen.
 pub(super) fn find(view: &SystemView, name: &str) -> Result<meta::NodeRecord, Failure> {
     let mut nodes = view.nodes()?;
     if let Some(node) = nodes.iter().find(|node| node.id.to_string() == name) {

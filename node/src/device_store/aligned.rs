@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::limits::LARGE_ALIGNMENT;
 
-/// Grows to the longest record that it has held.
+/// A buffer that grows to the size of the longest record it has held.
 #[derive(Default)]
 pub(super) struct AlignedBuffer(Vec<u8>);
 

@@ -1,4 +1,4 @@
-//! Appends records to the active segment of each class and syncs them.
+//! Appends records to the active segment of each size class (large and small) and syncs them.
 //!
 //! A segment is synced before the next one of its class is created, so only the newest segment of
 //! each class can have a torn tail.

@@ -299,7 +299,7 @@ impl Compactor {
 }
 
 /// Maps corruption to `None` but passes I/O errors on. An I/O error may be transient, so it must
-/// keep the segment: removing it could destroy the only copy of an intact record.
+/// not lead to the segment's removal, which could destroy the only copy of an intact record.
 fn or_damaged<T>(read: Result<T, RecordFault>) -> Result<Option<T>, RecordFault> {
     match read {
         Ok(found) => Ok(Some(found)),

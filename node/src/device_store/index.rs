@@ -1,8 +1,8 @@
 //! The index maps each shard on the device to its location in the segments.
 //!
 //! It can be rebuilt from the segments, so acknowledgements do not depend on syncing it. Each batch
-//! atomically writes its entries and the segment positions up to which the index is complete. A
-//! backend keeps a prefix of the batches in a crash, so the positions are always accurate. Recovery
+//! atomically writes its entries and the segment positions up to which the index is complete. After
+//! a crash, a backend holds a prefix of the batches, so the positions are always accurate. Recovery
 //! scans the records after them.
 
 mod entry;
@@ -103,7 +103,8 @@ pub(super) struct ShardIndex {
 }
 
 impl ShardIndex {
-    /// Loads the ledger. Returns `None` if the index belongs to another device or format.
+    /// Loads the ledger, which holds the indexed positions and the live data of each segment.
+    /// Returns `None` if the index belongs to another device or format.
     pub(super) fn open(
         backend: Box<dyn IndexBackend>,
         identity: DeviceIdentity,

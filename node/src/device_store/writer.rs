@@ -227,7 +227,8 @@ impl DeviceWriter {
         let mut is_intact = false;
         if let Some(known) = &known {
             is_intact = self.is_stored(known, record).map_err(StagePutError::Refused)?;
-            // A copy for a lower revision is written again, because its deletion may be in flight.
+            // If the stored copy has a lower revision, write the shard again, because a deletion of
+            // that copy may be in flight.
             if is_intact && known.header.revision >= record.header.revision {
                 return Ok(());
             }

@@ -78,7 +78,7 @@ pub(super) fn check_place(folder: &Path, taken: &[PathBuf]) -> Result<(), Folder
 /// Checks that a folder is below the same mount point as before.
 ///
 /// A new disk and an unmounted one both leave an empty folder. But the folder of an unmounted disk
-/// belongs to the file system above it.
+/// belongs to the parent file system, so its mount point differs.
 pub(super) fn check_mounted(entry: &DeviceFolder) -> Result<(), FolderRefusal> {
     match &entry.mount_point {
         Some(was) if !mount_point(&entry.path).is_some_and(|is| is.starts_with(was)) => {

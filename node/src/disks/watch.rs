@@ -26,13 +26,14 @@ use crate::device_folders::DeviceFolder;
 use crate::device_store::{IDENTITY_FILE, identity_of, is_vacant, needs_rebuild};
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The first pause before a replacement. Meanwhile other nodes notice their own empty disks.
+/// The first pause before a replacement. It gives other nodes time to notice if their disks are
+/// empty too.
 const PAUSE_MIN: Duration = Duration::from_secs(3);
 /// The longest pause between attempts.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The pause between attempts to rebuild the index of a device.
 const REINDEX_PAUSE: Duration = Duration::from_secs(15);
-/// The time for which a device that is closing may delay the others.
+/// The longest wait for a device to close. The watcher then moves on to the other devices.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The task that watches this node's device folders.
@@ -202,8 +203,8 @@ impl DiskWatcher {
     }
 }
 
-/// Records the ids that the cluster has assigned to offered folders. Returns each folder, and
-/// whether it lacks an identity file.
+/// Records the device ids that the cluster has assigned to folders that are waiting to be added.
+/// Returns each folder, and whether it lacks an identity file.
 fn survey(disks: &Disks) -> Vec<(DeviceFolder, bool)> {
     let id_of = |nonce| disks.metadata.system_stale().device_by_nonce(nonce).ok().flatten();
     if let Err(error) = disks.list().accept_offers(id_of) {

@@ -214,7 +214,7 @@ impl Join for JoinService {
         let request = request.into_inner();
         let answered = self.admit(&request).await;
         if let Err(status) = &answered {
-            // A stranger chooses the name, so it is shortened and escaped.
+            // The name comes from an unauthenticated peer, so it is shortened and escaped.
             let name: String = request.name.chars().take(TEXT_BYTES_MAX).collect();
             tracing::warn!(?name, "a node could not join: {}", status.message());
         }

@@ -1,11 +1,11 @@
 //! Refuses to start from a copy of the data folder of a node that is running.
 //!
-//! The check precedes the first Raft call, whose higher boot number would shut the running process
-//! out. It also precedes binding the ports, so only another process can answer as this
-//! node. If none answers, the node starts.
+//! The check runs before the first Raft call, because that call carries a higher boot number and
+//! peers would then reject the running process. The check also runs before the ports are bound, so
+//! any answer in this node's name comes from another process. If none answers, the node starts.
 //!
-//! Invariant: a folder that was refused once stays refused. It lacks the later votes and entries of
-//! the original, so it must not take over while that restarts.
+//! Invariant: a folder that was refused once stays refused. The copy lacks the original's later
+//! votes and log entries, so it must not take over while the original is restarting.
 
 use std::time::Duration;
 
@@ -50,7 +50,8 @@ pub(super) async fn refuse_copy(base: &NodeBase) -> Result<(), NodeStartError> {
 
 /// Returns this node's address according to the first peer that answers.
 async fn registered_address(base: &NodeBase) -> Option<String> {
-    // A pool of its own keeps abandoned attempts away from the channels that Raft will use.
+    // Use a separate connection pool, so that abandoned attempts do not affect the channels that
+    // Raft will use.
     let peers = NodePeers::new(base.tls.clone(), base.book.clone());
     let mut others = peers.known();
     others.retain(|node| *node != base.identity.node);

@@ -133,7 +133,7 @@ fn peers_of(tls: &Arc<NodeTls>, id: u64, address: &str) -> NodePeers {
 }
 
 #[tokio::test]
-async fn calls_carry_the_certificates_node_and_joiners_reach_one_service() {
+async fn callers_are_identified_by_certificate_and_joiners_reach_one_service() {
     let ca = authority();
     let one = Arc::new(NodeTls::new(&node(&ca, 1)).unwrap());
     let two = Arc::new(NodeTls::new(&node(&ca, 2)).unwrap());

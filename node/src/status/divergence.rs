@@ -1,7 +1,8 @@
 //! Detects replicas that applied the same entries but reached different states.
 //!
 //! This must never happen, because such replicas return different results from then on. This module
-//! reports it. A replica in the minority rebuilds itself after the next comparison of all rows.
+//! reports it if it does. A replica in the minority rebuilds itself after the next comparison of
+//! all rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

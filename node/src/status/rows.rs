@@ -200,7 +200,7 @@ pub(super) fn datasource_row(
     }
 }
 
-/// Splits the space that the devices take into parts that add up to it.
+/// Breaks the devices' total disk usage down into parts that add up to that total.
 pub(super) fn disk_usage(devices: &[DeviceStatus], condemned_bytes: u64) -> DiskUsage {
     let sum = |bytes: fn(&DeviceStatus) -> u64| devices.iter().map(bytes).sum::<u64>();
     // Devices measure these figures at slightly different times, so cap each by what is left.
@@ -217,10 +217,11 @@ pub(super) fn disk_usage(devices: &[DeviceStatus], condemned_bytes: u64) -> Disk
     }
 }
 
-/// Returns the bytes that unreferenced contents and the lists of deletions take on devices.
+/// Returns the device space taken by unreferenced contents and by shards that are listed for
+/// deletion.
 ///
-/// Condemning a content does not read its chunks, so its redundancy is estimated from the
-/// datasource's average.
+/// A content's chunks are not read when it is condemned (marked as unreferenced), so its redundancy
+/// is estimated from the datasource's average.
 pub(super) fn awaiting_collection(totals: &meta::GroupTotals) -> u64 {
     let shard_bytes = totals.stored_bytes.saturating_sub(totals.inline_bytes);
     let condemned = u128::from(totals.condemned_bytes) * u128::from(shard_bytes)

@@ -103,7 +103,7 @@ async fn an_expired_certificate_is_refused_on_both_sides() {
 }
 
 #[tokio::test]
-async fn a_node_certificate_signs_nothing() {
+async fn a_node_certificate_cannot_sign_other_certificates() {
     let ca = authority();
     let middle = node(&ca, 1);
     let key = load_or_create_key(tempfile::tempdir().unwrap().path()).unwrap();
@@ -130,7 +130,8 @@ async fn a_joiner_pins_the_authority_and_has_no_certificate() {
     let (client, _server) =
         shake(&tls(&node(&theirs, 1)), joining_client_config(pin, CLUSTER).unwrap()).await;
     assert!(client.is_err(), "another authority was accepted as the pinned one");
-    // The pinned certificate is sent along, but the server's own is not signed by it.
+    // The server sends the pinned CA certificate, but that CA did not sign the server's own
+    // certificate.
     let mixed = NodeCredentials { authority: ours.certificate().clone(), ..node(&theirs, 1) };
     let (client, _server) = shake(&tls(&mixed), joining_client_config(pin, CLUSTER).unwrap()).await;
     assert!(client.is_err(), "a server that only shows the pinned certificate was accepted");

@@ -1,4 +1,5 @@
-//! Processes the delete lists, which hold the instances that no content needs any more.
+//! Processes the delete lists, which hold the instances (encodings of chunks) that no content needs
+//! any more.
 //!
 //! The leader of each datasource's group does this work. The list is replicated, so a new leader
 //! continues where the old one stopped.
@@ -38,7 +39,7 @@ const DEADLINE: Duration = Duration::from_secs(4);
 /// cleans up the device if it returns later.
 const WAITED_FOR_MAX: Duration = Duration::from_secs(600);
 
-/// The worker that deletes condemned instances.
+/// The worker that deletes the instances on the delete lists.
 #[derive(Clone, Debug)]
 pub struct CollectWorker {
     metadata: Arc<dyn Groups>,
@@ -99,8 +100,8 @@ impl CollectWorker {
         }
     }
 
-    /// Deletes the instances and copies listed up to the index `replicated`, which every voter has,
-    /// and returns their number.
+    /// Deletes the instances and copies that were listed at or before the log index `replicated`,
+    /// and returns their number. Every voter has the log up to that index.
     pub(crate) async fn process(&self, group: GroupId, replicated: u64) -> Result<usize, String> {
         let (mut after, mut deleted) = (None, 0);
         let calls = GroupCalls::new(&*self.metadata, group);
@@ -130,7 +131,8 @@ impl CollectWorker {
         }
     }
 
-    /// Deletes all shards of an instance. Returns its id once no device in service has one.
+    /// Deletes all shards of an instance. Returns the instance's id once no device in service has
+    /// any of its shards.
     async fn delete(&self, record: &meta::DeleteRecord) -> Option<meta::InstanceId> {
         let stored = record.instance.as_ref()?;
         let instance = instance_id(stored.instance.as_ref()?);
@@ -142,8 +144,9 @@ impl CollectWorker {
         is_gone.then(|| instance_record(instance))
     }
 
-    /// Deletes a shard that was listed for deletion at the stamp `since`. Returns true if it was
-    /// deleted, or is left to the orphan sweep because its device is lost or the wait was too long.
+    /// Deletes a shard that was listed for deletion at the stamp `since`. Returns true if the shard
+    /// was deleted. Also returns true if its device is lost or the wait was too long, which leaves
+    /// the shard to the orphan sweep.
     pub(super) async fn delete_shard(
         &self,
         device: DeviceId,

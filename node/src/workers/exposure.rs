@@ -62,7 +62,8 @@ pub async fn run(
                 .get(&datasource)
                 .filter(|walk| walk.silent == silent && walk.topology == topology);
             let is_due = last.is_none_or(|walk| walk.next.is_some_and(|at| at <= Instant::now()));
-            // The chunks of a device that was declared lost count until the scan has queued them.
+            // Keep counting the chunks of a device that was declared lost until the scan has queued
+            // them for repair.
             if !is_due || !map.is_scanned(&totals) {
                 continue;
             }

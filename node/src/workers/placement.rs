@@ -163,7 +163,8 @@ fn changes(
             true => next_set(&map.view, PgId { pool, index }, profile, current),
             false => ideal_set(&map.view, PgId { pool, index }, profile),
         };
-        // Do not shrink a set because the cluster has fewer domains than the profile needs.
+        // If the cluster has fewer domains than the profile needs, keep the set rather than shrink
+        // it.
         let worth = acting != *current
             && acting.len() >= current.len().min(usize::from(profile.code.total()));
         worth.then(|| meta::PgChange {

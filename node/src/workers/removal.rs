@@ -85,7 +85,7 @@ impl RemovalWorker {
         Ok(())
     }
 
-    /// Returns true if a node is more than a learner of the system group.
+    /// Returns true if a node has any Raft role other than learner in the system group.
     async fn has_duties(&self, view: &SystemView, node: NodeId) -> Result<bool, Failure> {
         // A record only holds the intended role, so the actual membership is checked too.
         let replicas = self.actions.metadata.replicas().await;

@@ -95,7 +95,7 @@ impl RepairWorker {
             }
             let begun = Instant::now();
             let QueuePass { first_done_at, waiting, error } = self.pass(&led).await;
-            // A reason to wait is reported once, and only if it stops all work.
+            // Report a reason for waiting only once, and only if it blocks all work.
             let waiting = waiting.filter(|_| first_done_at.is_none());
             let is_new = waiting != waited_for;
             waited_for.clone_from(&waiting);

@@ -32,8 +32,8 @@ const STEP_CHUNKS_MAX: u32 = 256;
 const STEP_TIME_MAX: Duration = Duration::from_secs(2);
 /// The time for which a pass waits for a device, which may only be restarting.
 const OUTAGE_WAIT_MAX: Duration = Duration::from_secs(60);
-/// A pass skips chunks whose write began at least this long after the pass did, so that it ends
-/// under any write load.
+/// A pass skips chunks whose write began at least this long after the start of the pass. This lets
+/// the pass finish under any write load.
 const CLOCK_MARGIN_MICROS: u64 = 60_000_000;
 
 /// The worker that checks stored shards.
@@ -44,7 +44,7 @@ pub(crate) struct ScrubWorker {
     chunks: Chunks,
     period: Duration,
     worker: WorkerHandle,
-    /// The first and the latest time of the current series of reads that got no answer.
+    /// The times of the first and the latest unanswered read in the current outage.
     outage: Option<(Instant, Instant)>,
 }
 

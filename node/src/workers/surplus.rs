@@ -1,4 +1,5 @@
-//! Frees the copies of live instances that their records no longer name.
+//! Frees surplus copies of shards. A copy is surplus if its chunk is still in use, but the chunk's
+//! record no longer lists the copy's device.
 //!
 //! Invariants:
 //! - A copy is deleted only after every voter has the command that put it on the surplus list, so a

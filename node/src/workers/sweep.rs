@@ -1,10 +1,10 @@
 //! The orphan sweep deletes shards that no record references, for example after a gateway crashed
 //! during an upload.
 //!
-//! Invariant: the group first commits a new collection horizon, after which it rejects every
-//! command with an instance started before the horizon. *Only then* does the sweep list the devices
-//! and ask the group which instances are unreferenced. So no command in flight can add a reference
-//! to a shard that the sweep deletes.
+//! Invariant: the group first commits a new collection horizon, which is a point in time. From then
+//! on it rejects every command that refers to an instance (an encoding of a chunk) started before
+//! the horizon. *Only then* does the sweep list the devices and ask the group which instances are
+//! unreferenced. So no command in flight can add a reference to a shard that the sweep deletes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -159,7 +159,8 @@ impl SweepWorker {
     }
 
     /// Returns true if an orphan's chunk is in use, and too few of its recorded shards are found.
-    /// A group that was recovered from an old replica does not know of later re-encodings.
+    /// The orphan may then be the chunk's last instance, because a group that was recovered from an
+    /// old replica does not know of later re-encodings.
     async fn may_be_last_instance(&self, orphan: &ShardHeader) -> Result<bool, String> {
         let query = meta::ChunkQuery { chunk: Some(instance_record(orphan.chunk.0)) };
         let calls = GroupCalls::new(&*self.metadata, orphan.datasource);

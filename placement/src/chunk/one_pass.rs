@@ -109,7 +109,7 @@ mod tests {
     const FULL: usize = CHUNK_LENGTH_BYTES_MAX;
 
     #[test]
-    fn any_cut_gives_the_file_hash_and_checksums_that_detect_changes() {
+    fn any_chunking_gives_the_file_hash_and_checksums_that_detect_changes() {
         let file = (0..=250).collect::<Vec<u8>>().repeat(5 * FULL / 250);
         // Each pair is a chunk's length and the position that its checksum must have.
         let cuts: [&[(usize, u32)]; 3] = [

@@ -10,10 +10,11 @@
 //!
 //! # Writes and reads
 //!
-//! A log entry carries a batch of proposals. [`apply`] stamps each one, recognises retries by
-//! their session, and runs the [`command`]. It returns one outcome per proposal and the changes for
-//! the caller to commit. A rejected command is an ordinary outcome. An error means that the store
-//! has failed or is corrupt, and the node must stop.
+//! A log entry carries a batch of proposals. [`apply`] gives each one a *stamp* (a strictly
+//! increasing timestamp), recognises retries by their session, and runs the [`command`]. It returns
+//! one outcome per proposal and the changes for the caller to commit. A rejected command is an
+//! ordinary outcome. An error means that the store has failed or is corrupt, and the node must
+//! stop.
 //!
 //! Reads run against an immutable snapshot of the store, through [`query`] or [`system_view`].
 //!
@@ -25,7 +26,8 @@
 //! - [`state`]: transactions, and the rules that several commands share.
 //! - [`command`] and [`query`]: the writes and reads, one file per area.
 //! - [`apply`]: applies a log entry, with sessions and the audit log around each command.
-//! - [`lock_out`]: tries a command, to see whether it would shut its author out.
+//! - [`lock_out`]: tries a command, to see whether it would lock its author out of the security
+//!   policies.
 //! - [`invariants`]: a consistency check of a whole state.
 
 pub mod apply;

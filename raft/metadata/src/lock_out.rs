@@ -1,4 +1,4 @@
-//! Tests whether a command would shut its author out of the security policies.
+//! Tests whether a command would leave its author unable to edit the security policies.
 //!
 //! The command is applied to a scratch copy of the state, and the policies are evaluated on that
 //! copy. So one test covers changes of rules, of roles and of the author's own account.

@@ -5,7 +5,8 @@
 //! A name is used only as a destination, and the step is rejected if another entry has taken that
 //! name. The order of the steps keeps the destinations free:
 //!
-//! 1. Entries to be moved back leave the names that others need and the folders to be deleted.
+//! 1. Entries that will be moved back first get out of the way: they leave any name that another
+//!    entry needs, and any folder that will be deleted.
 //! 2. Entries that did not exist at the instant are deleted.
 //! 3. Entries that did exist are restored, folders before their members.
 
@@ -156,7 +157,7 @@ impl UndoPlanner<'_> {
                 }));
             }
         } else if !is_folder(was) {
-            // An equal file that came from outside needs no new version.
+            // If an identical file has been put here from elsewhere, no new version is needed.
             if !difference.pruned && stays.is_some_and(|is| is_same_file(was, is)) {
                 return;
             }

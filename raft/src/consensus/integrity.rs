@@ -1,8 +1,9 @@
 //! Finds replicas whose stored data is wrong, and rebuilds them from their peers.
 //!
-//! A failed read or write, or the [`comparison`] of all [`rows`] with those of the other replicas,
-//! records [`damage`]. [`rebuild`] then replaces the state with a [`state_copy`]. The replica keeps
-//! its log, its vote and its Raft id, so this needs no quorum.
+//! A replica's [`damage`] is recorded when a read or write fails, or when a [`comparison`] finds
+//! that its [`rows`] differ from those of the other replicas. [`rebuild`] then replaces the state
+//! with a [`state_copy`]. The replica keeps its log, its vote and its Raft id, so this needs no
+//! quorum.
 //!
 //! A log that cannot be opened may have lost votes and acknowledged entries. Its Raft ids are
 //! therefore never used again: the node must [`rejoin`] its groups under new ones.

@@ -32,7 +32,8 @@ pub const PRESSURE_DIVISOR: u64 = 2;
 /// The maximum bytes queued for the writer per node. Further appends wait.
 pub const WAITING_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// The idle time after which an empty batch is written to prove that the last one was durable.
+/// The idle time after which an empty batch is written. Its presence proves to recovery that the
+/// previous batch was durable.
 pub const IDLE_DELAY: Duration = Duration::from_millis(5);
 
 /// Groups a node may hold in its log, counting those that are about to be removed.

@@ -218,8 +218,8 @@ pub(crate) struct QueuedWrite {
 pub(crate) struct LogMemory {
     pub(crate) groups: BTreeMap<GroupKey, GroupMemory>,
     pub(crate) waiting: VecDeque<QueuedWrite>,
-    /// Unwritten commit positions with their sequence numbers. Each joins a batch once all earlier
-    /// requests have left the queue.
+    /// Unwritten commit positions with their sequence numbers. Each position is added to a batch
+    /// once all earlier requests have left the queue.
     committed: BTreeMap<GroupKey, (u64, LogPosition)>,
     next_sequence: u64,
     /// The total size of cached payloads. `cached_order` lists their entries in append order, and

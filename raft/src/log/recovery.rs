@@ -135,8 +135,8 @@ fn read(file: &dyn LogFile, name: &str, length: u64) -> Result<Vec<u8>, LogError
 }
 
 impl Recovery {
-    /// Replays a segment's batches before number `end`, which a later segment proves were durable.
-    /// If `end` is `None`, replays up to the end of the file or a torn tail.
+    /// Replays a segment's batches before number `end`. A later segment proves that they were
+    /// durable. If `end` is `None`, replays up to the end of the file or a torn tail.
     fn read_segment(&mut self, segment: &LogSegment, end: Option<u64>) -> Result<(), LogError> {
         self.next_segment = segment.number + 1;
         self.files.insert(segment.number, Arc::clone(&segment.file));

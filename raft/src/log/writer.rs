@@ -146,8 +146,9 @@ impl LogWriter {
         self.write(taken, true).map(|()| true)
     }
 
-    /// Writes a batch that is empty except for pending commit positions. Does so only if the last
-    /// batch is unproven, or if the log is closing with such positions unwritten.
+    /// Writes a batch that is empty except for pending commit positions. Does so only if no batch
+    /// proves yet that the last one is durable, or if the log is closing with such positions
+    /// unwritten.
     ///
     /// # Errors
     /// See [`Self::step`].

@@ -61,7 +61,8 @@ impl Drop for QueuePlace {
     }
 }
 
-/// The items that one of a worker's tasks has left. They count as queued until it is dropped.
+/// The items that one of a worker's tasks still has to process. They count as queued until this
+/// guard is dropped.
 #[derive(Debug)]
 #[must_use = "the items are queued only while the part lives"]
 pub struct QueuePart {
@@ -150,7 +151,8 @@ impl WorkerHandle {
         QueuePlace(self.clone())
     }
 
-    /// Reports the bytes that this node has left to do. With 0, the next work starts a new total.
+    /// Reports the bytes that this node has left to do. After a report of 0, the progress of later
+    /// work is counted from scratch.
     pub fn set_remaining(&self, bytes: u64) {
         let mut facts = self.facts();
         let done_bytes = if bytes == 0 { 0 } else { facts.progress.done_bytes };

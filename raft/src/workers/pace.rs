@@ -1,4 +1,4 @@
-//! Limits and measures the rate of work. The time is always an argument.
+//! Limits and measures the rate of work. Nothing here reads a clock: callers pass the time in.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

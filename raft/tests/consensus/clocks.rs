@@ -224,7 +224,7 @@ async fn a_leader_whose_clock_jumps_back_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_starts_with_a_wrong_clock_leads_by_the_right_time() {
+async fn a_leader_that_started_with_a_wrong_clock_stamps_with_the_cluster_time() {
     let mut cluster = Cluster::grown(2, Settings::default()).await;
     make_folder(cluster.node(1), "before", 1, later()).await.expect("a quorum is there");
     let stopped = [cluster.kill(NodeId(1)).await, cluster.kill(NodeId(2)).await];

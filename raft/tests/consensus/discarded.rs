@@ -28,9 +28,9 @@ async fn ask(cluster: &Cluster, from: NodeId, leader: NodeId) -> ProposalReply {
     client.propose(request).await.expect("it answers").into_inner().replies.remove(0)
 }
 
-/// openraft returns `LogEntryDiscarded` in this case. Older versions returned `ForwardToLeader`, as
-/// they do for entries that were never appended, which would make Skep report an applied command as
-/// definitely failed.
+/// When a deposed leader discards an entry, openraft returns `LogEntryDiscarded`. Older versions
+/// returned `ForwardToLeader`, which also means "never appended". With that answer, Skep could
+/// report a command as failed although it was applied.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
     let cluster = Cluster::grown(4, Settings::default()).await;
@@ -58,7 +58,8 @@ async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
                 cluster.close().await;
                 return;
             }
-            // The entry was replicated before the partition, or the leader had already noticed it.
+            // The entry was replicated before the partition, or the leader had noticed the
+            // partition and appended nothing.
             Status::Ok => {}
             Status::NotLeader | Status::Unknown if !is_appended => {}
             other => panic!("{other:?}: {}", reply.detail),

@@ -1,5 +1,5 @@
-//! An in-process cluster that communicates over loopback. Instead of using certificates, each node
-//! identifies its callers by listening on a separate port for each.
+//! An in-process cluster that communicates over loopback. There are no certificates: a node
+//! identifies its callers by listening on a separate port for each caller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;

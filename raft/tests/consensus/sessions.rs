@@ -14,7 +14,7 @@ use super::harness::{Cluster, DATA, Settings, has_folder, later, make_folder, un
 const UNUSED_SECONDS: u64 = 1;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_session_closed_under_a_live_node_makes_one_command_unknown() {
+async fn closing_the_session_of_a_live_node_leaves_one_outcome_unknown() {
     let cluster = Cluster::grown(3, Settings::default()).await;
     let leader = cluster.leader(DATA).await;
     let mut followers = cluster.nodes.keys().copied().filter(|id| *id != leader);

@@ -119,7 +119,7 @@ fn a_flipped_byte_is_refused_or_costs_the_newest_batch_alone() {
 }
 
 #[test]
-fn a_flipped_byte_costs_nothing_once_the_log_was_idle() {
+fn a_flipped_byte_loses_nothing_once_the_log_has_been_idle() {
     flip_every_byte(true);
 }
 

@@ -16,7 +16,7 @@ struct Run {
     /// The state after each request since the last start; the first is the state at the start.
     states: Vec<State>,
     answers: Answers,
-    /// Committed ids saved and not known to be lost.
+    /// The commit positions that were saved, except for those known to be lost.
     committed: Vec<(GroupKey, LogPosition)>,
     keys: Vec<GroupKey>,
     next_raft: u64,

@@ -1,7 +1,8 @@
 //! The sessions and passwords of link visitors, who have no account.
 //!
-//! A session is encrypted and given to the visitor instead of being stored, so strangers cannot
-//! fill the system group. It names the link's revision, so a new password ends it on every node.
+//! A session is encrypted and given to the visitor instead of being stored, so anonymous clients
+//! cannot fill the system group. The session contains the link's revision, so changing the link's
+//! password ends the session on every node.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -103,7 +104,7 @@ impl Authenticator {
         password: &Secret,
         remote: IpAddr,
     ) -> Result<(), Failure> {
-        // No account has a slash in its login.
+        // No login contains a slash, so this key cannot collide with an account's.
         let login = format!("link/{id}");
         let account = AccountRevision { phc: &link.password_phc, revision: link.revision };
         let is_remembered = |asked: Asked| {

@@ -1,4 +1,7 @@
 //! The ways to be authenticated without a password or a token: by a ticket, or as an operator.
+//!
+//! A *ticket* is a secret that is exchanged for tokens, such as an authorization code or the secret
+//! in a password reset link.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -41,7 +44,7 @@ impl SignedIn {
 impl Authenticator {
     /// Limits the requests for password resets from one address, like wrong passwords.
     pub(crate) fn count_reset(&self, remote: IpAddr) -> Result<(), Failure> {
-        // No login contains a slash.
+        // No login contains a slash, so this key cannot collide with an account's.
         self.attempts.begin("/reset", remote, Instant::now()).map(drop)
     }
 }

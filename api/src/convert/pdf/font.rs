@@ -28,7 +28,7 @@ const ACCENTS: [&str; 13] = [
     "tilde",
 ];
 
-/// The width that is assumed for the glyphs of the standard fonts, which list none.
+/// The width that is assumed for the glyphs of the standard fonts, which list no widths.
 const USUAL_WIDTH: f32 = 500.0;
 
 /// The encoding and the widths of a font.

@@ -17,7 +17,8 @@ use crate::public::visit::Visit;
 use crate::service::tree::StatRequest;
 use crate::service::user_path::UserPath;
 
-/// Lists an entry of a link. A drop box looks like an empty folder.
+/// Lists an entry of a link. A drop box (a link that allows only uploads) looks like an empty
+/// folder.
 pub(crate) async fn propfind(
     visit: &Visit,
     path: &UserPath,
@@ -46,7 +47,7 @@ pub(crate) async fn propfind(
     Ok(listing.into_response())
 }
 
-/// Moves an item from `/dav/<slug>/` to the address of the link, if there is one.
+/// Rewrites an item's URL from `/dav/<slug>/` to the link's URL, if a link is given.
 pub(super) fn mounted(item: ListedEntry, link_hash: Option<&str>) -> ListedEntry {
     let Some(hash) = link_hash else { return item };
     let below = item.href.splitn(4, '/').nth(3).unwrap_or_default();

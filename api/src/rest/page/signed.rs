@@ -1,7 +1,8 @@
 //! Short-lived paths to content, for `<img>`, `<video>` and downloads, which cannot send a header.
 //!
 //! Invariant: a path grants nothing by itself. It holds the caller's token in encrypted form, and
-//! each use is authenticated and authorized again. The ticket is in the query, which is not logged.
+//! each use is authenticated and authorized again. The encrypted part (the *ticket*) is in the
+//! query string, which is not logged.
 
 use axum::extract::Query;
 use base64::Engine;

@@ -211,7 +211,7 @@ pub(crate) async fn try_policy_group(request: RestRequest) -> RestResult {
 impl PolicyGroupMessage {
     /// Converts and checks a group. Its `changed_at` is that of the group that it would replace.
     pub(crate) fn into_record(self, view: &SystemView) -> Result<PolicyGroupRecord, Failure> {
-        // Clients leave out the first value of an enumeration.
+        // Clients omit an enum field if it has the enum's first value.
         let kind = if self.resource_group.is_empty() { "rest" } else { &self.resource_group };
         let (_, kind) = KINDS.into_iter().find(|(name, _)| *name == kind).unwrap_or_default();
         let uuid = if self.uuid.is_empty() { "unsaved-draft".to_owned() } else { self.uuid };
@@ -313,7 +313,8 @@ fn with_login(view: &SystemView, subject: String) -> Result<String, Failure> {
     Ok(user.map_or(subject, |user| format!("user:{}", user.login)))
 }
 
-/// A login that looks like an id or a pattern must not capture a rule that is meant for others.
+/// A login that looks like an id or a pattern must not be matched by a rule that is meant for other
+/// users.
 fn is_plain_login(login: &str) -> bool {
     !login.contains('<') && login.parse::<RecordId>().is_err()
 }

@@ -1,4 +1,4 @@
-//! The calls for cells.
+//! The REST calls for cells, which share files and folders with other users.
 
 use axum::extract::Path;
 use skep_metadata::state::people::{parse_role, role_text};

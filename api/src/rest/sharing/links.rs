@@ -22,7 +22,7 @@ use crate::rest::wire::{RestRequest, RestResult, answer, number, seconds};
 use crate::service::sharing::Share;
 use crate::service::sharing::links::{self, LinkPassword, LinkRequest};
 
-/// The header in which Cells' clients send the hash of the link that they want a session for.
+/// The header in which Cells' clients send the hash of a link, to open a session on that link.
 pub(crate) const MINISITE_HEADER: &str = "x-pydio-minisite";
 
 /// The rights of visitors, by the names that clients use.

@@ -150,7 +150,8 @@ pub(super) async fn remove(uri: Uri, request: RestRequest) -> RestResult {
     Ok(done("the second factor was removed"))
 }
 
-/// Checks the caller's password. A wrong one is not a 401, which would sign a client out.
+/// Checks the caller's password. A wrong password is not answered with 401, because clients react
+/// to 401 by signing out.
 async fn check_password(caller: &Caller, password: String) -> Result<(), Failure> {
     let (authenticator, password) = (caller.app().authenticator(), Secret::new(password));
     match authenticator.by_password(caller.login(), &password, caller.sign_in_context()).await {
@@ -191,7 +192,7 @@ pub(super) async fn put_rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let sent: SignInRulesMessage = request.json()?;
-    // The system group rejects the unspecified profile that stands for an unknown name.
+    // An unknown name becomes the unspecified profile, which the system group rejects.
     let profiles = sent.second_factor_profiles.iter().map(|name| profile_named(name));
     let second_factor_profiles = profiles.map(|named| named.unwrap_or_default().into()).collect();
     let rules = SignInRules { second_factor_profiles };

@@ -1,5 +1,5 @@
-//! Removes the locks of people who may no longer change the locked entry. Otherwise somebody who
-//! was removed from a cell could keep everyone else out for days.
+//! Removes locks whose holders have lost the right to change the locked entry. Otherwise somebody
+//! who was removed from a cell could keep everyone else out for days.
 
 use skep_metadata::state::rights::{self, Holder, Question, bits};
 use skep_metadata::wire::meta::v1::{LocksQuery, RemoveLock, answer, query, tree_command};

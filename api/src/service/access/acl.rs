@@ -35,8 +35,8 @@ pub(crate) struct NewAclRow {
 }
 
 impl Service {
-    /// Visits the rows of all admin workspaces, all denials, and the rows of the shares that
-    /// `filters` name by workspace or by member.
+    /// Visits the rows of all admin workspaces and all denials. A share's rows are visited only if
+    /// `filters` name the share or one of its members.
     pub(crate) fn visit_acl(
         &self,
         _proof: Authorized<Administer, Cluster>,
@@ -276,7 +276,7 @@ fn remove_row(grant: &mut GrantRecord, row: &AclRow) {
     });
 }
 
-/// Changes the rights at a row's entry. `None` means that the grant says nothing about it.
+/// Changes the rights at a row's entry. `None` means that the grant has no rule for that entry.
 fn change_rights(
     grant: &mut GrantRecord,
     row: &AclRow,

@@ -64,7 +64,7 @@ pub(crate) struct AclRow {
     pub(crate) node: String,
     pub(crate) action: AclAction,
     pub(crate) value: String,
-    /// The grant's row that this one shows, or `None` for the rights at the roots.
+    /// The entry below the roots to which this row applies, or `None` for the rights at the roots.
     pub(super) inner: Option<AclNode>,
 }
 
@@ -85,13 +85,14 @@ impl AclFilter {
             (name.is_empty() || name == row.action.name())
                 && (value.is_empty() || *value == row.value)
         };
-        // Clients name a workspace with a denial, although it applies in all of them.
+        // Clients send a workspace along with a denial, although a denial applies in all
+        // workspaces.
         let is_named_denial =
             row.action == AclAction::Deny && !self.nodes.is_empty() && !self.actions.is_empty();
         // Listings show a root under the id of its workspace.
         let is_named_root =
             || row.inner.is_none() && self.nodes.contains(&row.workspace.to_string());
-        // A row also restricts its entry after a restore or move has given that a new id.
+        // A row also restricts its entry after a restore or move has given the entry a new id.
         let is_related = || {
             row.inner.as_ref().is_some_and(|(_, entry)| {
                 let mut named = self.nodes.iter().filter_map(|node| node.parse::<EntryId>().ok());

@@ -44,7 +44,7 @@ pub(crate) struct Explained {
 }
 
 impl Inquiry {
-    /// Checks that the caller may ask about the path, and about `others` than themselves.
+    /// Checks that the caller may ask about the path, and, if `others` is set, about other users.
     pub(super) async fn admit(&self, caller: &Caller, others: bool) -> Result<Viewer, Failure> {
         let _own = caller.own::<ReadAccount>()?;
         if !caller.is_admin() {
@@ -124,7 +124,7 @@ impl Inquiry {
     }
 }
 
-/// Returns the rights that a request of `who` would find at a place.
+/// Returns the rights that would be enforced at a place for a request by `who`.
 async fn enforced_rights(caller: &Caller, who: SignedIn, place: Place) -> Result<u32, Failure> {
     let decided = Authorized::<ReadTree, _>::decide(caller.view(), Arc::new(who), place);
     let Some(mut proof) = if_allowed(decided)? else { return Ok(0) };
@@ -207,7 +207,7 @@ impl Narrator<'_> {
         })
     }
 
-    /// Names the folder of a finding by a part of the path that the asker sent.
+    /// Names the folder that a finding is about, using only a part of the path that the asker sent.
     fn location(&self, finding: &Finding) -> String {
         let path = self.place.path();
         match self.target.chain.iter().rev().position(|entry| Some(*entry) == finding.entry) {

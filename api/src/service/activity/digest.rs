@@ -1,7 +1,7 @@
 //! Mails people the notices that they have not read in their inbox: watches, mentions and others.
 //!
-//! Invariants: a mail lists only what its reader may see when it is written. It is queued before
-//! its notices are marked as mailed, so a crash repeats it and never loses it.
+//! Invariants: a mail lists only what its reader may see at the time of writing. A mail is queued
+//! before its notices are marked as mailed, so a crash can duplicate a mail but never lose one.
 
 use skep_metadata::wire::meta::v1::{
     InboxQuery, MarkMailed, PeopleAnswer, people_command, people_query,

@@ -106,7 +106,8 @@ impl NoticeReader<'_> {
                 None => self.finder.find(datasource, id).await?,
             };
             self.entries.insert((datasource, id), found.clone());
-            // An entry that is gone for good may have been hidden from this reader.
+            // A permanently deleted entry can no longer be checked, and may have been hidden from
+            // this reader. So report the deletion only where nothing can be hidden.
             let found =
                 found.filter(|it| it.hides_nothing || notice.kind() != NoticeKind::DeletedIn);
             let Some(found) = found.filter(|it| notice.stamp >= it.since()) else {

@@ -1,8 +1,8 @@
 //! Wakes the sockets whose room or inbox may have changed.
 //!
-//! A group keeps a small table of stamps, in which each message and notice raises one slot. All
-//! sockets of a node share one read of the table, so a busy group costs each node one query per
-//! `SIGNAL_PAUSE`, however many sockets are open.
+//! Each Raft group keeps a small table of stamps. Every new chat message or notice increases the
+//! stamp in one slot of that table. All sockets of a node share one read of the table, so a busy
+//! group costs each node one query per `SIGNAL_PAUSE`, however many sockets are open.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -153,7 +153,8 @@ fn cells_of(record: AuditRecord) -> [String; 20] {
     .map(harmless)
 }
 
-/// Keeps a spreadsheet from running a text as a formula. Strangers choose some of these texts.
+/// Keeps a spreadsheet from running a text as a formula. Anonymous clients control some of these
+/// texts.
 fn harmless(mut text: String) -> String {
     // Where spreadsheets split CSV at semicolons, a cell can begin in the middle of a text.
     for separator in [';', '\t', '\r', '\n'] {

@@ -1,4 +1,5 @@
-//! Holds the audit lines that belong to no command until they are written, many at a time.
+//! Queues the audit lines that no Raft command produces (reads and refusals), and writes them in
+//! batches.
 //!
 //! Invariants: no request waits for the write, no line is written twice, and lines that are dropped
 //! for lack of room or quorum are counted.
@@ -17,14 +18,14 @@ use tokio::time::Instant;
 
 use crate::{limits, metrics};
 
-/// The lines that wait on this node. Each group has its own bounded queue, so reads, which go to
-/// the groups of their files, cannot crowd out refusals, which go to the system group.
+/// The lines that wait on this node. Each group has its own bounded queue. Reads go to the group of
+/// their file and refusals go to the system group, so reads cannot crowd out refusals.
 #[derive(Debug)]
 pub(crate) struct AuditQueue {
     metadata: Metadata,
     waiting: Mutex<BTreeMap<GroupId, VecDeque<AuditRecord>>>,
-    /// Held during a write, so that a holder who finds the queue empty knows that no write is in
-    /// flight.
+    /// A lock that is held during each write. If a task has this lock and finds the queue empty, no
+    /// write is in flight.
     writing: tokio::sync::Mutex<()>,
     /// Wakes the writer early when a group's queue is filling up.
     filling: tokio::sync::Notify,

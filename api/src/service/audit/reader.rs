@@ -16,7 +16,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::{Service, required};
 
-/// The positions at which a search continues. A group that has none is read from the start.
+/// The positions at which a search continues. A group without a position is read from the start.
 #[derive(Debug, Default)]
 pub(crate) struct AuditCursor(BTreeMap<GroupId, LinePosition>);
 
@@ -143,7 +143,8 @@ impl AuditReader {
         &self.ends
     }
 
-    /// Chooses the group whose line comes next, or which must be read further to know that.
+    /// Chooses the group that has the next line. If that cannot be decided yet, chooses the group
+    /// that must be read further.
     fn next_source(&self) -> Option<usize> {
         let stamps = self.sources.iter().enumerate().filter_map(|(place, source)| {
             let stamp = match source.fetched.front() {

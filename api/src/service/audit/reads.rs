@@ -24,8 +24,8 @@ pub(crate) enum AuditedRead<'a> {
     Content(&'a VersionRecord),
 }
 
-/// The reads that already have a line, as hashes under a secret key. Forgetting one early only
-/// causes another line.
+/// The reads that already have a line, as hashes under a secret key. If one is evicted early, the
+/// only effect is a duplicate line.
 #[derive(Debug, Default)]
 pub(crate) struct RecentReads {
     hasher: RandomState,
@@ -57,7 +57,7 @@ impl Service {
         let who = proof.who().identity();
         let (action, version) = match (read, context.audited_reads()) {
             (_, AuditReads::None) => return,
-            // The command that counts a visitor's download writes its line.
+            // A link visitor's download is audited by the command that counts it.
             (AuditedRead::Content(_), _) if who.link => return,
             (AuditedRead::Content(version), _) if proof.is_preview() => ("preview", Some(version)),
             (AuditedRead::Content(version), _) => ("download", Some(version)),

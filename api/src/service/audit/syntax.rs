@@ -120,7 +120,8 @@ fn term_of(word: &QueryWord) -> Result<AuditTerm, Failure> {
     Ok(AuditTerm { field: field.into(), value })
 }
 
-/// Returns the first second that a comparison accepts, and the first later one that it does not.
+/// Returns the period that a comparison accepts, in seconds: an inclusive start and an exclusive
+/// end.
 fn period_of(word: &QueryWord) -> Option<(u64, u64)> {
     let (operator, number) = word.value.split_at(word.value.find(|c: char| c.is_ascii_digit())?);
     let second: u64 = number.parse().ok()?;

@@ -63,8 +63,9 @@ async fn ask(
     endpoints: &TransferEndpoints,
     question: MetaQuery,
 ) -> Result<Vec<FoundMeta>, Failure> {
-    // An entry may have left the user's workspace since the snapshot, and got private notes. A move
-    // needs no filter, because it drops such entries when it catches up.
+    // Since the snapshot, an entry may have left the user's workspace and been given notes that the
+    // user must not see. A move needs no such filter, because catching up with the source removes
+    // those entries from the copy.
     let within = endpoints.removal.is_none().then(|| endpoints.source.subject().root());
     let question = MetaQuery { within, ..question };
     let question = endpoints.source.query(query::What::Meta(question));

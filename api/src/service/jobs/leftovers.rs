@@ -1,4 +1,4 @@
-//! Deletes the hidden entries of stopped and failed jobs. No user can reach these entries, and the
+//! Deletes the hidden entries of stopped and failed jobs. No user can access these entries, and the
 //! job's user may have lost their rights, so the cluster deletes them in its own name.
 //!
 //! Invariant: only duplicates are deleted. A staged copy is hidden only while its source is in
@@ -26,7 +26,7 @@ use crate::service::{Service, command_of};
 /// The states in which a job has ended without completing its work.
 const ABORTED: [JobState; 2] = [JobState::Cancelled, JobState::Failed];
 
-/// Deletes the leftovers of the most recent jobs, in case their nodes could not.
+/// Deletes the leftovers of the most recent jobs, in case the nodes that ran them failed to do so.
 pub(super) async fn sweep(service: &Service) -> Result<(), Failure> {
     for state in ABORTED {
         let filter = JobFilter { user: None, states: vec![state], limit: limits::JOBS_LISTED };

@@ -1,4 +1,4 @@
-//! The checkpoint stored in a job's record, from which the next owner resumes.
+//! The checkpoint stored in a job's record, from which any node can resume the job.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

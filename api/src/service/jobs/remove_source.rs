@@ -1,4 +1,5 @@
-//! The last phase of a move between datasources: removes the source once its copy is linked.
+//! The last phase of a move between datasources: removes the source once its copy is linked
+//! (visible at the target).
 //!
 //! The source and the target belong to different groups, so both are briefly visible. There is
 //! never a moment when neither is.
@@ -79,7 +80,8 @@ pub(super) async fn remove_source(
             ErrorCode::PreconditionFailed if at_place => Ok(SourceRemoval::Changed),
             _ if !is_decided => Err(Failure::new(ErrorCode::Unknown, refused.detail)),
             _ if !at_place => Ok(SourceRemoval::Elsewhere),
-            // An earlier owner of the job may have been paused just before it removes the source.
+            // A node that ran this job earlier may be paused just before removing the source, and
+            // may still remove it. So the copy must be kept.
             _ if running.job.lease_number > 1 => Err(refused),
             _ => Ok(SourceRemoval::Refused(refused)),
         };
@@ -90,7 +92,8 @@ pub(super) async fn remove_source(
     ))
 }
 
-/// Adds to the failure of a move that withdrawing its copy does not bring back a replaced target.
+/// Extends the message of a failed move: if the copy replaced a target, hiding the copy again does
+/// not bring that target back.
 pub(super) fn withdrawn(mut failure: Failure, endpoints: &TransferEndpoints) -> Failure {
     if endpoints.overwrite {
         failure.detail.push_str("; if the target existed, it was deleted and can be restored");

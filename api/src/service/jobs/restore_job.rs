@@ -44,8 +44,8 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
     }
     running.show(100, "comparing".to_owned());
     let proof = Authorized::decide(&view, who, place)?;
-    // Saving confirms the lease. An owner that was paused must not undo what was written after
-    // another one finished the job.
+    // Saving confirms that this node still has the lease. If it was paused and another node has
+    // finished the job, it must not undo what users have written since.
     let restored = match running
         .service()
         .restore_confirmed(proof, parameters.at, false, &running.commit_context(), || {

@@ -1,5 +1,5 @@
-//! Hands queued mail to the SMTP server. Every node does this, and a claim keeps two nodes from
-//! sending the same mail at once.
+//! Hands queued mail to the SMTP server. Every node does this. A node first claims a mail (reserves
+//! it for a limited time), so that two nodes do not send it at once.
 //!
 //! Invariant: a mail leaves the queue only after the server has accepted it, or when it is given
 //! up. A node that dies in between causes a duplicate, never a loss.
@@ -41,7 +41,8 @@ pub(super) enum DeliveryError {
 
 impl DeliveryError {
     /// Returns true if the server refuses this mail for good (codes 550 to 559). Other permanent
-    /// errors, such as a wrong password, end when an administrator corrects the settings.
+    /// errors, such as a wrong password, are retried, because an administrator can fix them in the
+    /// settings.
     fn is_final(&self) -> bool {
         let Self::Smtp(error) = self else { return false };
         error.status().is_some_and(|code| code.to_string().starts_with("55"))

@@ -69,7 +69,7 @@ impl Service {
     }
 }
 
-/// Finds a share of which the sender is the owner or an administrator.
+/// Finds a share, provided that the sender owns it or is an administrator.
 fn managed_share(sender: &Viewer, name: &str) -> Result<WorkspaceRecord, Failure> {
     let share = match name.parse() {
         Ok(id) => sender.view.workspace(id)?,

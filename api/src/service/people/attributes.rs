@@ -1,7 +1,8 @@
 //! The attributes of a user: which of them a viewer is shown, and which it may change.
 //!
-//! Clients send whole records back, so a value that the viewer is shown is always accepted. A value
-//! that it is not shown is never compared, so that it cannot be found by guessing.
+//! Clients send whole records back, so sending back a visible value unchanged is always accepted. A
+//! hidden value is never compared with what was sent, so that the viewer cannot discover it by
+//! guessing.
 
 use std::collections::BTreeMap;
 

@@ -54,8 +54,9 @@ impl Viewer {
         Ok(Some(resource_policy::to_store(chosen)))
     }
 
-    /// Checks the conditions of a new row. Only administrators may send any, because they are
-    /// expensive to compile, slow down everybody's requests, and could probe those of others.
+    /// Checks the conditions of a new row. Only administrators may set conditions, because
+    /// conditions are expensive to compile, slow down everybody's requests, and could be used to
+    /// probe other users' requests.
     pub(crate) fn check_conditions(&self, json: &str) -> Result<(), Failure> {
         self.require_admin("JsonConditions")?;
         JsonConditions::parse(json)

@@ -171,9 +171,9 @@ pub(super) fn replacement(
     Ok((set != unchanged).then_some(set))
 }
 
-/// Returns the roles to show in a user's record. Others see only the teams that they can change.
-/// Roles that apply automatically are left out, because a client would send them back as explicitly
-/// assigned roles.
+/// Returns the roles to show in a user's record. Anyone but that user and administrators sees only
+/// the teams that they can change. Roles that apply automatically are left out, because a client
+/// would send them back as explicitly assigned roles.
 pub(crate) fn shown(viewer: &Viewer, user: &UserRecord) -> Result<Vec<RoleHolder>, Failure> {
     let id = record_id(&user.id);
     let sees_all = viewer.is_admin() || viewer.user.id == user.id;

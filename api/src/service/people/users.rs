@@ -50,7 +50,7 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
     // Refuse what can be refused before the new password is hashed, which is expensive.
     plan.command(&viewer)?;
     if !viewer.is_admin() && plan.stored(&viewer)?.is_none() {
-        // Each attempt reveals whether a login is free.
+        // Attempts are rate-limited, because each one reveals whether a login is free.
         let refusal = "you have tried to create too many users; try again later";
         service.creations.count(caller.user(), refusal)?;
     }
@@ -72,7 +72,7 @@ pub(crate) async fn withdraw(caller: &Caller, login: &str) -> Result<(), Failure
     change(caller, plan).await.map(drop)
 }
 
-/// A form, with everything that need not be computed again when the change is planned again.
+/// A form, and the results that can be reused if the change has to be planned again.
 struct UserPlan<'a> {
     form: &'a UserForm,
     new_id: RecordId,

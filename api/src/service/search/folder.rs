@@ -28,7 +28,8 @@ pub(super) struct SearchedFolder {
 }
 
 impl SearchedFolder {
-    /// Finds the folder regardless of rights, because the caller may have some only inside it.
+    /// Finds the folder regardless of rights, because the caller may have rights only on entries
+    /// inside it.
     pub(super) async fn locate(
         service: &Service,
         proof: Authorized<ReadTree, Place>,
@@ -105,8 +106,8 @@ impl SearchedFolder {
         let place = top.with_path(top.path().descendant(below).ok()?);
         // The words of an older version must not match: the caller may not be allowed to see it.
         let entry = found.entry.filter(|entry| entry.version == hit.version)?;
-        // A shared file can be its own result. The name of a root folder is not the caller's to
-        // see.
+        // A shared file can be its own result. A root folder cannot, because the caller may not see
+        // its real name.
         let is_top_folder = below.is_empty() && entry.kind() != EntryKind::File;
         let is_recycled = place.is_in_recycle_bin() && !top.is_in_recycle_bin();
         (!is_top_folder && !is_recycled).then_some((entry, place))

@@ -1,7 +1,8 @@
 //! Answers "what would this rule have done?" from the audit log. Nothing is stored.
 //!
-//! Each line is judged with and without the draft: with its recorded facts, but with today's roles
-//! and today's files. Policy groups on grants are not tried.
+//! The request behind each audit line is evaluated twice, with and without the draft. Both use the
+//! recorded facts of the request, but today's roles and files. Policy groups on grants are not
+//! tried.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

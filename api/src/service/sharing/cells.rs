@@ -1,4 +1,5 @@
-//! Cells: their roots, their members, and the preview of what a change would do.
+//! Cells, which share files and folders with other users: their roots, their members, and the
+//! preview of what a change would do.
 
 use std::collections::BTreeSet;
 
@@ -96,7 +97,8 @@ async fn draft(
         None => Share::new(caller, WorkspaceScope::Room)?,
     };
     if let Some(members) = &request.members {
-        // Clients that do not know of exclusions must not undo them.
+        // Keep the exclusions (members with no rights). Clients that do not support exclusions do
+        // not send them back.
         cell.members.retain(|_, rights| *rights == 0);
         cell.members.extend(members);
         cell.members.remove(&record_id(&cell.record.owner));
@@ -327,7 +329,8 @@ fn change(cell: &Share, put: &Members, remove: &[RecordId]) -> workspace_command
     })
 }
 
-/// Works out what a request would do. Administrators, who see every card, count only as members.
+/// Works out what a request would do. Administrators can see every cell's details anyway, so they
+/// are counted only if they are members.
 pub(crate) async fn preview(
     caller: &Caller,
     was: Option<&Share>,

@@ -94,7 +94,8 @@ fn rights_to_pass_on(caller: &Caller, root: &WorkspaceRoot) -> Result<u32, Failu
     Ok(rights::rights_on(caller.view(), caller.identity(), caller.facts(), &cell, &target(root))?)
 }
 
-/// Builds a cell that is never stored. Its owner's rights in it are those that a share passes on.
+/// Builds a trial cell that is never stored. Evaluating the owner's rights in it shows which rights
+/// a real share would pass on.
 pub(super) fn trial_cell(
     service: &Service,
     owner: RecordId,
@@ -109,7 +110,7 @@ pub(super) fn trial_cell(
     }
 }
 
-/// Refuses an owner who wants to pass on a right to write and lacks it on one of the roots.
+/// Refuses a share that grants write access if its owner may not write to one of the roots.
 pub(super) fn check_writable(caller: &Caller, share: &Share, wanted: u32) -> Result<(), Failure> {
     let wanted = wanted & bits::WRITING;
     if wanted == 0 || share.owner() != caller.user() {

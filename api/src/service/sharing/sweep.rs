@@ -44,7 +44,8 @@ async fn check_page(service: &Service, after: &mut RecordId) -> Result<(), Failu
         page.iter().filter(|share| share.scope() != WorkspaceScope::Admin).count() as u64;
     worker.set_queue(left);
     for share in &page {
-        // The view would be stale after a wait, so the next round continues here.
+        // Stop at the rate limit instead of waiting, because the view would become stale. The next
+        // round continues from this share.
         if share.scope() != WorkspaceScope::Admin && !worker.try_admit(1) {
             return Ok(());
         }
@@ -88,7 +89,7 @@ async fn check(
     Ok(())
 }
 
-/// Returns true if the owner still reaches a root. A security policy does not break a share,
+/// Returns true if the owner still has access to a root. A security policy does not break a share,
 /// because its answer depends on the request.
 async fn works(
     service: &Service,

@@ -11,8 +11,8 @@ use crate::service::Service;
 use crate::service::identity::record_id;
 use crate::service::place::{Place, RECYCLE_BIN};
 
-/// Refuses a name that a visitor may not create. In a drop box, a path through a folder would tell
-/// whether that folder exists.
+/// Refuses a name that a visitor may not create. In a drop box (a link that allows only uploads), a
+/// path through a folder would reveal whether that folder exists.
 pub(crate) fn check_file(place: &Place) -> Result<(), Failure> {
     if is_drop_box(place) && place.below().len() > 1 {
         return Err(forbidden("this link accepts only files, without folders"));
@@ -23,7 +23,8 @@ pub(crate) fn check_file(place: &Place) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Like [`check_file`], for a folder, which is not numbered if its name is taken.
+/// Like [`check_file`], for a folder. Unlike a file, a folder does not get a number added if its
+/// name is taken.
 pub(crate) fn check_folder(place: &Place) -> Result<(), Failure> {
     if is_drop_box(place) {
         return Err(forbidden("this link accepts only files, without folders"));

@@ -2,6 +2,9 @@
 //!
 //! These commands carry no idempotency key: secrets are not stored, so no answer can be replayed,
 //! and each guess of a one-time code must count.
+//!
+//! A *ticket* is a secret that cannot authenticate a request, and is only exchanged ("spent") for
+//! tokens or further tickets.
 
 use std::time::Duration;
 
@@ -125,7 +128,8 @@ pub(super) fn sign_in_command(what: What) -> command::What {
     command::What::Identity(IdentityCommand { what: Some(what) })
 }
 
-/// Reports a ticket or session that ended during the request like one that had ended before.
+/// Converts the failure for a ticket or session that ended during the request, so that it looks as
+/// if it had ended before the request.
 fn lost_race(failure: Failure) -> Failure {
     if failure.code == ErrorCode::Conflict { ticket::ended() } else { failure }
 }

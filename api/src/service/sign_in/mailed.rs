@@ -1,4 +1,5 @@
-//! Password resets and invitations: tickets that arrive by mail and set a password once.
+//! Password resets and invitations: secrets (*tickets*) that arrive by mail and can be used once to
+//! set a password.
 //!
 //! Invariant: such a ticket signs nobody in, so a stolen mailbox does not bypass a second factor.
 

@@ -7,7 +7,7 @@ use super::{COMMON, Office, acl_row, now};
 use crate::people_fixtures::{column, new_uuid};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_closest_row_decides() {
+async fn the_rule_on_the_nearest_folder_decides() {
     let office =
         Office::with(&["common-files/docs/a.txt", "common-files/docs/inbox", "common-files/b.txt"])
             .await;

@@ -1,4 +1,4 @@
-//! Tests browsing to a right on an inner folder.
+//! Tests that a user who has a right only on a nested folder can browse down to it.
 
 use serde_json::json;
 

@@ -8,7 +8,8 @@ use super::{Office, now, request};
 use crate::people_fixtures::{Person, new_uuid, text_of};
 use crate::search::{find, while_indexing};
 
-/// Plants hidden things around what Bob can see, and returns the slugs of his cell and another.
+/// Creates hidden objects next to those that Bob can see. Returns the slug of his cell and the slug
+/// of another cell.
 async fn plant(office: &Office) -> (String, String) {
     let Office { node, ana, bob, .. } = office;
     office.create(&["personal-files/canary/shared/sub/a.txt"]).await;

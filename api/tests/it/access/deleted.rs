@@ -16,7 +16,7 @@ impl Office {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_bin_keeps_its_name_and_does_not_give_back_denied_files() {
+async fn a_bin_cannot_be_renamed_and_denied_files_cannot_be_restored() {
     let office = Office::with(&["common-files/hr/pay.txt"]).await;
     let _jobs = office.node.start_worker();
     let Office { ana, bob, .. } = &office;
@@ -163,7 +163,7 @@ async fn a_bin_with_hidden_entries_protects_the_folders_above_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cell_hides_the_time_that_its_folder_spent_out_of_reach() {
+async fn a_cell_hides_history_from_when_its_folder_was_inaccessible() {
     let office =
         Office::with(&["common-files/a/b/plan.txt", "common-files/hr", "common-files/c"]).await;
     let Office { ana, bob, .. } = &office;

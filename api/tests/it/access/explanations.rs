@@ -30,7 +30,7 @@ async fn an_administrator_learns_which_grant_decides() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_learns_that_the_owner_limits_a_cell_but_not_where_it_is() {
+async fn a_member_learns_that_the_owners_rights_limit_a_cell_but_not_its_path() {
     let office = Office::with(&["common-files/f/a.txt"]).await;
     let Office { node, ana, bob, .. } = &office;
     let cell = office.share(&["common-files/f"], "rw").await;

@@ -123,7 +123,7 @@ async fn restrictions_that_are_added_during_a_move_follow_to_the_other_datasourc
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restricted_folder_is_not_restored_into_its_namesake() {
+async fn a_restricted_folder_is_not_restored_into_another_of_the_same_name() {
     let office = Office::with(&FILES).await;
     let _jobs = office.node.start_worker();
     office.restrict().await;
@@ -171,7 +171,7 @@ async fn an_inherited_restriction_can_be_lifted_and_no_right_is_inherited() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_denial_withholds_totals_only_where_its_folder_is() {
+async fn a_denial_hides_totals_only_of_folders_that_contain_the_denied_one() {
     let office = Office::with(&FILES).await;
     office.restrict().await;
     office

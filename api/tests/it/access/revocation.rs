@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use super::{Office, request};
 use crate::jobs::{begin, end_of, run};
 
-/// Holds back the commit of Bob's upload until Ana has written with knowledge of a new denial.
+/// Holds back the commit of Bob's upload until a new denial is in force and Ana has made a write
+/// after it.
 async fn overtaken_upload(office: &Office, denied: &str) -> u16 {
     let (held, body) = (&office.node.chunks.held_commits, "x".repeat(9_000));
     held.send_replace(true);
@@ -22,7 +23,7 @@ async fn overtaken_upload(office: &Office, denied: &str) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_late_write_never_follows_a_change_that_knew_of_the_revocation() {
+async fn a_revoked_upload_cannot_commit_after_a_write_that_saw_the_revocation() {
     let office = Office::with(&["common-files/f/a.txt"]).await;
     let Office { ana, .. } = &office;
     assert_eq!(overtaken_upload(&office, "common-files").await, 404);

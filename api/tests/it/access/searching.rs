@@ -1,4 +1,4 @@
-//! Tests that matches which a caller may not see do not take the place of those that they may.
+//! Tests that hidden search matches do not crowd out the matches that a caller may see.
 
 use serde_json::json;
 use tempfile::TempDir;

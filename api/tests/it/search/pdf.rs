@@ -38,7 +38,7 @@ fn fonts_map_codes_to_text() {
 }
 
 #[test]
-fn a_form_that_contains_itself_ends() {
+fn a_form_that_contains_itself_does_not_loop_forever() {
     assert!(words("/Form Do").starts_with("form form"));
     assert!(Conversion::PdfText.run(b"%PDF-1.7 and nothing else".to_vec()).is_empty());
 }

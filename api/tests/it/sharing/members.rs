@@ -11,7 +11,7 @@ fn members_path(cell: &TestShare) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_removed_person_stays_out_although_the_team_stays_and_an_old_client_saves() {
+async fn an_exclusion_overrides_team_membership_and_survives_a_save_by_an_old_client() {
     let office = Office::open().await;
     let team = office.node.team(&office.ana, "Site", &[&office.bob]).await;
     let cell = office.cell(&[(&team, "rw")]).await;

@@ -84,7 +84,7 @@ async fn every_closed_link_looks_like_an_unknown_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn guessing_addresses_is_limited_but_visitors_who_are_in_stay_in() {
+async fn guessing_link_addresses_is_limited_but_existing_sessions_keep_working() {
     let office = Office::open().await;
     let link = office.link(PLAN, json!({})).await;
     let page = office.stranger("GET", &link, "").await;

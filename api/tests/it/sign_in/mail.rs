@@ -121,7 +121,7 @@ async fn deferred_mail_is_sent_again_unchanged_and_refused_mail_is_dropped() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_mail_outlives_a_sender_that_dies_while_sending() {
+async fn a_mail_is_not_lost_if_the_sending_node_dies() {
     let Some((smtp, node)) = SmtpServer::with_node().await else { return };
     let (admin, silent) = (node.admin().await, TcpListener::bind("127.0.0.1:0").await.unwrap());
     let mut settings = smtp.settings.clone();

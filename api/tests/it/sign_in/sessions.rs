@@ -114,7 +114,7 @@ async fn ending_the_other_sessions_keeps_the_current_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_password_that_the_owner_chose_only_serves_to_choose_another() {
+async fn a_password_set_by_the_accounts_creator_must_be_changed_first() {
     let node = Node::start().await;
     let ana = node.person("ana").await;
     node.call_as(&ana, "PUT", "/a/user/guest", json!({"Password": PASSWORD})).await;

@@ -7,8 +7,8 @@ pub enum Start {
     Text,
     /// The last segment is synced at every start.
     SyncLast,
-    /// Starts a new segment on every start. Its header records its first batch number, and it
-    /// repeats the last valid batch. Older segments are ignored from that number on.
+    /// Starts a new segment on every start. The new segment repeats the last valid batch, and its
+    /// header records its first batch number. Older segments are ignored from that number on.
     NewSegment,
 }
 

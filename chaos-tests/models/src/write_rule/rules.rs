@@ -10,8 +10,8 @@ pub struct Rules {
     pub recode_full: bool,
     /// A re-encoding that started before the horizon is rejected.
     pub recode_checks_horizon: bool,
-    /// A reader refetches the manifest for as long as it refers to a different instance than the
-    /// missing one. If false, it refetches only once.
+    /// A reader that misses an instance keeps refetching the manifest for as long as each refetch
+    /// yields a different instance. If false, the reader refetches only once.
     pub refetch_while_new: bool,
     /// Planted fault when false: the commit does not list missing shards.
     pub names_missing: bool,

@@ -17,7 +17,7 @@ use crate::chaos::text;
 
 const SEGMENT_FLIPS: usize = 100;
 const METADATA_FLIPS: usize = 10;
-/// The number of places that are tried, of which most may be holes.
+/// The maximum number of offsets to try. It is large, because most offsets may be in holes.
 const TRIES_MAX: usize = 100_000;
 
 pub(super) fn in_segments(host: &Host, random: &mut StdRng) -> Result<u64, String> {
@@ -25,7 +25,7 @@ pub(super) fn in_segments(host: &Host, random: &mut StdRng) -> Result<u64, Strin
     flip(&files, SEGMENT_FLIPS, random).map_err(text)
 }
 
-/// Kills the node first, because only a starting node reads its whole log.
+/// Corrupts the Raft log. Kills the node first, because only a starting node reads its whole log.
 pub(super) fn in_log(host: &mut Host, random: &mut StdRng) -> Result<u64, String> {
     host.kill();
     let files = files_below(&host.metadata_folder().join("log"), &["segment-"]);

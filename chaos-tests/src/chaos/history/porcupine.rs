@@ -35,7 +35,7 @@ impl Model for KeyModel {
     fn step(state: &Self::State, operation: &Self::Op) -> (bool, Self::State) {
         match operation.action.apply(state) {
             Some(after) => (true, after),
-            // The answer that never arrived may have been a refusal.
+            // An unanswered operation may have been refused, so it need not have any effect.
             None => (operation.returned.is_none(), state.clone()),
         }
     }

@@ -1,7 +1,7 @@
 //! Reads and writes registers and files.
 //!
-//! A content begins with its number, from which its length and all other bytes follow. A reader
-//! therefore checks every byte, also of a download that breaks off.
+//! A content begins with its number, which determines its length and all its other bytes. A reader
+//! can therefore check every byte, even if the download breaks off.
 
 use std::time::Duration;
 

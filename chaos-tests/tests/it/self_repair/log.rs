@@ -1,4 +1,4 @@
-//! Damaged logs. Their Raft ids must never be used again.
+//! Tests nodes with a damaged log. Such a node must never use its old Raft ids again.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -72,7 +72,8 @@ async fn a_rejoin_needs_a_quorum_and_survives_a_crash_at_any_step() {
         return;
     }
     let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
-    // Only the victim and node 1 have these files. With node 2 it must not form a quorum.
+    // Only the victim and node 1 get these files. So once the victim has lost its log, it must not
+    // form a quorum with node 2.
     cluster.kill(2);
     store(&cluster, VICTIM, &mut oracle, 4, 1_000).await;
     cluster.kill_nodes(&[VICTIM, 1]);

@@ -28,7 +28,8 @@ async fn wait_counted(cluster: &Cluster, node: usize, group: usize, what: &str) 
     .await;
 }
 
-/// Starts a cluster whose states are in files, and whose logs of the datasource are purged.
+/// Starts a cluster whose replica states have been written to files and whose datasource logs have
+/// been purged.
 async fn filled(nodes: usize) -> (Cluster, Oracle) {
     let (cluster, mut oracle) = (start(nodes, SHORT_LOG).await, Oracle::default());
     store(&cluster, 0, &mut oracle, 105, 1_000).await;

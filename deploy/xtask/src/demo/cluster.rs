@@ -317,7 +317,7 @@ while :; do sleep 0.05; done' "$0" "$@"
 "#;
 
     #[test]
-    fn a_cluster_is_started_once_found_again_and_ended() {
+    fn a_cluster_is_started_once_then_reattached_and_stopped() {
         let server = super::super::test_server::TestServer::start();
         let outer = tempfile::tempdir().expect("a temporary folder can be created");
         let folder = DemoFolder::at(outer.path().join("demo"));

@@ -25,7 +25,8 @@ pub(crate) struct LoadItem {
 }
 
 impl ItemSource {
-    /// Returns the length and a reader for that many bytes. It yields fewer only if a file shrinks.
+    /// Returns the length and a reader for that many bytes. The reader yields fewer only if the
+    /// file shrinks meanwhile.
     pub(crate) fn open(&self) -> Result<(u64, Box<dyn Read>), Fault> {
         match self {
             ItemSource::File(path) => {

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_node_is_passed_over_and_a_refusal_ends_the_load() {
+    fn a_dead_node_is_skipped_and_a_refusal_ends_the_load() {
         let server = TestServer::start();
         let dead = TestServer::start();
         let mut cluster = cluster_of(&[&dead, &server]);

@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn hashing_passes_everything_on() {
+    fn the_hashing_reader_yields_all_bytes_unchanged() {
         let mut seen = 0;
         let mut reader = HashingReader::new(&b"abc"[..], |count| seen += count);
         let mut text = String::new();

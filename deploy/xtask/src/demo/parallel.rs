@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_item_once() {
+    fn every_item_is_processed_once() {
         let items: Vec<usize> = (0..1000).collect();
         let sum = AtomicUsize::new(0);
         for_each(&items, |place, item| {

@@ -1,7 +1,9 @@
-//! Adds a small office to the demo: user groups, people, a team, a cell and a public link.
+//! Adds a small office to the demo: user groups, people, a team, a cell (a shared folder) and a
+//! public link.
 //!
-//! Each step is skipped if its result exists, so an interrupted run resumes. The link comes last,
-//! and once Ana has one, the office is left as its users have changed it.
+//! Each step is skipped if its result exists, so an interrupted run resumes. The last step creates
+//! a link for the user Ana. Once she has a link, later runs skip all steps, so they keep any
+//! changes that users have made.
 
 use super::client::{DavClient, RequestFault};
 use super::cluster::DemoClusterFile;

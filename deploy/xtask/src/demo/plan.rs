@@ -1,4 +1,5 @@
-//! Plans the requested loads, leaving out those that an earlier run finished.
+//! Plans the requested loads (sets of files to upload), leaving out those that an earlier run
+//! finished.
 
 use super::content::{LoadItem, random_items};
 use super::folder::DemoFolder;
@@ -55,8 +56,8 @@ pub(crate) struct Loads {
 }
 
 impl Loads {
-    /// Returns the required disk space: twice the data (1.5 times for 2+1, plus the log) and the
-    /// nodes' own overhead.
+    /// Returns the required disk space: the nodes' own overhead plus twice the data. The 2+1
+    /// erasure code takes 1.5 times the data, and the rest is for the log.
     pub(crate) fn room_bytes(&self) -> u64 {
         let loaded: u64 =
             self.todo.iter().flat_map(|load| &load.items).map(|item| item.length).sum();
@@ -104,7 +105,8 @@ fn read_records(folder: &DemoFolder) -> Result<Vec<LoadRecord>, Fault> {
     }
 }
 
-/// Returns the record of a standard load, or `None` if it or its full-size variant is done.
+/// Returns the record of a standard load, or `None` if that load or its full-size variant has
+/// finished.
 fn wanted(known: &[LoadRecord], kind: &str, small: bool) -> Option<LoadRecord> {
     let name = if small { format!("{kind}, small") } else { kind.to_owned() };
     if known.iter().any(|record| record.done && (record.name == name || record.name == kind)) {

@@ -1,4 +1,4 @@
-//! Builds the microbenchmark binaries in release mode and counts their cases.
+//! Builds the microbenchmark binaries in release mode and counts the instructions of each case.
 //!
 //! The cases need no default features, so the binaries are built without them.
 
@@ -33,7 +33,8 @@ pub(crate) fn compiler() -> Result<String, Fault> {
     Ok(format!("{} for {host}", String::from_utf8_lossy(&output.stdout).trim()))
 }
 
-/// Builds the binaries and counts all their cases, as many at once as there are processors.
+/// Builds the binaries and counts the instructions of each case. It runs one case per processor at
+/// a time.
 pub(crate) fn count_all(callgrind: &Callgrind) -> Result<BTreeMap<String, u64>, Fault> {
     let mut waiting = Vec::new();
     for binary in build()? {
@@ -147,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_benches_are_taken() {
+    fn only_bench_executables_are_selected() {
         let messages = [
             r#"{"target":{"kind":["lib"],"name":"skep_micro"},"executable":null}"#,
             r#"{"target":{"kind":["bench"],"name":"micro"},"executable":"/t/micro-1"}"#,
@@ -171,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn cases_of_one_name_are_refused() {
+    fn duplicate_case_names_are_refused() {
         let mut counted = Ok(BTreeMap::new());
         note(&mut counted, "a".to_owned(), Ok(1));
         note(&mut counted, "a".to_owned(), Ok(1));

@@ -1,7 +1,7 @@
 //! Counts instructions with callgrind, using one process per case and counting within one function.
 //!
-//! The process runs with an empty environment, so that neither its size nor the user's settings
-//! affect the count.
+//! The process runs with an empty environment, so that neither the size of the environment nor the
+//! user's settings affect the count.
 
 use super::binaries::Binary;
 use crate::fault::Fault;

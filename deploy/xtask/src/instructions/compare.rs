@@ -98,7 +98,7 @@ impl Comparison {
     }
 }
 
-/// Compares all cases of either side, in the order of their names.
+/// Compares every case that is in the baseline or in the current counts, in name order.
 pub(crate) fn compare(
     stored: &BTreeMap<String, u64>,
     counted: &BTreeMap<String, u64>,
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn ratios_are_for_cases_of_both_sides() {
+    fn a_ratio_needs_both_a_baseline_and_a_current_count() {
         let found = compare(
             &counts(&[("a", 200), ("b", 1), ("z", 0)]),
             &counts(&[("a", 300), ("c", 1), ("z", 1)]),

@@ -15,7 +15,7 @@ const LIST: &str = "chaos-tests/mutants.toml";
 /// The folder of a crate, and `lib` or the name of one of its integration tests.
 pub(super) type TestTarget = (String, String);
 
-/// One deliberate bug. The head of the list explains the fields.
+/// One deliberate bug. The comment at the top of `chaos-tests/mutants.toml` explains the fields.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Bug {

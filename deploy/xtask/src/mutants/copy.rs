@@ -61,8 +61,9 @@ fn table<const N: usize>(pairs: [(&str, Value); N]) -> Value {
     Value::Table(pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
 }
 
-/// Copies a folder, with `texts` in place of their files. Cargo rebuilds by modification time, so
-/// an unchanged file is left alone, and a first copy has the time of its source.
+/// Copies a folder. A file that is listed in `texts` gets the text from there instead. Cargo
+/// rebuilds by modification time, so an unchanged file is left alone, and a file that is copied for
+/// the first time keeps the time of its source.
 fn copy_folder(from: &Path, to: &Path, texts: &BTreeMap<PathBuf, String>) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

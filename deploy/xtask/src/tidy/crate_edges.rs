@@ -64,8 +64,8 @@ fn check_manifest(file: &SourceFile) -> Vec<Finding> {
     else {
         return Vec::new();
     };
-    // A separate workspace, such as the models, is not part of the build and may depend on
-    // anything.
+    // A separate workspace, such as `chaos-tests/models`, is not part of the build and may depend
+    // on anything.
     if manifest.contains_key("workspace") {
         return Vec::new();
     }

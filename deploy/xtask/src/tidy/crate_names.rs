@@ -5,7 +5,7 @@ use crate::source_text::{code_of, line_of};
 
 struct CrateScope {
     crate_name: &'static str,
-    /// Folders (with `/` at the end) and files that may name it.
+    /// Folders (with `/` at the end) and files that may refer to the crate.
     allowed: &'static [&'static str],
 }
 

@@ -1,4 +1,4 @@
-//! Licences, origins and bans of all crates in the lock files, against `deny.toml`.
+//! Checks all crates in the lock files against the licences, origins and bans in `deny.toml`.
 
 use super::Finding;
 use crate::fault::Fault;

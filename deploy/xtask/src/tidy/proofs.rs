@@ -1,4 +1,5 @@
-//! Checks that every use case takes a proof of rights: an `Authorized<…>` parameter, by value.
+//! Checks that every use case (a public function of the service layer) takes an `Authorized<…>`
+//! parameter by value. That parameter proves that the caller's rights were checked.
 //!
 //! A function in `api/src/service` that needs no proof must explain why in a doc line that starts
 //! with `Public:`.

@@ -53,7 +53,7 @@ async fn the_sweep_commits_its_horizon_before_it_reads_records() {
 }
 
 #[tokio::test]
-async fn the_sweep_spares_a_forgotten_reencoding_if_it_is_the_last_instance() {
+async fn the_sweep_keeps_an_unrecorded_instance_if_no_other_is_left() {
     for (replicated, swept) in [(0, 3), (u64::MAX, 0)] {
         let rig = Rig::new(&Settings { profile: "1+1", ..Settings::default() });
         let (lost, recovered) = (Arc::new(LocalGroup::default()), Arc::new(LocalGroup::default()));

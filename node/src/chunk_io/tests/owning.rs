@@ -120,7 +120,7 @@ async fn an_upload_may_end_at_every_await() {
 }
 
 #[tokio::test]
-async fn a_copy_may_end_at_every_await() {
+async fn a_copy_can_be_cancelled_at_every_await() {
     let bytes = large().slice(..50_000);
     cancel_at_every_await(&Settings::default(), "a copy", &bytes, |rig, bytes| {
         Box::pin(async move {
@@ -189,7 +189,7 @@ async fn reuploading_a_damaged_file_stores_fresh_shards() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn known_contents_are_stored_as_well_as_new_ones_while_a_device_is_out() {
+async fn duplicate_contents_are_as_durable_as_new_ones_while_a_device_is_out() {
     let rig = Rig::new(&Settings::default());
     let content = |seed: u8| Bytes::from(vec![seed; 200_000]);
     for seed in 0..10 {
@@ -206,8 +206,8 @@ async fn known_contents_are_stored_as_well_as_new_ones_while_a_device_is_out() {
     }
 }
 
-/// One of three devices fails before the commit. The committed file must still survive w − k = 1
-/// further failure.
+/// One of three devices fails before the commit. The committed file must still survive one further
+/// failure, since the write quorum is k + 1.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn device_failure_before_the_commit_does_not_reduce_durability() {
     for nodes in [4, 3] {

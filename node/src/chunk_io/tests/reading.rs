@@ -70,7 +70,7 @@ async fn a_device_that_is_down_is_replaced_at_once_and_asked_last_from_then_on()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_shard_that_is_gone_is_read_around_and_reported() {
+async fn a_read_succeeds_despite_a_missing_shard_and_reports_it() {
     let mut rig = Rig::new(&without_hedging());
     let bytes = large();
     let stored = rig.store(&bytes).await.remove(0);

@@ -7,8 +7,8 @@ use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, instance_of, large};
 use crate::chunk_io::{TailCheck, TailReport};
 use crate::chunk_rpc::ShardTransport;
 
-/// Writes one version of the file `f` per element, from log index 1 on, and deletes that many of
-/// its three shards.
+/// Writes one version of the file `f` for each element of `deleted_shards`, from log index 1 on.
+/// The element says how many of that version's three shards are then deleted.
 async fn versions(deleted_shards: &[u8]) -> (Rig, LocalGroup) {
     let (rig, group) = (Rig::new(&Settings::default()), LocalGroup::default());
     for count in deleted_shards {

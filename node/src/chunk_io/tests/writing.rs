@@ -229,7 +229,7 @@ async fn partial_chunk_of_a_slow_client_is_stored_to_release_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn small_bodies_stay_inline_with_the_md5_that_was_asked_for() {
+async fn small_bodies_stay_inline_and_get_an_md5_on_request() {
     let rig = Rig::new(&Settings::default());
     let asked = skep_api::ports::ContentWriteRequest { want_md5: true, ..request() };
     for length in [0, 5, 4_096, 4_097, 300_001] {

@@ -73,7 +73,8 @@ impl Ledger {
         reached
     }
 
-    /// Drops a segment. Returns `false` if it has live records or contains a position.
+    /// Drops a segment. Returns `false` if it has live records or contains the indexed position of
+    /// a class.
     pub(super) fn forget(&mut self, segment: u64) -> bool {
         let lives = self.segments.get(&segment).is_some_and(|live| live.records > 0);
         let is_reached =

@@ -1,8 +1,9 @@
 //! Replays scanned records into the index.
 //!
 //! Replaying a record is idempotent. A later record of a shard replaces an earlier one. Their order
-//! is well defined: a shard's content never changes, so both are in the same class, whose segments
-//! are read in order. A tombstone deletes only the record at its target location.
+//! is well defined: a shard's content never changes, so both records are in the same size class,
+//! and the segments of a class are read in order. A tombstone deletes only the record at its target
+//! location.
 
 use std::collections::BTreeSet;
 

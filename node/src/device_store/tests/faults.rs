@@ -55,8 +55,8 @@ impl FaultyFiles {
         }
     }
 
-    /// Simulates a power failure. Each file keeps `keep`/256 of its unsynced bytes, and gets a run
-    /// of zeros at `hole`/256 of the kept part.
+    /// Simulates a power failure. Each file keeps the fraction `keep`/256 of its unsynced bytes. A
+    /// run of zeros is written into the kept part, at the fraction `hole`/256 of its length.
     pub(super) fn lose_unsynced(&self, keep: u64, hole: u64) {
         for (path, synced) in &self.plan().synced {
             let Ok(file) = SystemFiles.open(path) else { continue };

@@ -214,7 +214,7 @@ proptest! {
     })]
 
     #[test]
-    fn device_is_a_map(
+    fn device_behaves_like_a_map_across_crashes(
         steps in proptest::collection::vec(step(), 1..40),
         lengths in proptest::collection::vec(length(), 12),
     ) {

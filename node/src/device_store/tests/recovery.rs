@@ -134,7 +134,7 @@ async fn damaged_block_leaves_the_others_readable() {
 }
 
 #[tokio::test]
-async fn damage_in_the_middle_is_reported_and_the_rest_is_there() {
+async fn damage_in_the_middle_is_reported_and_other_records_survive() {
     let records = [shard(1, 300), shard(2, 300), shard(3, 300)];
     let mut bench = crashed_with(&records).await;
     let path = bench.segment_path("small");
@@ -252,7 +252,7 @@ async fn index_is_rebuilt_if_a_segment_is_missing() {
 }
 
 #[tokio::test]
-async fn one_damaged_segment_header_is_no_loss_and_two_are_reported() {
+async fn one_damaged_header_copy_is_tolerated_and_two_are_reported() {
     let mut bench = crashed_with(&[shard(1, 300), shard(2, 100_000)]).await;
     let path = bench.segment_path("small");
     flip_bit(&path, 200);

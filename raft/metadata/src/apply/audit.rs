@@ -19,7 +19,8 @@ use crate::wire::meta::v1::{
     TreeCommand, command, tree_command,
 };
 
-/// Notes the rights that a command may change. Returns `None` if the command is not audited.
+/// Captures the rights that a command may change, before it runs. Returns `None` if the command is
+/// not audited.
 pub(super) fn before(
     transaction: &Transaction<'_>,
     command: &Command,
@@ -146,7 +147,8 @@ fn readable(
         .filter(|base| *base != EntryId::ROOT);
     let Some(base) = base else { return Ok(subject) };
     let names = path::names_of(transaction.state(), base)?;
-    // A subject has at most two paths. Further matches are names that imitate the id.
+    // A subject has at most two paths, so replace only two matches. Any further match is a file
+    // name that looks like the id.
     Ok(if names.is_empty() {
         subject
     } else {

@@ -1,4 +1,5 @@
-//! Watches and inboxes.
+//! Watches, with which users subscribe to the changes of an entry, and inboxes, which hold the
+//! resulting notices.
 //!
 //! Invariant: one write both advances the position in the change feed and stores the notices for
 //! those changes. So each change notifies each watcher exactly once, whichever node proposes and
@@ -55,7 +56,8 @@ fn start_watch(transaction: &mut Transaction<'_>, watch: &WatchKey) -> Result<()
     transaction.put(&ParticipantKey { user }, &counters);
     transaction.put(watch, &transaction.stamp());
     transaction.put(&WatchByUserKey { user, entry }, &());
-    // The sweep finds the watches of a deleted entry through the entry's room record.
+    // Make sure that the entry has a room record (the parent record of its comments and watches).
+    // The sweep needs it to find the watches once the entry is deleted.
     let room = RoomKey { room: Room::Entry(entry) };
     let record = transaction.get(&room)?.unwrap_or_default();
     transaction.put(&room, &record);
@@ -160,7 +162,7 @@ fn schedule_mail(transaction: &mut Transaction<'_>, user: RecordId, of: &mut Par
     transaction.put(&MailDueKey { due_at: Stamp(of.mail_due_at), user }, &());
 }
 
-/// Deletes a page of the watches and notices of a deleted user, and last the user's counters.
+/// Deletes one page of a deleted user's watches and notices. The user's counters go last.
 pub(super) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Result<Done, Stop> {
     let watches = first_keys::<WatchByUserKey>(transaction, &user)?;
     for watch in &watches {

@@ -33,7 +33,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &TreeBatch) -> R
         });
         let mut done = done.map_err(|stop| at(stop, place))?;
         transaction.check_size().map_err(|stop| at(stop, place))?;
-        // The outcome is stored, and must not repeat all notes of an entry for each step.
+        // The outcome is stored, so keep it small: do not repeat an entry's notes for each step.
         if let Some(entry) = &mut done.entry {
             entry.meta = Vec::new();
         }
@@ -64,7 +64,8 @@ fn holds_still(transaction: &mut Transaction<'_>, command: &HoldsStill) -> Resul
         Some(located) if command.removable => {
             lock::check_removal(transaction, located)?;
             root::check_removal(transaction, located)?;
-            // A job that moves a folder would lose whatever it may not copy.
+            // A job moves a folder by copying it and deleting the original, so any file that the
+            // user may not download would be lost.
             reach::check_below(transaction, located, bits::DOWNLOAD, "downloaded")?;
         }
         Some(located) if command.changeable => lock::check_change(transaction, located)?,

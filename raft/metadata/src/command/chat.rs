@@ -1,9 +1,10 @@
-//! Messages in the chat of a cell, and comments on entries.
+//! Messages in the chat of a cell (a shared workspace), and comments on entries. Each such
+//! conversation is a *room*.
 //!
 //! Invariants:
 //! - A room accepts each message id once, even after the message was deleted.
-//! - Each message and each deletion has a higher stamp than all earlier ones, so a stamp is a
-//!   position from which a reader on any node misses and repeats nothing.
+//! - Each message and each deletion has a higher stamp than all earlier ones, so a reader on any
+//!   node can resume from a stamp without missing or repeating anything.
 
 use std::collections::BTreeMap;
 

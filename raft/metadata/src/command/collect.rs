@@ -15,8 +15,8 @@ use crate::wire::meta::v1::{
     DeletesDone, Done, PinContent, PinRecord, RejectionCode, TakeContentsApart,
 };
 
-/// Collects condemned contents, oldest first. The outcome counts the chunks released. Its cursor is
-/// empty if nothing more is due.
+/// Collects condemned (unreferenced) contents, oldest first. The outcome counts the chunks
+/// released. Its cursor is empty if nothing more is due.
 pub(super) fn take_apart(
     transaction: &mut Transaction<'_>,
     command: &TakeContentsApart,

@@ -44,7 +44,7 @@ pub(super) fn create(
     check_weight(device.weight)?;
     text(&device.label, "label of the device", limits::TEXT_BYTES_MAX)?;
     let number = cluster::next(transaction, |cluster| &mut cluster.next_device)?;
-    // Count the records, because a recovery skips ids.
+    // The new id does not tell how many devices exist, because a recovery skips ids.
     let devices = read::rows::<DeviceKey>(transaction.state(), &[], Direction::Forward)
         .try_fold(0, |count, row| row.map(|_device| count + 1))?;
     if devices >= DEVICES_MAX {
@@ -116,7 +116,8 @@ pub(super) fn check_weight(weight: u64) -> Result<(), Stop> {
     Ok(())
 }
 
-/// Records that a device has been silent beyond the grace period, or answers again.
+/// Records that a device has been unresponsive for longer than the grace period, or that it answers
+/// again.
 pub(super) fn set_out(
     transaction: &mut Transaction<'_>,
     command: &SetDeviceOut,

@@ -189,7 +189,7 @@ fn check_rows(
     Ok(())
 }
 
-/// Stores a grant with its author and stamp. A grant that is unchanged keeps both.
+/// Stores a grant with its author and stamp. An unchanged grant keeps its old author and stamp.
 fn store(transaction: &mut Transaction<'_>, grant: GrantRecord) -> Result<(), Stop> {
     let (user, workspace) = (id(&grant.user, "role id")?, id(&grant.workspace, "workspace id")?);
     let key = GrantKey { user, workspace };

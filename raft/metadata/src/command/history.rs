@@ -1,5 +1,6 @@
-//! History expiry. Advances the history horizon, drops older feed changes together with their
-//! history rows, and reaps permanently deleted entries.
+//! History expiry. Advances the history horizon (the earliest time that can still be read), drops
+//! older feed changes together with their history rows, and reaps permanently deleted entries,
+//! which removes their remaining rows.
 //!
 //! Invariants:
 //! - Reads before the horizon are not served, and nothing that a later read needs is dropped.
@@ -102,8 +103,8 @@ fn parent_of(place: &EntryPlace) -> Result<EntryId, StateError> {
 pub(super) fn reap(transaction: &mut Transaction<'_>, command: &ReapEntries) -> Result<Done, Stop> {
     let rules = prune::rules(command.policy.as_ref())?;
     let horizon = transaction.get(&HistoryHorizonKey {})?.unwrap_or(0);
-    // An entry that the feed still mentions may be read, and its history rows are only dropped when
-    // the feed is pruned.
+    // Do not reap an entry that the feed still mentions: it may still be read, and its history rows
+    // are dropped only when the feed is pruned.
     let change = oldest(transaction, 1)?.first().map_or(u64::MAX, |(_, change)| change.stamp);
     let mut room = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
     let is_due = |key: &ReapKey| key.since.0 <= horizon && key.since.0 < change;

@@ -1,7 +1,7 @@
 //! The roles and teams of users, and a user's rows in the indexes by group and by owner.
 //!
-//! Invariant: a change of a user's roles or teams counts as a change of the user's record, so a
-//! form that was read before it cannot be saved over it.
+//! Invariant: a change of a user's roles or teams counts as a change of the user's record, so an
+//! edit that is based on the older record cannot overwrite the change.
 
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
@@ -111,8 +111,8 @@ pub(super) fn forget_user(
     record: &UserRecord,
 ) -> Result<(), Stop> {
     let user = read::stored_id(&record.id, "a user id")?;
-    // Check this again here: a first sign-in does not raise the rights revision, so it may have
-    // happened unnoticed since the gateway authorized the command.
+    // Check this again here: a first sign-in does not raise the rights revision, so the user may
+    // have signed in unnoticed since the gateway authorized the command.
     if record.first_sign_in != 0 && is_actor_mere_owner(transaction, record)? {
         let detail = "this user has signed in, so only an administrator can delete the account";
         return Err(refuse(RejectionCode::Forbidden, detail));
@@ -151,7 +151,8 @@ fn existing_team(transaction: &Transaction<'_>, team: &[u8]) -> Result<RecordId,
     if record.is_team { Ok(team) } else { Err(invalid(format!("{team} is not a team"))) }
 }
 
-/// Keeps one owner from using up all the teams that a user can belong to.
+/// Limits how many of a user's teams have the same owner, so that one owner cannot use up all of
+/// the user's team memberships.
 fn check_owners(transaction: &Transaction<'_>, teams: &[Bytes], old: &[Bytes]) -> Result<(), Stop> {
     let most = limits::TEAMS_OF_ONE_OWNER_MAX;
     if teams.len() <= most {

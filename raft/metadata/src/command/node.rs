@@ -47,7 +47,7 @@ pub(super) fn add(transaction: &mut Transaction<'_>, command: &AddNode) -> Resul
 ///
 /// Instance ids contain the boot number. Invariant: **no two processes get the same boot number**,
 /// even if one of them runs on a copy of the node's data folder. A rejection carries the current
-/// number in `value`, and the next number is unused.
+/// boot number in `value`, so that the caller can retry with the next one.
 pub(super) fn register_boot(
     transaction: &mut Transaction<'_>,
     command: &RegisterBoot,

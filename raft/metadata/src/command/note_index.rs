@@ -2,7 +2,7 @@
 //!
 //! Invariants: once a backfill has started, every new note in the namespace is indexed when it is
 //! written, regardless of the scan position. A namespace is marked complete only by a full scan
-//! that started no earlier than that.
+//! that started no earlier than the namespace's backfill.
 
 use std::collections::BTreeSet;
 

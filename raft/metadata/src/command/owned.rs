@@ -1,4 +1,5 @@
-//! Keeps the index of objects by owner, and passes teams and external users on to an heir.
+//! Keeps the index of objects by owner, and passes teams and external users on to an heir (the user
+//! who takes over from a departing owner).
 
 use skep_placement::ids::RecordId;
 

@@ -1,7 +1,7 @@
 //! Pools and the device sets of their placement groups.
 //!
-//! A set says where chunks belong. Only their records say where they are, so a set that is replaced
-//! is forgotten at once.
+//! A device set says where chunks belong, and each chunk's record says where that chunk actually
+//! is. A replaced set is therefore not needed any more, and is not kept.
 //!
 //! Invariant: the sets of a pool change together with the topology that the pool records.
 
@@ -117,7 +117,7 @@ fn check_set(
             place,
         ));
     }
-    // Check only new devices: a lost one may stay in the set while it has no substitute.
+    // Check only new devices: a lost device may stay in the set until there is a substitute for it.
     match change
         .acting
         .iter()

@@ -38,7 +38,8 @@ pub(super) fn put(
     Ok(Done { created, number: record.changed_at, ..Done::default() })
 }
 
-/// Deletes a group, or restores a default one. A grant that names a deleted group gives nothing.
+/// Deletes a stored policy group. If it had replaced a default group, the default applies again. A
+/// grant that names a deleted group gives nothing.
 pub(super) fn delete(
     transaction: &mut Transaction<'_>,
     command: &DeletePolicyGroup,

@@ -14,12 +14,13 @@ use crate::state::{audit, content, limits, read, tree};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{AuditRecord, Done, PurgeDeleted};
 
-/// A stamp whose grace period has passed. Unlike 0, it does not override pins.
+/// A stamp so old that any grace period since then has passed. The stamp 0 would also override
+/// readers' pins, and this one does not.
 const LONG_AGO: u64 = 1;
 
-/// Purges files in the order of their deletion. The outcome has the dropped versions as its count,
-/// the condemned bytes as its number, and the last finished entry as its cursor. If the count is 0
-/// and the cursor is unchanged, nothing is left.
+/// Purges files in the order of their deletion. In the outcome, the count is the versions dropped,
+/// the number is the bytes queued for collection, and the cursor is the last finished entry. If the
+/// count is 0 and the cursor is unchanged, nothing is left.
 pub(super) fn apply(
     transaction: &mut Transaction<'_>,
     command: &PurgeDeleted,
@@ -99,14 +100,15 @@ fn next_deletion(state: &dyn ReadState, after: &ReapKey) -> Result<Option<EntryI
     Ok(None)
 }
 
-/// Drops the newest version that takes room on devices, and returns the bytes that this condemns.
-/// Returns `None` if the entry has nothing to give up.
+/// Drops the newest version that takes room on devices, and returns the number of bytes that this
+/// queues for collection. Returns `None` if the entry has no version to purge.
 fn drop_one_version(
     transaction: &mut Transaction<'_>,
     entry: EntryId,
 ) -> Result<Option<u64>, StateError> {
     let (by_id, mut file) = tree::by_id(transaction, entry)?;
-    // Many editors save by renaming a new file over the old one, which is thus an old version.
+    // Many editors save by renaming a new file over the old one. A replaced file is therefore
+    // really an old version, and is not purged.
     if file.replaced || file.reaped {
         return Ok(None);
     }

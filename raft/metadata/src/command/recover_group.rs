@@ -1,5 +1,5 @@
 //! Recovers a datasource's group after it has lost its quorum. The system group cannot commit its
-//! own recovery, so the consensus layer seeds it instead.
+//! own recovery, so the consensus layer rebuilds that group directly from a surviving replica.
 //!
 //! Invariant: each generation is unique and greater than all earlier ones, including those
 //! forgotten when the system group fell back to an older state. Using the command's stamp as the

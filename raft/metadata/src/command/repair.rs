@@ -1,5 +1,6 @@
 //! Records the results of chunk repair (rewritten shards, replaced instances and detected damage),
-//! and advances the collection horizon.
+//! and advances the collection horizon. An instance whose write started before that horizon can no
+//! longer be recorded.
 //!
 //! Invariant: each report identifies the instance that its sender saw, and is rejected if the chunk
 //! now has a different one.
@@ -16,7 +17,8 @@ use crate::wire::meta::v1::{
     ShardCopy, ShardRepaired,
 };
 
-/// Records that shards of an instance have become durable, and lists the copies that they replace.
+/// Records that shards of an instance have become durable, and puts the copies that they replace on
+/// the surplus list, for deletion.
 pub(super) fn shard_repaired(
     transaction: &mut Transaction<'_>,
     command: &ShardRepaired,
@@ -30,7 +32,7 @@ pub(super) fn shard_repaired(
         return Err(refuse(RejectionCode::Stale, detail));
     }
     if record.damage_reports != command.damage_reports_was {
-        // A shard that was read before the report may be the damaged one.
+        // The repair may have read a shard that has since been reported as damaged.
         return Err(refuse(
             RejectionCode::Stale,
             "damage was reported while the chunk was repaired",

@@ -1,13 +1,13 @@
 //! Rejects commands that were authorized before the latest change of rights.
 //!
-//! A gateway authorizes a request against a snapshot, and the command is applied slightly later.
-//! If it is rejected, the gateway authorizes it again and retries, so only a user who really lost
-//! the right notices.
+//! A gateway authorizes a request against a snapshot, and the command is applied slightly later. If
+//! the command is rejected, the gateway authorizes the request again and retries, so only a user
+//! who really lost the right notices.
 //!
 //! Invariants:
 //! - In the system group, a user's command takes effect only if no rights changed in between.
-//! - In a datasource, nothing that was authorized before a revocation is applied after a command
-//!   that was authorized with knowledge of it.
+//! - Once a datasource has applied a command that was authorized after a revocation, it applies no
+//!   command that was authorized before that revocation.
 
 use crate::keys::{RightsRateKey, RightsRevisionKey};
 use crate::state::limits;

@@ -65,7 +65,8 @@ pub(super) fn existing(
     Ok((role, transaction.get(&RoleKey { role })?.ok_or_else(missing)?))
 }
 
-/// Rejects an id whose new holder would inherit the rights of another.
+/// Rejects an id that is or was in use, because its new holder would inherit the old holder's
+/// rights.
 pub(super) fn check_unused(transaction: &Transaction<'_>, id: RecordId) -> Result<(), Stop> {
     if people::role_holder(transaction.state(), id)?.is_some()
         || transaction.get(&RetiredIdKey { id })?.is_some()

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - A share and its grants are written together, and its owner exists.
-//! - `shared_at` of a root is the stamp at which it was added, whatever the command says.
+//! - `shared_at` of a root is the stamp at which the root was added to the share, whatever the
+//!   command says.
 //! - Removing a person by name never leaves that person with access.
 
 use std::collections::BTreeSet;
@@ -198,7 +199,8 @@ pub(super) fn delete(
     workspace::delete(transaction, &DeleteWorkspace { workspace: share.id })
 }
 
-/// Marks a share as broken or as working. Its stamp stays, so an open dialog can still be saved.
+/// Marks a share as broken or as working. Its stamp does not change, so a user who is editing the
+/// share can still save.
 pub(super) fn mark(transaction: &mut Transaction<'_>, command: &MarkShare) -> Result<Done, Stop> {
     let (key, share) = workspace::existing(transaction, &command.workspace)?;
     transaction.put(&key, &WorkspaceRecord { is_broken: command.is_broken, ..share });

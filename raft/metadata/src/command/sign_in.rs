@@ -1,5 +1,5 @@
-//! The commands for signing in: tickets, sessions, second factors, and the mail that carries
-//! tickets.
+//! The commands for signing in: tickets (single-use secrets that are exchanged for tokens),
+//! sessions, second factors, and the mail that carries tickets.
 
 mod factor;
 mod mail;

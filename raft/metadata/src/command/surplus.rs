@@ -1,10 +1,11 @@
 //! The surplus list, which holds the old copies of shards that have moved.
 //!
 //! Invariant, as in the `shard_move` model: **no record ever depends on a copy that the list allows
-//! to be deleted**, however late the deletion arrives. Listing a copy raises its record's revision
-//! to the index of the log entry, and a device deletes only a copy written for at most that
-//! revision. The record can name the device again only by a compare-and-set that has seen the new
-//! revision, and whose sender has stored the copy for a higher one.
+//! to be deleted**, however late the deletion arrives. Putting a copy on the list raises the
+//! revision of its chunk record to the index of the log entry. A device deletes the copy only if it
+//! was written for that revision or a lower one. The record can name the device again only through
+//! a compare-and-set that has seen the new revision, and the sender of that command has first
+//! stored the copy for a higher revision.
 
 use super::repair::{check_revision, record_of};
 use crate::keys::SurplusKey;
@@ -16,7 +17,8 @@ use crate::wire::meta::v1::{
     ChunkRecord, Done, ReleaseCopy, ShardCopy, SurplusDeleted, SurplusRecord,
 };
 
-/// Lists a copy that `record` does not name. The caller must store the changed record.
+/// Puts a copy that `record` does not name on the surplus list. The caller must store the changed
+/// record.
 pub(super) fn list(
     transaction: &mut Transaction<'_>,
     record: &mut ChunkRecord,
@@ -34,7 +36,8 @@ pub(super) fn list(
     })
 }
 
-/// Lists a stray copy that the sweep has found. A move that is about to record it then fails.
+/// Puts a stray copy that the sweep has found on the surplus list. A move that is about to record
+/// this copy then fails.
 pub(super) fn release(
     transaction: &mut Transaction<'_>,
     command: &ReleaseCopy,

@@ -51,7 +51,8 @@ pub(super) fn add(
         return Err(refuse(RejectionCode::AlreadyExists, "the token already exists"));
     }
     make_room(transaction, user_key.user, given.kind())?;
-    // The use of a personal token leaves no trace, so an owner's control ends when it is issued.
+    // The owner of an external user controls the account until its first sign-in. Using a personal
+    // token is not recorded as a sign-in, so issuing the token counts as one.
     let ends_control = given.kind() == TokenKind::Personal && !user.owner.is_empty();
     if ends_control || matches!(given.kind(), TokenKind::Session | TokenKind::Code) {
         note_first_sign_in(transaction, &given.user)?;

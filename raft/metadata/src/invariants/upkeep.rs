@@ -58,8 +58,8 @@ impl InvariantChecker<'_> {
         Ok(())
     }
 
-    /// Checks that each workspace root exists, and that exactly the root and its ancestors are
-    /// marked.
+    /// Checks that each workspace root exists, and that the root and its ancestors are marked, but
+    /// no other folder is.
     fn roots(&mut self) -> Result<(), StateError> {
         let mut known: BTreeMap<(EntryId, RecordId), BTreeSet<EntryId>> = BTreeMap::new();
         for (key, _) in self.all::<RootWithinKey>()? {

@@ -147,7 +147,7 @@ state_key!(
 );
 
 state_key!(
-    /// The stamp of the last change to any room or inbox whose id falls into a slot.
+    /// The stamp of the last change to any room or inbox whose id ends in the byte `slot`.
     SignalKey {
         /// The last byte of the id.
         slot: u8,

@@ -23,6 +23,6 @@ state_key!(
 );
 
 impl DamagedKey {
-    /// The number of spare shards from which chunks are equally urgent.
+    /// The cap on `spare`. Chunks with this many spare shards or more are equally urgent.
     pub const SPARE_MAX: u32 = 2;
 }

@@ -83,7 +83,7 @@ fn start_of(
     Ok(AuditKey { index, sub: 0 })
 }
 
-/// Returns the lowest log index from which on no line is older than `stamp`.
+/// Returns the lowest log index such that no line at or after it is older than `stamp`.
 fn first_index_since(state: &dyn ReadState, stamp: u64, end: u64) -> Result<u64, StateError> {
     let (mut low, mut high) = (1, end);
     while low < high {

@@ -1,8 +1,9 @@
 //! Determines for the orphan sweep which of the instances found on devices are unreferenced.
 //!
-//! The sweep first commits its horizon, then lists its datasource's instances on the devices, and
-//! only then runs this query. Invariant: no later command can refer to an instance reported as an
-//! orphan, because its write started before the committed horizon.
+//! The sweep first commits its horizon: an instance whose write started before that time can no
+//! longer be recorded. It then lists its datasource's instances on the devices, and only then runs
+//! this query. Invariant: no later command can refer to an instance reported as an orphan, because
+//! its write started before the committed horizon.
 
 use skep_placement::ids::{ChunkId, InstanceId};
 

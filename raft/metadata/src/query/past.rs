@@ -2,8 +2,8 @@
 //!
 //! A current record is valid for every instant since its last change. For an earlier instant, one
 //! seek in the history finds the record. Invariant: a read at a command's stamp sees all of that
-//! command's changes. Reads cannot go back beyond the history horizon, which callers check with
-//! [`reaches`].
+//! command's changes. Reads cannot go back beyond the history horizon (the earliest retained
+//! instant), which callers check with [`reaches`].
 
 use std::cmp::Ordering;
 

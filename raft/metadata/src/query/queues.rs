@@ -23,7 +23,7 @@ pub(super) fn repair(state: &dyn ReadState, query: &RepairQuery) -> Result<Found
     Ok(Found::Repair(RepairPage { chunks: chunks.collect::<Result<_, StateError>>()?, more }))
 }
 
-/// Returns the chunks that lack shards and are equally endangered, page by page.
+/// Returns the damaged chunks that have a given number of spare shards, page by page.
 pub(super) fn damaged(state: &dyn ReadState, query: &DamagedQuery) -> Result<Found, StateError> {
     let (spare, chunk) = (query.spare, ChunkId(query.after.unwrap_or_default().into()));
     let limit = page(query.limit);

@@ -36,8 +36,8 @@ impl SystemView {
     }
 }
 
-/// Sets the archive's folder. Its progress stays, so that no day is written again after some of
-/// its lines were dropped.
+/// Sets the archive's folder. The archive's progress is kept, because archiving a day again could
+/// lose the lines that have since been dropped from the log.
 pub(crate) fn put_archive(
     transaction: &mut Transaction<'_>,
     archive: &AuditArchive,

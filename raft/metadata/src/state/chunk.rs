@@ -1,5 +1,5 @@
-//! Chunk records, which hold each chunk's instance and reference count, together with the delete
-//! list.
+//! Chunk records, which hold each chunk's reference count and its *instance* (one stored encoding
+//! of the chunk, as a set of shards), together with the delete list.
 //!
 //! Invariants, as in the `collection` model:
 //! - Only one command can register an instance. A command that presents a known instance as new is

@@ -5,8 +5,9 @@
 //! - A content's reference count is the number of its versions, plus one while it is an open
 //!   upload.
 //! - Each manifest item holds one reference on its chunk.
-//! - A chunked content that loses its last version is condemned. Readers that know its id can still
-//!   read it during the grace period, but no version can refer to it again. It is then collected.
+//! - A chunked content that loses its last version is *condemned*: it is queued for collection.
+//!   Readers that know its id can still read it during the grace period, but no version can refer
+//!   to it again. It is then collected.
 //! - An upload that is not committed is collected without a grace period, because no reader knows
 //!   its chunks.
 

@@ -60,8 +60,8 @@ enum ListResource {
     Nothing,
 }
 
-/// The locks that were read for earlier lists. A header can have thousands of tests, and must not
-/// make every replica read thousands of locks for each.
+/// The locks that were read for earlier lists. A header can have thousands of tests, and without
+/// this cache every replica could read thousands of locks for each test.
 type KnownLocks = BTreeMap<EntryId, Vec<StoredLock>>;
 
 fn holds(

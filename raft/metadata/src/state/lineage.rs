@@ -3,8 +3,9 @@
 //! Such a successor needs its own id, because its predecessor lives on in the history or in a bin.
 //! The two ids differ only in the last group of their UUIDs. The shared part is their *lineage*.
 //!
-//! Invariant: a rule that takes a right away from an entry takes it from the whole lineage.
-//! Nothing is copied for this, so it also holds for a rule that is added during or after the job.
+//! Invariant: a rule that takes a right away from an entry takes it from the whole lineage. No rule
+//! is copied to the successor, so the invariant also holds for a rule that is added during or after
+//! the restore or move.
 
 use skep_placement::ids::EntryId;
 

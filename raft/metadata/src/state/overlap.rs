@@ -1,10 +1,10 @@
-//! Detects workspaces that expose the same files, where a right on one would bypass the protection
-//! of the other.
+//! Detects workspaces that expose the same files, so that a right in one workspace would bypass the
+//! protection of the other.
 //!
 //! Only workspaces created by administrators are compared, because a cell shares another
 //! workspace's files on purpose. A root's ancestors are those recorded when it became a root. That
-//! is sufficient: it can only be moved through an enclosing workspace, which already overlaps with
-//! it.
+//! is sufficient: a root can only be moved through an enclosing workspace, and the two workspaces
+//! then overlap already.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,7 +2,7 @@
 //! does no I/O.
 //!
 //! Invariants: no policy drops the current version, or a version that was current within the
-//! `keep_all` period. Raising a limit never keeps fewer of the same versions.
+//! `keep_all` period. For the same versions, a higher limit never keeps fewer of them.
 //!
 //! Both size limits apply per file. `MaxSizePerFile` counts the old versions, and `MaxTotalSize`
 //! counts the current one too. (Cells stores `MaxTotalSize` but ignores it.) A limit across files

@@ -1,9 +1,9 @@
 //! Enforces the result of an access decision in the group that stores the entries.
 //!
 //! A gateway knows who may do what, but not where an entry is. It therefore sends a [`Reach`] with
-//! each command and query, and the group applies it to the entries that it finds. A reach is an
-//! intersection of *layers*. Each layer has default rights, and *rows* that set other rights for
-//! single entries and their subtrees.
+//! each command and query, and the group applies it to the entries that it finds. A reach describes
+//! the caller's rights on every entry, as an intersection of *layers*. Each layer has default
+//! rights, and *rows* that set other rights for single entries and their subtrees.
 //!
 //! Invariants:
 //! - Rights follow from an entry's location at the command's stamp, so no rename or move between

@@ -6,9 +6,9 @@
 //! again**. The id counters and the log index therefore jump further ahead than lost entries could
 //! have reached.
 //!
-//! The lost entries may also have advanced the collection horizon, allowing the sweep to delete
-//! instances that this state would still accept. A datasource's horizon is therefore advanced to
-//! the time of the recovery.
+//! The lost entries may also have advanced the collection horizon (the cutoff for recording new
+//! instances), allowing the sweep to delete instances that this state would still accept. A
+//! datasource's horizon is therefore advanced to the time of the recovery.
 
 #[cfg(test)]
 mod lost_quorum;

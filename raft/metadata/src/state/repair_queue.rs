@@ -3,8 +3,9 @@
 //!
 //! Invariants:
 //! - A chunk is queued exactly as long as its record says that it needs repair.
-//! - Once a scan has begun, a chunk that was placed for an older topology is queued when it is
-//!   recorded. So no slow writer or mover can record a misplaced chunk that the scan misses.
+//! - Once the scan for a new topology has begun, a chunk that was placed for an older topology is
+//!   queued as soon as it is recorded. So no slow writer or mover can record a misplaced chunk that
+//!   the scan misses.
 
 use skep_placement::ids::ChunkId;
 
@@ -28,7 +29,8 @@ pub(crate) fn put_placed(
 /// Marks a record as needing repair, so that a worker compares its devices with the topology.
 pub(crate) fn doubt(record: &mut ChunkRecord) {
     if !record.needs_repair() {
-        // Any shard will do, because the worker plans from the devices and not from this mask.
+        // It does not matter which shard is flagged, because the worker plans from the devices and
+        // not from this mask.
         record.away = 1;
     }
 }

@@ -3,8 +3,9 @@
 //!
 //! Invariants:
 //! - Everything is denied unless a row allows it, and a denial wins.
-//! - The rows for administrators, for a user itself, for an owner and for the members of a cell are
-//!   computed. They cannot be removed, and they follow a change of owner or members.
+//! - Some rows are computed instead of stored: those for administrators, for a user's access to
+//!   their own account, for an owner and for the members of a cell. They cannot be removed, and
+//!   they follow a change of owner or members.
 
 use skep_placement::ids::RecordId;
 
@@ -195,7 +196,8 @@ impl Visibility {
             || may(self.rows.iter().filter(counts), subjects, action)
     }
 
-    /// Returns true for the owner and for administrators. No row can give their powers.
+    /// Returns true for the owner and for administrators. No row can give their powers to anyone
+    /// else.
     #[must_use]
     pub fn is_managed_by(&self, subjects: &Subjects) -> bool {
         subjects.is_admin() || self.owner == Some(subjects.user)

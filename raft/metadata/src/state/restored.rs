@@ -25,7 +25,7 @@ pub struct RestoredCluster {
     pub nodes: Vec<NodeRecord>,
     /// The devices of those nodes.
     pub devices: Vec<DeviceRecord>,
-    /// The highest node id in the ids of any shard.
+    /// The highest node id that occurs in the ids of the shards that were found.
     pub last_writer: NodeId,
     /// The node that holds the first replica of every group.
     pub host: NodeId,

@@ -7,8 +7,8 @@
 //! the workspaces is.
 //!
 //! A mark is orphaned if its workspace was deleted or never created. A caller that is rejected
-//! because of such a mark releases it, but not within `WORKSPACE_CREATION_SECONDS` of the marking,
-//! while the workspace may still be created.
+//! because of such a mark releases it. A mark younger than `WORKSPACE_CREATION_SECONDS` cannot be
+//! released, because its workspace may still be created.
 
 use skep_placement::ids::{EntryId, RecordId};
 

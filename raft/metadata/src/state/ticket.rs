@@ -1,4 +1,5 @@
-//! The rule that says whether a ticket can be spent. Gateways and the state machine share it.
+//! The rule that says whether a ticket (a secret that is exchanged for tokens) can be spent.
+//! Gateways and the state machine share this rule.
 
 use crate::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
 

@@ -1,9 +1,9 @@
 //! The topology is everything that decides where data belongs: the devices with their states,
 //! weights and zones, and the pool of each datasource.
 //!
-//! Invariant: every change of it raises `ClusterRecord::topology`, which placement, the scan and
-//! the moves then follow. The topology is compared before and after a command, so no command can
-//! forget to raise the version.
+//! Invariant: every change of the topology raises its version, `ClusterRecord::topology`.
+//! Placement, the scan for misplaced chunks and the shard moves then follow that version. The
+//! topology is compared before and after a command, so no command can forget to raise the version.
 
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
 use skep_placement::ids::{DeviceId, NodeId};
@@ -58,7 +58,8 @@ fn device(record: &DeviceRecord, node: NodeRecord) -> Device {
         (Active, NodeState::Active, false) => (DeviceState::Up, weight),
         (Active, NodeState::Active, true) => (DeviceState::Out, weight),
         (Active | Draining, _, false) => (DeviceState::Draining, weight),
-        // It will take no data if it returns, so it must not count towards the `auto` profile.
+        // This device will take no data if it returns, so it must not count towards the `auto`
+        // profile.
         (Active | Draining, _, true) => (DeviceState::Out, 0),
     };
     Device { id: DeviceId(record.id), node: NodeId(record.node), zone: node.zone, weight, state }

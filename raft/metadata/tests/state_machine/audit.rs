@@ -274,7 +274,7 @@ fn expected_subjects(subjects: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn refusals_of_gateways_are_lines_with_the_stamp_of_their_command() {
+fn a_gateway_refusal_is_logged_with_the_stamp_of_the_reporting_command() {
     let mut group = Group::system();
     let told = |subject: &str| AuditRecord {
         stamp: 1,

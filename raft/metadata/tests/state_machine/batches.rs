@@ -68,7 +68,7 @@ fn many_files_go_into_several_folders() {
 }
 
 #[test]
-fn a_folder_that_a_step_takes_away_is_not_written_to() {
+fn later_steps_do_not_write_to_a_folder_that_an_earlier_step_removed() {
     let mut group = Group::datasource();
     group.mkdir("/d").unwrap();
     let away = |step: What| vec![put("/d/a", 10), step, put("/d/b", 11)];

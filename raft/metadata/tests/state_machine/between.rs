@@ -1,6 +1,6 @@
-//! Tests the building blocks of a move between datasources. A diff of two instants updates a copy
-//! from one to the other, a source is removed only if unchanged, and a linked copy can be
-//! withdrawn.
+//! Tests the building blocks of a move between datasources. The diff between two instants brings a
+//! copy from the first instant to the second, a source is removed only if unchanged, and a linked
+//! copy can be withdrawn.
 
 use std::collections::BTreeMap;
 

@@ -198,7 +198,7 @@ fn deleting_a_user_deletes_grants_and_tokens() {
 }
 
 #[test]
-fn workspaces_have_unique_slugs_and_go_with_their_grants() {
+fn workspaces_have_unique_slugs_and_are_deleted_with_their_grants() {
     let mut group = made();
     put_user(&mut group, user(20, "ann")).unwrap();
     put_workspace(&mut group, closed_workspace(30, "team")).unwrap();
@@ -436,7 +436,7 @@ fn commands_with_stale_rights_are_rejected() {
 }
 
 #[test]
-fn a_workspace_shows_no_files_of_another_one_unless_that_is_asked_for() {
+fn workspaces_overlap_only_if_that_is_requested() {
     let mut group = made();
     let over = |number: u64, slug: &str, folders: &[u64]| {
         let (entry, above) = folders.split_last().unwrap();

@@ -257,7 +257,7 @@ fn the_sweep_deletes_only_what_no_command_can_name_any_more() {
 }
 
 #[test]
-fn a_listed_instance_names_the_entry_that_all_voters_must_have() {
+fn the_delete_list_names_the_log_index_that_all_voters_must_reach() {
     let mut group = Group::datasource();
     group.put_chunks("/a", &[stored(1, 5_000, 1, 900)]).unwrap();
     group.content(reencoded(1, stored(1, 5_000, 2, 900))).unwrap();

@@ -424,7 +424,7 @@ fn moving_or_deleting_an_entry_removes_its_locks() {
 }
 
 #[test]
-fn a_late_write_with_an_old_fence_is_refused_also_if_nobody_took_the_lock() {
+fn a_late_write_with_an_old_fence_is_refused_even_if_nobody_took_the_lock() {
     let mut group = group();
     let old = fence(&by(ANA).lock(&mut group, "/a/g", 7, EXCLUSIVE).unwrap());
     by(ANA).with(7).fenced(old).put(&mut group, "/a/g").unwrap();
@@ -460,7 +460,7 @@ fn a_late_write_with_an_old_fence_is_refused_also_if_nobody_took_the_lock() {
 }
 
 #[test]
-fn a_fence_in_a_condition_is_checked_where_the_step_is() {
+fn a_fence_in_a_condition_is_checked_at_the_path_of_its_step() {
     let mut group = group();
     let held = fence(&by(ANA).lock(&mut group, "/a", 7, DEEP).unwrap());
     let step = |at: &str, fence, number: u64| {
@@ -499,7 +499,7 @@ fn a_fence_in_a_condition_is_checked_where_the_step_is() {
 }
 
 #[test]
-fn a_batch_meets_locks_at_each_step_and_does_nothing_if_one_is_refused() {
+fn a_batch_checks_locks_at_each_step_and_does_nothing_if_a_step_is_refused() {
     let mut group = group();
     by(ANA).lock(&mut group, "/a/b/f", 7, EXCLUSIVE).unwrap();
     let steps = vec![
@@ -568,7 +568,7 @@ fn not(test: StateTest) -> StateTest {
 }
 
 #[test]
-fn one_list_of_states_must_hold() {
+fn at_least_one_list_of_the_if_header_must_hold() {
     let mut group = group();
     by(ANA).lock(&mut group, "/a", 7, DEEP).unwrap();
     let current = match group

@@ -446,7 +446,7 @@ fn namespaces_are_defined_changed_and_deleted() {
 }
 
 #[test]
-fn known_tags_are_added_and_taken_one_by_one() {
+fn known_tags_are_added_and_removed_individually() {
     let mut group = made();
     assert_eq!(tags(&mut group, TAGS, &["blue", "red"], false), Ok(2));
     assert_eq!(tags(&mut group, TAGS, &["red", "green"], false), Ok(1), "one was known");

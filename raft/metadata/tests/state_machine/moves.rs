@@ -115,7 +115,7 @@ fn the_scan_leaves_no_gap_and_the_group_counts_the_progress() {
 }
 
 #[test]
-fn damaged_chunks_are_listed_by_their_danger() {
+fn damaged_chunks_are_listed_by_their_number_of_spare_shards() {
     let mut group = Group::datasource();
     for (chunk, missing) in [(1, 0b1), (2, 0b111), (3, 0b11), (4, 0b1111)] {
         let (code, devices) = (Some(Code { data: 8, parity: 3 }), (1..=11).collect());

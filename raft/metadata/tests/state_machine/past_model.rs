@@ -1,5 +1,6 @@
-//! Tests that every instant after the horizon shows the tree as it was, and that earlier ones are
-//! rejected, even while history expires, entries are reaped and versions are pruned.
+//! Tests that every instant within the retained history shows the tree as it was, and that earlier
+//! instants are rejected. This must hold even while history expires, entries are reaped and
+//! versions are pruned.
 
 use super::group::path;
 use super::model::BIN;

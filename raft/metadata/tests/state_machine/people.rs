@@ -58,7 +58,7 @@ fn team_of(owner: u64) -> RoleRecord {
 }
 
 #[test]
-fn roles_run_from_groups_over_profile_and_list_to_the_user_and_overrides() {
+fn the_role_order_is_groups_then_profile_then_list_then_user_then_overrides() {
     let group = &mut made();
     put_group(group, 101, 0).unwrap();
     put_group(group, 100, 101).unwrap();

@@ -1,4 +1,4 @@
-//! Tests what a full datasource gives up, and what it never does.
+//! Tests which data a full datasource purges to make room, and which data it never purges.
 
 use bytes::Bytes;
 use skep_metadata::state::policy;
@@ -81,7 +81,7 @@ fn only_permanently_deleted_files_are_purged() {
 }
 
 #[test]
-fn the_oldest_deletion_goes_first_and_no_more_than_asked() {
+fn a_purge_starts_with_the_oldest_deletion_and_stops_at_the_requested_amount() {
     let mut group = group_with(&["a", "b"]);
     let before = group.next_stamp() - 1;
     destroy(&mut group, "b");

@@ -183,7 +183,7 @@ fn taken(steps: &[(Step, u64)]) -> Result<(Pair, VersionBytes), TestCaseError> {
 }
 
 #[test]
-fn a_file_that_was_moved_over_another_goes_back_and_so_does_the_other() {
+fn undoing_a_move_over_another_file_restores_both_files() {
     for (from, to) in [("a", "b"), ("b", "a")] {
         let mut group = Group::datasource();
         group.mkdir("/d").unwrap();

@@ -95,7 +95,7 @@ fn the_history_of_each_root_begins_when_it_is_added() {
 }
 
 #[test]
-fn a_link_keeps_its_root_and_never_changes_or_removes() {
+fn a_link_keeps_its_root_and_never_allows_changing_or_removing() {
     let mut group = with_ana();
     for rights in [0, bits::CHANGE, bits::READ | bits::REMOVE] {
         assert_eq!(

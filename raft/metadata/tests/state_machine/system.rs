@@ -338,7 +338,7 @@ fn datasources_of_one_profile_share_a_pool_and_are_limited() {
 }
 
 #[test]
-fn degraded_writes_are_set_and_stay_as_they_are_unless_named() {
+fn the_degraded_writes_setting_changes_only_if_a_command_names_it() {
     let mut group = made();
     let new = |name: &str, degraded_writes_device| CreateDatasource {
         name: name.to_owned(),

@@ -80,8 +80,9 @@ impl Keep {
     }
 }
 
-/// Runs maintenance to completion and returns the new horizon; `was` is the old one. Its stamps are
-/// offset by half a second from all others, so that no age falls exactly on a boundary.
+/// Runs maintenance to completion and returns the new horizon; `was` is the old one. The stamps of
+/// these commands are offset by half a second from all others, so that no age falls exactly on a
+/// boundary.
 pub(crate) fn run(pair: &mut Pair, keep: &Keep, was: u64) -> Result<u64, TestCaseError> {
     pair.group.clock = pair.group.next_stamp() / SECOND * SECOND + SECOND * 3 / 2;
     let policy = keep.policy();

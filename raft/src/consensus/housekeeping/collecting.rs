@@ -49,7 +49,7 @@ pub(super) async fn run(context: &Arc<Context>, replica: &Replica) {
     }
 }
 
-/// Returns whether a condemned content is due or a pin has expired.
+/// Returns whether an unreferenced content is due for collection, or a reader's pin has expired.
 fn has_work(state: &dyn ReadState, grace_micros: u64, clock: u64) -> Result<bool, StateError> {
     let oldest = read::rows::<CondemnedKey>(state, &[], Direction::Forward).next().transpose()?;
     if oldest.is_some_and(|(key, ())| is_due(&key, grace_micros, clock)) {

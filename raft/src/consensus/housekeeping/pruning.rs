@@ -1,9 +1,9 @@
 //! The pruning sweep, run by the leader of a datasource's group.
 //!
-//! It prunes versions according to the policy, history behind the horizon, permanently deleted
-//! entries and expired locks. It also copies the datasource's quotas and indexed namespaces from
-//! the system group. Each step is a separate command that a later leader can repeat, so this module
-//! keeps no state.
+//! It prunes versions according to the policy, history that is past its retention period,
+//! permanently deleted entries and expired locks. It also copies the datasource's quotas and
+//! indexed namespaces from the system group. Each step is a separate command that a later leader
+//! can repeat, so this module keeps no state.
 
 use std::sync::Arc;
 

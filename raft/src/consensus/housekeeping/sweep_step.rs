@@ -20,7 +20,7 @@ pub(super) async fn propose(
 ) -> Option<Done> {
     let worker = context.workers.get(WorkerName::Pruning);
     if !applies_settings(&what) {
-        // The wait is short, because the same task takes the replica's snapshots.
+        // Do not wait long for the worker, because this task also takes the replica's snapshots.
         if worker.is_paused() {
             return None;
         }

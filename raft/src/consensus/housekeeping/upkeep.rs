@@ -92,8 +92,8 @@ async fn compact(context: &Context, replica: &Replica, pinned: bool, asked_at: &
 
 /// Drops old audit lines and the saved results of old requests.
 async fn prune_meta(context: &Arc<Context>, replica: &Replica) {
-    // A stale view could name a shorter retention than the one in force. Without a fresh one, no
-    // line is dropped for its age.
+    // A stale view could have a shorter retention period than the one in force. If no fresh view is
+    // available, no line is dropped for its age.
     let view = context.system(Instant::now() + limits::DEFAULT_DEADLINE).await;
     let (settings, archive) = view
         .ok()

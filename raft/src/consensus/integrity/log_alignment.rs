@@ -7,7 +7,8 @@ use std::io;
 
 use crate::log::{GroupLog, LogPosition, OnDurable, StoredVote};
 
-/// Makes the log continue a durable state that ends at `applied`. Changes nothing if it does.
+/// Adjusts the log so that it continues where a durable state ends, at `applied`. Changes nothing
+/// if the log already does.
 ///
 /// # Errors
 /// The state lacks entries that the log has purged.
@@ -37,8 +38,8 @@ pub(super) fn purge_up_to(log: &GroupLog, applied: LogPosition) -> io::Result<()
     Ok(log.submit_purge(applied, unawaited())?)
 }
 
-/// Returns the index from which the log has all its entries in readable form. A state can be
-/// replaced without loss only by one that covers everything before that index. Blocks.
+/// Returns the index from which all entries of the log are present and readable. A replacement
+/// state must cover every entry before that index, or entries would be lost. Blocks.
 pub(super) fn readable_from(log: &GroupLog) -> io::Result<u64> {
     let (purged, last) = log.bounds()?;
     let after = |position: Option<LogPosition>| position.map_or(0, |at| at.index + 1);

@@ -1,8 +1,8 @@
 //! Replaces the states of this node's damaged replicas, one at a time.
 //!
-//! Invariant: **a state is replaced only by a durable, fully readable one from which the replica's
-//! own log continues.** The replica therefore forgets no entry that it has acknowledged. Without
-//! such a copy it keeps its state, and serves as much of it as can be read.
+//! Invariant: **a state is replaced only by a durable, fully readable copy that leaves no gap
+//! before the replica's own log.** The replica therefore forgets no entry that it has acknowledged.
+//! Without such a copy, the replica keeps its state and serves whatever is still readable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -53,7 +53,8 @@ pub(crate) async fn run(context: Arc<Context>) {
     }
 }
 
-/// Starts the system replica. A node cannot start without its rows, so damage is repaired first.
+/// Starts the system replica. A node cannot start without the system group's rows, so damage is
+/// repaired first.
 pub(crate) async fn start_system(context: &Arc<Context>, id: RaftId) -> Result<(), StartError> {
     let alarm = context.alarm(GroupId::SYSTEM, id);
     let started = groups::start(context, GroupId::SYSTEM, id).await;
@@ -143,7 +144,7 @@ fn sources(context: &Context, group: GroupId) -> BTreeSet<NodeId> {
     nodes
 }
 
-/// Finds a state from which the log continues.
+/// Finds a copy of the state that leaves no gap before the local log.
 async fn find_copy(context: &Context, log: &GroupLog) -> io::Result<BuiltSnapshot> {
     if context.space.is_low() {
         return Err(io::Error::other("the data folder has no room for a copy"));
@@ -184,14 +185,15 @@ async fn restart(context: &Arc<Context>, alarm: &DamageAlarm, copy: Option<Built
         }
     }
     alarm.clear(Severity::Halted);
-    // The task that starts the replicas of datasources knows whether this one is still placed.
+    // Start only the system replica here. A datasource's replica is left to the task that starts
+    // replicas, which knows whether it still belongs on this node.
     if group == GroupId::SYSTEM && !alarm.is_halted() {
         let _raises_the_alarm = groups::start(context, group, raft).await;
     }
     context.replicas_changed.notify_one();
 }
 
-/// Keeps a cluster map in memory for the time in which the system replica does not run.
+/// Keeps a cluster map in memory while the system replica is stopped.
 async fn keep_system_view(context: &Context, copy: Option<&BuiltSnapshot>) {
     let (own, stores) = (context.system_stale(), Arc::clone(&context.options.stores));
     let folder = copy.map(|copy| Arc::clone(&copy.folder));

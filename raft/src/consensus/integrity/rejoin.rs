@@ -1,9 +1,9 @@
 //! Lets a node whose log is damaged rejoin its groups under new Raft ids.
 //!
-//! 1. The node asks a peer for a placement in the system group that is newer than every Raft id so
-//!    far. The group grants it only after it has dropped the old member, which does not need that
-//!    member's vote. Until then the node changes nothing on its disk.
-//! 2. It records the new id as its *floor*, moves its log and states aside, and starts empty.
+//! 1. The node asks a peer for a new placement (a membership under a new, higher Raft id) in the
+//!    system group. The group first drops the old member, which it can do without that member's
+//!    vote, and only then grants the placement. Until then the node changes nothing on its disk.
+//! 2. The node records the new id as its *floor*, moves its log and states aside, and starts empty.
 //! 3. It gives up each of its other placements, and the reconciler assigns new ones.
 //! 4. When all groups have dropped the old members, it deletes what it has moved aside.
 //!
@@ -85,7 +85,8 @@ async fn request_placement(
     None
 }
 
-/// Records the placement and moves the log last, so that a crash leads to another rejoin. Blocks.
+/// Records the placement, and moves the states and the log aside. The log goes last, so that a
+/// crash before that leads to another rejoin. Blocks.
 fn move_aside(folder: &Path, placement: AdoptedPlacement) -> io::Result<()> {
     adoption::write_file(&folder.join(FLOOR_FILE), placement)?;
     adoption::write(folder, placement)?;
@@ -171,7 +172,8 @@ async fn give_up(context: &Arc<Context>, group: GroupId, member: MemberEntry) {
     }
 }
 
-/// Proposes an idempotent step. The callers read the map again to see whether it was taken.
+/// Proposes an idempotent step. The callers read the cluster map again to see whether the step took
+/// effect.
 async fn propose(context: &Arc<Context>, what: cluster_command::What) {
     let what = Some(command::What::Cluster(ClusterCommand { what: Some(what) }));
     let deadline = Instant::now() + limits::DEFAULT_DEADLINE;

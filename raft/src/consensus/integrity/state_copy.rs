@@ -1,5 +1,5 @@
-//! Copies a group's state from any replica to a damaged one. Unlike a Raft snapshot, the receiver
-//! asks for the copy, and neither side needs to lead.
+//! Copies a group's state from any replica to a damaged one. Unlike a Raft snapshot, the copy is
+//! requested by the receiver, and neither replica needs to be the leader.
 
 use std::pin::Pin;
 use std::sync::Arc;

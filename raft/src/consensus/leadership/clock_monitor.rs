@@ -1,8 +1,8 @@
 //! Polls the peers' clocks, and hands leadership over when this node's clock is off.
 //!
 //! A reading is dated to the midpoint of its round trip, and slow replies are discarded. A leader
-//! that is too far from its peers' median hands over to a voter that has caught up and has an
-//! accurate clock and free space. If there is none, it logs a warning and keeps leading: half of
+//! whose clock is too far from its peers' median hands over to a voter that has caught up and has
+//! an accurate clock and free space. If there is none, it logs a warning and keeps leading: half of
 //! the nodes may be wrong, and a group whose leadership keeps bouncing serves no requests.
 
 use std::collections::BTreeMap;
@@ -117,8 +117,8 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
         .into_inner();
     let round_trip = context.clocks.monotonic().saturating_sub(sent);
     let here = sent.saturating_add(round_trip / 2);
-    // A difference within the measurement's error is no difference. Otherwise slow replies would
-    // move the cluster time away from clocks that agree.
+    // Ignore a difference that is within the measurement's error. Otherwise slow replies would move
+    // the cluster time away from clocks that agree.
     let (measured, own) = (difference(reply.micros, here)?, context.clocks.own_ahead());
     Some(ClockReading {
         ahead: if measured.abs_diff(own) <= round_trip / 2 { own } else { measured },

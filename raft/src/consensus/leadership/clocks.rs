@@ -61,7 +61,8 @@ impl Clocks {
         self.time().at(self.monotonic())
     }
 
-    /// Waits until the cluster time is known, but only shortly after the process has started.
+    /// Waits until the cluster time is known. Once the process has run for a short while, this no
+    /// longer waits.
     pub(crate) async fn wait_until_known(&self) {
         let mut is_known = self.is_known.subscribe();
         // On a timeout, the leader continues from the last stamp.

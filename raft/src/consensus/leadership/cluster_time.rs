@@ -50,7 +50,8 @@ impl ClusterTime {
 
     /// Updates the estimate from a sample taken at the given monotonic time.
     pub(crate) fn follow(&mut self, monotonic: u64, seen: ClockSample) {
-        // Silence does not confirm this node's clock: the node may have started before its peers.
+        // Having no readings from peers does not confirm this node's clock: the node may have
+        // started before its peers.
         let is_heard = seen.alone || !seen.others.is_empty();
         let Some((earliest, latest)) = middle(seen.others.into_iter().chain([seen.own]).collect())
         else {
@@ -93,9 +94,9 @@ pub(crate) fn middle(mut values: Vec<i64>) -> Option<(i64, i64)> {
 
 /// Returns the minimum stamp of the next entry, given that stamp `last` was applied `elapsed` ago.
 ///
-/// While the cluster time is unknown, stamps advance with the monotonic clock. If they are ahead of
-/// the cluster time because it was wrong for long, they advance at half speed. That way locks still
-/// expire, and the time eventually catches up.
+/// While the cluster time is unknown, stamps advance with the monotonic clock. If stamps are ahead
+/// of the cluster time, because that time was wrong for a long while, they advance at half speed.
+/// That way locks still expire, and the time eventually catches up.
 pub(crate) fn next_stamp(last: u64, elapsed: Duration, time_is_known: bool) -> u64 {
     let elapsed = u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX);
     last.saturating_add(if time_is_known { elapsed / 2 } else { elapsed })

@@ -55,7 +55,7 @@ fn floor_bytes(total: u64, floor_percent: u64) -> u64 {
 }
 
 /// Returns true for the commands that may use the reserve below the floor: those that free space,
-/// revoke rights or repair the cluster, and the sign-in that they require.
+/// revoke rights or repair the cluster, and those that users need to sign in first.
 fn is_allowed_when_full(command: &Command) -> bool {
     match &command.what {
         Some(
@@ -99,8 +99,8 @@ fn is_allowed_when_full(command: &Command) -> bool {
             )
         }
         Some(command::What::Job(JobCommand { what })) => match what {
-            // The reply to a deletion contains its job. Rejecting the job would make a completed
-            // deletion look as if it had failed.
+            // The reply to a deletion contains a job that describes the deletion. Rejecting the job
+            // would make a completed deletion look as if it had failed.
             Some(job_command::What::Create(CreateJob { job })) => {
                 job.as_ref().is_some_and(|job| job.name == DELETION_JOB)
             }

@@ -1,8 +1,8 @@
 //! Spreads the leaders of the groups over the nodes, in the reconciler's idle rounds.
 //!
-//! A group's leadership moves only to a node that leads at least two groups fewer. Every move
-//! therefore makes the distribution more even, and moves cannot form a cycle. The system group
-//! counts towards a node's load, but its leader is not moved.
+//! A group's leadership moves only to a node that leads at least two fewer groups than the current
+//! leader's node. Every move therefore makes the distribution more even, and moves cannot form a
+//! cycle. The system group counts towards a node's load, but its leader is not moved.
 //!
 //! If an operator prefers a node that is fit to lead, the group moves there and nowhere else.
 

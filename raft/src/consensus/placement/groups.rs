@@ -1,4 +1,5 @@
-//! Starts, stops and removes local replicas to match the placements in the system group.
+//! Starts, stops and removes local replicas to match the placements in the system group. A
+//! *placement* assigns a group to a node under a Raft id.
 //!
 //! The local copy of the system group may be stale, especially after a restart. It is good enough
 //! to restart an existing replica. Creating an empty replica or removing one requires a
@@ -10,7 +11,7 @@
 //!   replica chosen for the recovery is lost too.
 //! - If this node has several placements of a group, only the highest Raft id may run.
 //! - Nothing is removed while the system group is being recovered. Its records may be older than
-//!   the groups' actual memberships, and the reconciler must first bring them into agreement.
+//!   the groups' actual memberships, and the reconciler must first make the two agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

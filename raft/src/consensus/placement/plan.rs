@@ -158,8 +158,9 @@ fn choose_voters(
     let may_join = |node: &NodeId, seen: &ObservedNode| {
         seen.alive && entry.on(*node).is_none_or(|member| member.role == MemberRole::Learner)
     };
-    // Only voters lead, so datasources go to the nodes with the fewest replicas. They go in pairs,
-    // which keeps the two that every cluster starts with on the same quorum.
+    // Only voters can lead, so place a datasource's voters on the nodes with the fewest replicas.
+    // Replicas are counted in pairs, so that the two datasources that every cluster starts with get
+    // the same nodes.
     let load = |node: NodeId| if group == GroupId::SYSTEM { 0 } else { nodes[&node].replicas / 2 };
     while chosen.len() < count {
         let candidates =

@@ -115,7 +115,8 @@ async fn round(
             action = plan(*group, entry, &seen, nodes);
         }
         contacts.actions.insert(*group, action);
-        // Finishing allows removals, so wait until all groups match their possibly older records.
+        // Finishing the system group's recovery allows replicas to be removed. Its records may be
+        // out of date, so first wait until every group matches its record.
         if *group == GroupId::SYSTEM && action == ReconcileAction::FinishRecovery {
             system_recovered = Some(ReconcileAction::FinishRecovery);
             continue;
@@ -342,8 +343,8 @@ pub(crate) async fn status_of(
     reply.into_inner().replicas.into_iter().next()
 }
 
-/// Sends its new placement to a node whose system replica belongs to an older generation. A failure
-/// is harmless, because the next round sends it again.
+/// Tells a node its new placement, if the node's system replica belongs to an older generation. A
+/// failure is harmless, because the next round sends it again.
 async fn announce_placement(context: &Context, node: NodeId, adopted: AdoptedPlacement) {
     let Ok(channel) = context.peers.channel(node) else { return };
     let request = AdoptSystemRequest {

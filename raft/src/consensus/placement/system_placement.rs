@@ -1,7 +1,8 @@
 //! Chooses this node's placement in the system group, and replaces it after a lost quorum.
 //!
-//! The group's record cannot decide this, because it is stored in the group itself. Instead, the
-//! task that starts and stops replicas executes two kinds of order:
+//! A *placement* assigns a group to a node under a Raft id. For the system group, the group's
+//! record cannot decide the placement, because that record is stored in the system group itself.
+//! Instead, the task that starts and stops replicas executes two kinds of order:
 //!
 //! - *Recover*: the local replica seeds a new generation as its only member (see [`seed`]).
 //! - *Adopt*: the node starts an empty placement in a generation that was recovered elsewhere.

@@ -1,9 +1,10 @@
 //! Implements `skep recover`: surveys what is left of a group and recovers it from one replica. Any
 //! node can do this for any group.
 //!
-//! A datasource's group is recovered by a command in the system group, which checks the generation
-//! and assigns a new placement. The chosen node then seeds it (see `placement::groups`). The system
-//! group cannot commit its own recovery, so the chosen node gets a direct order (see
+//! A command in the system group recovers a datasource's group. It checks that the group's
+//! generation, which rises with each recovery, is unchanged, and assigns one new replica to the
+//! chosen node. That node fills the new replica from the surviving one (see `placement::groups`).
+//! The system group cannot commit its own recovery, so the chosen node gets a direct order (see
 //! `placement::system_placement`). After a crash, a second run either finds the old generation and
 //! starts over, or finds the new one and has nothing to do.
 //!
@@ -141,8 +142,8 @@ impl Context {
         Ok(Recovered { node, raft_id })
     }
 
-    /// Returns the cluster map to decide by. For a datasource's group this takes a linearizable
-    /// read, so the system group must be available.
+    /// Returns the cluster map on which the recovery is based. For a datasource's group this takes
+    /// a linearizable read, so the system group must be available.
     async fn directory_for(
         self: &Arc<Self>,
         group: GroupId,
@@ -271,8 +272,8 @@ impl Context {
             .collect();
         while !left.is_empty() && Instant::now() < deadline {
             for node in left.clone() {
-                // The recovered group assigns ids above its leader's, and all older ids are below
-                // it.
+                // A node has adopted the new generation if its Raft id is at least the leader's:
+                // all ids of older generations are lower.
                 if status_of(self, node, GroupId::SYSTEM)
                     .await
                     .is_some_and(|status| status.raft_id >= leader.0)

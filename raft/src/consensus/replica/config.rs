@@ -48,7 +48,8 @@ pub(crate) fn config(
 /// maximum, which is longer than a request waits.
 ///
 /// openraft also uses the minimum as the timeout of a vote, which the voter must sync to its disk.
-/// It is therefore most of the lease. With a short one, nodes with busy disks elect nobody.
+/// The minimum is therefore set to most of the lease. If it were short, nodes with busy disks would
+/// never elect a leader.
 fn election_timeouts(options: &MetadataOptions) -> (u64, u64) {
     let heartbeat = milliseconds(options.heartbeat);
     let lease = (milliseconds(options.election_timeout_max) / 2).max(heartbeat + 2);

@@ -13,8 +13,8 @@ use skep_metadata::store::{Changes, ReadState, StateError};
 
 use crate::wire::raft::v1::StateMark;
 
-/// The index interval at which checksums are kept, so that replicas at different indexes have some
-/// in common.
+/// The number of entries between two retained checksums. Replicas retain them at the same indexes,
+/// so they can be compared even if one replica is ahead.
 const ENTRIES_PER_MARK: u64 = 128;
 /// The maximum number of past checksums kept.
 const MARKS_MAX: usize = 32;

@@ -265,7 +265,8 @@ pub(crate) fn apply_entry(
                 batch.proposals.len(),
                 "entry {index} must have one outcome per command"
             );
-            // Check every outcome, because a replayed one carries an older stamp.
+            // The last outcome need not have the latest stamp, because a replayed outcome keeps its
+            // old one.
             outcomes.outcomes.iter().for_each(|outcome| state.record_stamp(outcome.stamp));
             // Only the leader has a caller to answer.
             let answer = if responder.is_some() {

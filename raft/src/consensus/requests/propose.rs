@@ -119,8 +119,8 @@ impl Context {
         let opened =
             self.propose_without_session(group, command, deadline).await.map_err(|error| {
                 match error {
-                    // If the session was opened, it expires unused. The command itself was not
-                    // proposed.
+                    // Only the opening of the session is in doubt. The caller's command was not
+                    // proposed, and an unused session simply expires.
                     ProposeError::Unknown { why } => ProposeError::unavailable(why),
                     error => error,
                 }

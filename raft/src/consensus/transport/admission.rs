@@ -12,7 +12,7 @@ use crate::metrics as names;
 use crate::options::PeerIdentity;
 use crate::wire::raft::v1::Envelope;
 
-/// A caller whose envelope has been verified.
+/// A caller whose envelope (the header of its call) has been verified.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AdmittedPeer {
     pub(crate) group: GroupId,

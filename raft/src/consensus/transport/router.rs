@@ -1,4 +1,5 @@
-//! Serves the RPCs of other nodes' replicas, and incoming lines.
+//! Serves the RPCs of other nodes' replicas, and incoming lines (streams that multiplex small
+//! calls).
 //!
 //! Before openraft sees a call, the caller must pass [`admit`] and the call must name the local
 //! replica. Calls for another group, generation or placement are rejected.

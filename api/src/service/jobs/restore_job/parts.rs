@@ -1,5 +1,5 @@
-//! Restores a folder that must keep its id when the differences do not fit into one command. Such a
-//! folder is a workspace root or contains one.
+//! Restores a folder that is or contains a workspace root, when the differences do not fit into one
+//! command. Such a folder must keep its id, so it cannot be replaced by a rebuilt copy.
 //!
 //! Each differing member is planned separately. A subfolder with few differences is restored in
 //! place. One with many is rebuilt in a hidden location, unless it must also keep its id, in which
@@ -115,8 +115,8 @@ impl<'a> MultipartRestore<'a> {
                     return Ok(());
                 }
                 Err(failure) if failure.code == ErrorCode::PreconditionFailed => {}
-                // The response may have been lost, or another owner of this job may have finished
-                // first.
+                // The response may have been lost, or another node that ran this job may have
+                // finished first.
                 Err(failure) => {
                     return if self.is_in_place().await? {
                         Ok(())
@@ -325,15 +325,15 @@ impl<'a> MultipartRestore<'a> {
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(plan.steps);
         let batch = TreeBatch { steps: steps.map(|what| BatchStep { what: Some(what) }).collect() };
         let what = tree_command::What::Batch(batch);
-        // Saving keeps a job that was stopped from changing the folder.
+        // Saving fails if the job was stopped, so a stopped job never changes the folder.
         self.running.save().await?;
         step_as(self.running, &self.proof, what, &self.running.commit_context())
             .await
             .map(|_done| ())
     }
 
-    /// Returns true if the plan was already applied, by a previous owner or by a command whose
-    /// response was lost. The command is atomic, so checking the first part suffices.
+    /// Returns true if the plan was already applied, by a node that ran the job earlier or by a
+    /// command whose response was lost. The command is atomic, so checking the first part suffices.
     async fn is_in_place(&mut self) -> Result<bool, Failure> {
         let Some(target) = self.running.position().target else { return Ok(false) };
         let place = self.place().with_path(target.parse()?);

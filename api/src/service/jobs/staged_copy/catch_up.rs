@@ -86,8 +86,8 @@ impl StagedCopy<'_> {
             );
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
-        // If a source entry was replaced, its staged copy still has the old entry's lineage, so the
-        // new entry's restrictions would not apply to it.
+        // If a source entry was replaced, its staged copy still has an id derived from the old
+        // entry. The new entry's access restrictions would therefore not apply to the copy.
         if !page.replaced.is_empty() {
             return Err(source_changed());
         }

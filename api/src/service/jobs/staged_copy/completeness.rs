@@ -1,5 +1,5 @@
-//! Checks that the copy of a move lacks nothing. A job reads with its user's rights, which skip
-//! whatever is hidden at that moment, but it removes the whole source.
+//! Checks that the copy of a move lacks nothing. A job copies only what its user may see at that
+//! moment, but it removes the whole source, so hidden entries could be lost.
 //!
 //! These checks read without the user's restrictions, and reveal only that they failed.
 
@@ -25,8 +25,8 @@ impl StagedCopy<'_> {
         if copy.and_then(totals) == totals(source) { Ok(()) } else { Err(incomplete()) }
     }
 
-    /// Fails if the source has other differences than the `seen` ones. The totals would not show a
-    /// new version of the same size.
+    /// Fails if the source has differences besides those in `seen`. The totals would not show a new
+    /// version of the same size.
     pub(super) async fn check_differences(
         &self,
         question: DiffQuery,

@@ -1,5 +1,7 @@
 //! Links a staged copy at its target. One command reveals the whole copy and removes the entry that
 //! it replaces.
+//!
+//! An *owner* of a job is a node that holds or once held the job's lease.
 
 use skep_metadata::wire::meta::v1::{
     BatchStep, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, Query, StatQuery,
@@ -50,7 +52,7 @@ impl StagedCopy<'_> {
             position.copy_etag = Some(etag);
             self.running.set_position(position.clone());
         }
-        // Saving also keeps a job that was stopped from changing its target.
+        // Saving also fails if the job was stopped, so a stopped job never changes its target.
         self.running.save().await?;
         let mut moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
         if seen.is_some() {
@@ -106,8 +108,9 @@ impl StagedCopy<'_> {
         Ok(entry.parent.as_ref() != hidden.as_slice())
     }
 
-    /// Keeps earlier owners of the job, which may be paused rather than dead, from hiding the
-    /// linked copy. Reopening the hidden folder changes the ETag that [`Self::unlink`] depends on.
+    /// Fences off earlier owners of the job, so that they cannot hide the linked copy again. They
+    /// may only be paused rather than dead. Reopening the hidden folder changes the ETag that
+    /// [`Self::unlink`] depends on.
     pub(in crate::service::jobs) async fn fence_earlier_owners(
         running: &ClaimedJob,
         target: &Authorized<WriteTree, Place>,
@@ -121,7 +124,8 @@ impl StagedCopy<'_> {
         let path = EntryPath { base: id_bytes(self.hidden()), names: Vec::new() };
         let hidden = self.stat_unrestricted(self.endpoints.target.subject(), path.clone()).await?;
         let etags_any = vec![required(hidden, "hidden folder")?.etag];
-        // If the lease is still held now, the ETag is from before any later owner's fence.
+        // If this node still holds the lease now, it read the ETag before any later owner could
+        // change it.
         self.running.save().await?;
         let condition = Some(Precondition { etags_any, ..Precondition::default() });
         Ok(HoldsStill { path: Some(path), condition, ..HoldsStill::default() })
@@ -132,7 +136,8 @@ impl StagedCopy<'_> {
         &mut self,
         position: &mut JobPosition,
     ) -> Result<(), Failure> {
-        // If a later owner has finished the move, the copy is all that is left.
+        // If a later owner has finished the move, the source is gone and the copy must not be
+        // hidden.
         let guard = self.lease_guard().await?;
         let root = Self::root_entry(self.running, self.item);
         let condition = Precondition {

@@ -27,7 +27,7 @@ impl StagedCopy<'_> {
         Self { item: 0, part: Some(names), replacing: Some(Precondition::default()), ..self }
     }
 
-    /// Returns the id of a part's root folder, which succeeds the folder `was`.
+    /// Returns the id of a part's root folder, which is the successor of the folder `was`.
     pub(in crate::service::jobs) fn part_entry(
         running: &ClaimedJob,
         names: &[String],

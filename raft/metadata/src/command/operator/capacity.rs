@@ -17,12 +17,13 @@ use crate::state::{read, topology};
 use crate::store::Direction;
 use crate::wire::meta::v1::{Profile, RejectionCode};
 
-/// The treatment of a change after which the profile `auto` cannot protect files as before.
+/// The way to treat a change that leaves the storage profile `auto` unable to protect files as
+/// before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Redundancy {
     /// The change is refused.
     Keep,
-    /// The change is accepted. Fixed profiles must still fit.
+    /// The change is accepted. Fixed profiles must still have enough failure domains.
     MayEnd,
 }
 

@@ -1,8 +1,9 @@
 //! Removes and replaces nodes and devices.
 //!
-//! Chunk records are in other groups, so the proposer checks them. Invariant: **an id is retired
-//! only if the facts behind that check still hold**. An emptied node or device must have been
-//! leaving ever since the check, and a dead one is refused if another device was lost meanwhile.
+//! Chunk records are in other groups, so it is the proposer that checks whether a removal would
+//! lose data. Invariant: **an id is retired only if the facts behind that check still hold**. An
+//! emptied node or device must have been leaving ever since the check, and the removal of a dead
+//! one is refused if another device was lost meanwhile.
 
 use skep_placement::ids::NodeId;
 

@@ -1,7 +1,7 @@
 //! The queue of outgoing mail.
 //!
-//! Invariant: a claim only postpones a mail. If its sender dies, the mail becomes due again, so
-//! each one is sent at least once.
+//! Invariant: a node claims a mail before sending it, and claiming only postpones the mail. If that
+//! node dies, the mail becomes due again, so each mail is sent at least once.
 
 use skep_placement::ids::Stamp;
 
@@ -40,7 +40,7 @@ pub(super) fn put_settings(
     Ok(Done::default())
 }
 
-/// Queues mails, together with the ticket that they contain.
+/// Queues mails, and stores the ticket (the single-use secret) that they contain.
 pub(super) fn queue(transaction: &mut Transaction<'_>, command: &QueueMails) -> Result<Done, Stop> {
     let count = u64::try_from(command.mails.len()).unwrap_or(u64::MAX);
     // Notifications may fill only half of the queue, so that they cannot block password resets.
@@ -79,7 +79,8 @@ fn charge(transaction: &mut Transaction<'_>, sender: &[u8], count: u64) -> Resul
     Ok(())
 }
 
-/// Stores a ticket, unless the user has several valid ones, so that nobody can flood a mailbox.
+/// Stores a ticket, unless the user already has several valid ones. The limit keeps anyone from
+/// flooding a mailbox.
 fn add_ticket(transaction: &mut Transaction<'_>, issued: &IssuedToken) -> Result<Done, Stop> {
     let ticket = required(issued.token.as_ref(), "ticket")?;
     let (key, account) = user::existing(transaction, &ticket.user)?;

@@ -1,4 +1,5 @@
-//! Spends tickets and ends sessions.
+//! Spends tickets and ends sessions. A *ticket* is a secret that is exchanged for tokens, such as a
+//! refresh token or a password reset.
 //!
 //! Invariants: one write spends a ticket and stores the tokens that it is exchanged for (its
 //! *successors*). A ticket works once, except that a refresh token works a little longer, for a

@@ -1,4 +1,5 @@
-//! Keeps the resumable uploads into one folder from exceeding its quota together.
+//! Keeps the resumable uploads into one folder from exceeding its quota together. An upload's
+//! *claim* describes the space that its file will need, and the quotas that apply.
 //!
 //! Invariant: an upload stores a part only if its whole file fits beside the folder's files and the
 //! parts that other uploads have stored. An upload without parts therefore reserves no space, and

@@ -2,8 +2,8 @@
 
 use crate::wire::meta::v1::AuditRecord;
 
-/// Returns the `MsgId` of a line, or `None` if Cells has no such event. Apart from sign-ins, a
-/// refused attempt has none, so that a count by id includes only actions that took place.
+/// Returns the `MsgId` of a line, or `None` if Cells has no such event. Refused attempts have no
+/// id, except for sign-ins, so counting lines by id counts only actions that took place.
 #[must_use]
 pub fn message_id(record: &AuditRecord) -> Option<u32> {
     let created_or_changed = |created, changed| if record.created { created } else { changed };

@@ -1,5 +1,6 @@
-//! Applies rules on the properties of files to the files that a command does not look up: those
-//! that it creates, and those inside a folder that it moves or deletes.
+//! Some security rules test a file's properties. This module checks them for files that a command
+//! affects without looking them up: files that it creates, and files inside a folder that it moves
+//! or deletes.
 //!
 //! Invariant: a caller cannot bypass such a rule by operating on a parent folder. If the folder is
 //! too large to inspect, the command is refused.
@@ -16,8 +17,8 @@ use crate::state::{lineage, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{EntryKind, EntryProperty, RejectionCode};
 
-/// Rejects the command if a rule forbids uploading a file that it has just written, or that it has
-/// brought in from the place `from`.
+/// Rejects the command if a rule forbids uploading the file `arrived`. The command has just written
+/// that file, or has brought it in from the place `from`.
 pub(crate) fn check_arrival(
     transaction: &Transaction<'_>,
     arrived: &Located,
@@ -30,7 +31,7 @@ pub(crate) fn check_arrival(
     };
     let mut tests =
         sight.reach.iter().flat_map(|reach| &reach.entry_rules).flat_map(|of| &of.tests);
-    // A new name changes nothing about the files below a folder, except their paths.
+    // If a folder is only renamed, its files need checking only for rules that test paths.
     let may_differ_below = arrived.is_folder()
         && (from.is_none_or(|from| from.chain != arrived.chain)
             || tests.any(|test| test.property() == EntryProperty::Path));

@@ -1,8 +1,8 @@
 //! Lets a caller browse to an inner entry through folders that the caller may not read.
 //!
-//! Invariant: such a folder reveals only its name and the child that leads to the entry, and gives
-//! no right. Only the caller's own grants make folders visible like this, so a token never reveals
-//! the folders above its scope.
+//! Invariant: such a folder reveals only its name and the child that leads to the entry. The caller
+//! gets no rights on it. Only the caller's own grants make folders visible like this, so a token
+//! never reveals the folders above its scope.
 
 use std::collections::BTreeSet;
 

@@ -18,7 +18,8 @@ use crate::state::{ApplyPosition, GroupKind, chunk, limits, read, repair_queue};
 use crate::store::{Changes, Direction, ReadState, StateError};
 use crate::wire::meta::v1::{self, ChunkRecord};
 
-/// The first of the ids that stand for the unknown devices of missing shards. No device gets one.
+/// The first placeholder id for missing shards, whose devices are unknown. No real device gets such
+/// an id.
 const UNKNOWN_DEVICE: u64 = 1 << 40;
 
 /// A copy of a shard on a surviving device.

@@ -1,5 +1,5 @@
-//! Evaluates conditions on a file's name, path, size, time and notes. Folders pass them only
-//! if a condition asks for folders.
+//! Evaluates conditions on a file's name, path, size, time and notes. A folder passes these tests
+//! only if one of them explicitly asks for folders.
 //!
 //! The group that stores the file does this for every query and command, so no protocol can skip it
 //! and the file cannot change between the test and the access. The result depends only on the rule

@@ -51,7 +51,8 @@ pub struct Finding {
     pub entry: Option<EntryId>,
     /// The rights that it leaves.
     pub rights: u32,
-    /// True if it withholds a needed right or, when access is allowed, if it grants the rights.
+    /// True if it decided the result: it withholds a needed right, or it grants the rights that
+    /// allow access.
     pub decisive: bool,
 }
 

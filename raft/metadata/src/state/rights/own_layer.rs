@@ -97,8 +97,8 @@ impl Evaluation<'_> {
     }
 
     /// Returns the rights that a grant's policy group leaves. If it leaves none, the grant still
-    /// overrides those of earlier roles. Otherwise "only in office hours" could mean more rights in
-    /// the evening.
+    /// overrides those of earlier roles. Otherwise a grant that is limited to office hours could
+    /// uncover an earlier role's greater rights in the evening.
     fn limit(&self, layers: &mut Layers, grant: &GrantRecord) -> Result<u32, StateError> {
         if grant.policy_group.is_empty() {
             return Ok(bits::ALL);
@@ -116,8 +116,8 @@ pub(super) fn cell_grants<'a>(grants: &'a [GrantRecord], user: &UserRecord) -> &
     grants.iter().find(|grant| grant.user == user.id).map_or(grants, std::slice::from_ref)
 }
 
-/// Returns the entries and rights of a grant's rows for one datasource. Rows of other
-/// datasources count too, because their entries may have moved here.
+/// Returns the entries and rights of the grant's rows that can apply in a datasource. This includes
+/// rows that name another datasource, because their entries may have moved here.
 pub(super) fn rows(grant: &GrantRecord, datasource: u64) -> impl Iterator<Item = (EntryId, u32)> {
     let rows = grant
         .at

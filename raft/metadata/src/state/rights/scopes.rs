@@ -31,8 +31,9 @@ impl Evaluation<'_> {
     }
 }
 
-/// Returns true if scopes allow an action on something other than files. They allow only the jobs
-/// that were started with the same scopes, and notes, which a read-only token cannot write.
+/// Returns true if scopes allow an action on something other than files. Scopes allow only two such
+/// things: jobs that were started with the same scopes, and notes. A read-only token cannot write
+/// notes.
 pub(super) fn cover_object(
     view: &SystemView,
     who: &Identity,

@@ -32,7 +32,8 @@ pub struct HolderLine {
     pub holder: Holder,
     /// The workspaces through which it has the right.
     pub through: Vec<RecordId>,
-    /// The conditions on requests, in words. Empty if any of the workspaces has none.
+    /// The conditions on requests, in words. Empty if one of the workspaces gives the right
+    /// unconditionally.
     pub conditions: Vec<String>,
 }
 

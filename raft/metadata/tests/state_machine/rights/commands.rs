@@ -1,4 +1,4 @@
-//! Tests that every tree command obeys its reach.
+//! Tests that every tree command obeys its reach (the caller's rights on every entry).
 
 use skep_metadata::state::rights::bits::{ADD, ALL, DOWNLOAD, READING};
 use skep_metadata::state::rights::{Action, Identity};
@@ -268,7 +268,7 @@ fn a_lock_above_a_share_is_not_named() {
 }
 
 #[test]
-fn a_late_write_cannot_follow_a_command_that_knew_of_the_revocation() {
+fn a_write_authorized_before_a_revocation_cannot_follow_one_authorized_after_it() {
     let mut world = World::office();
     let before = world.system.view().rights_revision().unwrap();
     world.grant(BOB, OFFICE, Some(0), &[]);

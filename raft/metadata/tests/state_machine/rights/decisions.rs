@@ -115,7 +115,7 @@ fn disabling_an_owner_closes_links_but_not_cells() {
 }
 
 #[test]
-fn an_external_user_gets_only_the_denials_of_everybody() {
+fn an_external_user_gets_the_denials_of_the_root_group_but_not_its_grants() {
     let (mut world, guest) = (World::office(), 103);
     world.external_user(guest);
     world.workspace(OFFICE, |office| office.set_default_permission(Permission::ReadWrite));
@@ -185,7 +185,7 @@ fn an_owner_cannot_escape_a_file_rule_through_a_link() {
 }
 
 #[test]
-fn a_grant_whose_policy_allows_nothing_still_decides() {
+fn a_grant_whose_policy_allows_nothing_still_overrides_earlier_grants() {
     let mut world = World::office();
     let conditions = vec![meta::PolicyCondition {
         key: "ServerTime".to_owned(),

@@ -1,4 +1,4 @@
-//! Tests that no query reveals anything beyond its reach.
+//! Tests that no query reveals anything beyond its reach (the caller's rights on every entry).
 
 use skep_metadata::state::rights::Action;
 use skep_metadata::state::rights::bits::{ALL, READ, READING};
@@ -202,7 +202,7 @@ fn pruning_the_shared_version_does_not_reveal_an_older_one() {
 }
 
 #[test]
-fn a_root_that_is_added_later_has_its_own_beginning() {
+fn the_history_of_a_root_that_is_added_later_begins_when_it_is_added() {
     let mut world = World::office();
     world.share_from_office(CELL, "w/plans", ALL);
     let (between, root) = (world.tick(), world.shared_root("w/hr"));

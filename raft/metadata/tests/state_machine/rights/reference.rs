@@ -70,7 +70,7 @@ pub(crate) struct Reference {
     /// The parent of each user group.
     pub(crate) groups: BTreeMap<u64, u64>,
     pub(crate) people: BTreeMap<u64, Person>,
-    /// The roles that all users have who are not external.
+    /// The roles that every user has, except for external users.
     pub(crate) automatic: Vec<u64>,
     pub(crate) overriding: Vec<u64>,
     pub(crate) spaces: BTreeMap<u64, Space>,

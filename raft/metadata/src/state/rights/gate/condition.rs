@@ -203,7 +203,7 @@ impl<'a> Arguments<'a> {
         Ok(Self { kind, meaning, value, zone, is_negated })
     }
 
-    /// Returns the test of a text as a regular expression, which is never empty.
+    /// Converts a condition on a text to a regular expression, which is never empty.
     fn expression(&self) -> Result<String, InvalidRule> {
         match (self.kind, self.value.as_str()) {
             ("StringMatchCondition" | "StringNotMatchCondition", "") => {

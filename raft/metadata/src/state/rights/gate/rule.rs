@@ -42,8 +42,8 @@ pub(super) struct Rule {
 }
 
 impl Rule {
-    /// Compiles a stored rule. If a part is invalid, a rule that allows is dropped, and in a rule
-    /// that denies that part matches everything.
+    /// Compiles a stored rule. An allowing rule with an invalid part is dropped. In a denying rule,
+    /// the invalid part matches everything.
     pub(super) fn compile(group: &PolicyGroupRecord, rule: &PolicyRule) -> Option<Self> {
         let pattern =
             |text: &String| template(text).ok().or_else(|| (!rule.allow).then(Pattern::anything));
@@ -138,7 +138,8 @@ pub(super) fn check(group: &PolicyGroupRecord, rule: &PolicyRule) -> Result<(), 
             return Err(InvalidRule::new(why).at(&condition.key));
         }
     }
-    // A rule that denied other rights on a matching folder would not protect the files below it.
+    // A rule that matches folders may deny only adding and removing. Denying another right on a
+    // folder would not protect the files below it.
     if let Some(rule) = Rule::compile(group, rule)
         && entry_rules::covers_folders(&rule.entry_tests)
         && bits_of(&rule) & !(bits::ADD | bits::REMOVE) != 0
