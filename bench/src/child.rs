@@ -14,7 +14,7 @@ use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_dea
 
 use crate::fault::Fault;
 
-/// The hidden subcommand of this binary that [`exec_guarded`] serves.
+/// The name of the hidden subcommand that [`exec_guarded`] implements.
 pub const GUARD: &str = "guard";
 /// How long killed processes may take to exit.
 const GONE_MAX: Duration = Duration::from_secs(10);
@@ -24,6 +24,19 @@ const GONE_MAX: Duration = Duration::from_secs(10);
 /// # Errors
 /// If the program cannot be started.
 pub fn start(program: &Path, arguments: &[String], log: &Path) -> Result<Child, Fault> {
+    start_with(program, arguments, &[], log)
+}
+
+/// Like [`start`], with additional environment variables.
+///
+/// # Errors
+/// If the program cannot be started.
+pub fn start_with(
+    program: &Path,
+    arguments: &[String],
+    environment: &[(&str, &str)],
+    log: &Path,
+) -> Result<Child, Fault> {
     let own = std::env::current_exe().map_err(|error| Fault::io("find", "this program", error))?;
     let file = File::options()
         .append(true)
@@ -33,6 +46,7 @@ pub fn start(program: &Path, arguments: &[String], log: &Path) -> Result<Child, 
     let copy = file.try_clone().map_err(|error| Fault::io("open", log.display(), error))?;
     let mut command = Command::new(own);
     command.arg(GUARD).arg(std::process::id().to_string()).arg(program).args(arguments);
+    command.envs(environment.iter().copied());
     let child = command.stdin(Stdio::null()).stdout(file).stderr(copy).spawn();
     child.map_err(|error| Fault::io("start", program.display(), error))
 }

@@ -1,4 +1,5 @@
-//! The results of a run, as stored in `RESULTS.json`.
+//! The results of a run, as stored in `RESULTS.json`. A *row* is one workload on one kind of
+//! cluster, and a *side* is one of the systems that it is measured on.
 
 use serde::{Deserialize, Serialize};
 
@@ -89,7 +90,7 @@ impl RowResult {
         self.sides.iter().find(|side| side.name == name).map(|side| &side.summary)
     }
 
-    /// Returns a side's rate as a percentage of the limit's rate.
+    /// Returns a side's rate as a percentage of the limit program's rate.
     pub fn percent_of_limit(&self, name: &str) -> Option<f64> {
         let limit = self.side(LIMIT)?.rate;
         (limit > 0.0).then(|| 100.0 * self.side(name).map_or(0.0, |summary| summary.rate) / limit)
@@ -121,7 +122,7 @@ impl RowResult {
             Aim::TimesOfBase(most) => (format!("≤ {most} × base"), found <= most),
             Aim::RateAtLeast(least) => (format!("≥ {least:.0}/s"), found >= least),
             Aim::PerLogSyncAbove(least) => {
-                (format!("> {least:.0} a log sync, {found:.1}"), found > least)
+                (format!("> {least:.0} per log sync ({found:.1})"), found > least)
             }
             Aim::P99Below(most) => (format!("p99 < {most:.0} ms"), found < most),
             Aim::Below(most) if self.unit == Unit::Memory => {
@@ -188,7 +189,7 @@ pub(crate) mod tests {
         assert_eq!(judged(Aim::PercentOfLimit(40.0)), ("≥ 40 %".into(), true));
         assert_eq!(judged(Aim::RateAtLeast(300.0)), ("≥ 300/s".into(), true));
         assert!(!judged(Aim::P99Below(4.0)).1);
-        assert_eq!(judged(Aim::PerLogSyncAbove(7.0)), ("> 7 a log sync, 8.0".into(), true));
+        assert_eq!(judged(Aim::PerLogSyncAbove(7.0)), ("> 7 per log sync (8.0)".into(), true));
         assert!(!judged(Aim::PerLogSyncAbove(8.0)).1);
         for (base, met) in [(500.0, true), (800.0, false)] {
             let mut row = result(400.0, 1_000.0);
@@ -215,7 +216,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn without_a_figure_nothing_is_judged() {
+    fn an_aim_is_not_judged_without_a_measurement() {
         let mut row = RowResult { sides: Vec::new(), ..result(1.0, 1.0) };
         row.judge(Some(Aim::PercentOfLimit(50.0)));
         row.judge(Some(Aim::RateAtLeast(1.0)));

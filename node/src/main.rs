@@ -3,6 +3,6 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    skep::allocator::limit_arenas();
+    skep::allocator::tune();
     skep::cli::run()
 }

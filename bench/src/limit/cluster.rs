@@ -1,4 +1,5 @@
-//! Starts and stops the processes of the limit program.
+//! Starts and stops the processes of the limit program, the minimal server that Skep is compared
+//! with.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -17,6 +18,13 @@ use crate::http_client::Address;
 use crate::protocol::{Protocol, ProtocolClient};
 use crate::side::Side;
 use crate::work_folder::cluster_folder;
+
+/// Makes glibc reuse the buffers of chunks instead of returning them to the kernel, as Skep does.
+const REUSE_BUFFERS: (&str, &str) = (
+    "GLIBC_TUNABLES",
+    "glibc.malloc.mmap_threshold=8388608:glibc.malloc.trim_threshold=67108864:\
+     glibc.malloc.top_pad=67108864",
+);
 
 /// How long the nodes may take to preallocate their logs and start listening.
 const START_MAX: Duration = Duration::from_secs(30);
@@ -57,7 +65,7 @@ impl LimitCluster {
                 &port.to_string(),
             ];
             let log = folder.path().join(format!("log-of-{index}.txt"));
-            nodes.push(child::start(&own, &words.map(str::to_owned), &log)?);
+            nodes.push(child::start_with(&own, &words.map(str::to_owned), &[REUSE_BUFFERS], &log)?);
             let socket = SocketAddr::from((Ipv4Addr::LOCALHOST, options.client_port(index)));
             let host = HeaderValue::from_static("limit");
             addresses.push(Arc::new(Address {
