@@ -10,11 +10,15 @@ use ipnet::IpNet;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
+use skep_raft::fair_share;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::auth::authenticator::{Authenticator, LinkSession, SignInContext, SignedIn};
+use crate::account;
+use crate::auth::authenticator::{
+    Authenticator, LinkSession, SignInContext, SignedIn, looks_like_token,
+};
 use crate::auth::credentials::Credentials;
 use crate::auth::gate;
 use crate::budget::{Budget, BudgetPermit};
@@ -100,11 +104,11 @@ struct AppState {
     authenticator: Authenticator,
     options: AppOptions,
     draining: CancellationToken,
-    /// Bytes of buffered request bodies, per user.
+    /// Bytes of buffered request bodies, per account.
     bodies: Budget<RecordId>,
-    /// Bytes of unread responses, per user.
-    responses: Budget<Bytes>,
-    /// Open change streams, sockets and long polls, per user.
+    /// Bytes of unread responses, per account.
+    responses: Budget<RecordId>,
+    /// Open change streams, sockets and long polls, per account.
     feeds: Budget<RecordId>,
     /// Sockets that have not authenticated yet, per address.
     anonymous_sockets: Slots,
@@ -187,7 +191,7 @@ impl App {
     }
 
     /// Returns the memory budget for unread responses.
-    pub(crate) fn responses(&self) -> &Budget<Bytes> {
+    pub(crate) fn responses(&self) -> &Budget<RecordId> {
         &self.inner.responses
     }
 
@@ -196,9 +200,9 @@ impl App {
         &self.inner.bodies
     }
 
-    /// Reserves a slot for a user's change stream, socket or long poll until the permit is dropped.
-    pub(crate) fn open_feed(&self, user: RecordId) -> Result<BudgetPermit<RecordId>, Failure> {
-        self.inner.feeds.try_take(&user, 1).ok_or_else(|| {
+    /// Reserves a slot for a change stream, socket or long poll until the permit is dropped.
+    pub(crate) fn open_feed(&self) -> Result<BudgetPermit<RecordId>, Failure> {
+        self.inner.feeds.try_take(&account::id(), 1).ok_or_else(|| {
             let why = "too many change streams are open on this node or for your account; try \
                        again later or use another node";
             Failure::new(ErrorCode::TooBusy, why)
@@ -273,11 +277,16 @@ impl App {
             && let Some(session) = LinkSession::of_token(token.expose(), self.service(), &view)?
         {
             // All visitors share one identity, so their idempotency keys could collide.
-            return self.caller_for(SignedIn::of_link(session), view, &context.once());
+            return self.caller_for(SignedIn::of_link(session), view, &context.once()).await;
+        }
+        if let Credentials::Basic { login, password } = credentials
+            && !looks_like_token(password)
+        {
+            gate::admit_password(self, &view, login, context)?;
         }
         let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().sign_in(credentials, asking).await?;
-        let caller = self.caller_for(who, view, context)?;
+        let caller = self.caller_for(who, view, context).await?;
         let extended = self.service().extend_if_sliding(caller.who(), caller.view(), context).await;
         if let Err(failure) = extended {
             // The token is still valid, and a later request will extend it.
@@ -295,23 +304,34 @@ impl App {
     ) -> Result<Caller, Failure> {
         context.asked_as(login);
         let view = self.service().metadata().system(context.deadline()).await?;
+        gate::admit_password(self, &view, login, context)?;
         let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().by_password(login, password, asking).await?;
-        self.caller_for(who, view, context)
+        self.caller_for(who, view, context).await
     }
 
-    /// Makes the caller of a request whose credentials have been checked against `view`.
-    pub(crate) fn caller_for(
+    /// Builds the [`Caller`] for a request, after its credentials have been checked against `view`.
+    /// From here on, the request is charged to the caller's account.
+    pub(crate) async fn caller_for(
         &self,
         who: SignedIn,
         view: SystemView,
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         context.asked_by(who.actor());
+        if !who.is_operator() {
+            fair_share::admit(view.account_of(who.identity())?)
+                .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))?;
+            fair_share::pause().await;
+        }
+        // Anybody can visit a link, so a visitor's connection still gives way to newcomers.
+        if let Some(mark) = context.mark.as_ref().filter(|_| !who.identity().link) {
+            mark.set();
+        }
         let now_micros = self.authenticator().now_micros(&view)?;
         let who = who.with_facts(Facts { request: Arc::clone(&context.facts), now_micros });
         context.admitted(gate::admit(&view, &who)?, view.audit_settings()?.reads());
-        // Restart the deadline: time spent hashing a password must not count against it.
+        // Restart the deadline: time spent hashing a password or pausing must not count against it.
         Ok(Caller::new(self.clone(), Arc::new(who), view, context.continued()))
     }
 }

@@ -39,7 +39,8 @@ use crate::service::user_path::UserPath;
 /// The memory that the zip writer keeps for each entry, apart from its name.
 const DIRECTORY_ENTRY_BYTES: usize = 300;
 
-/// The most that is copied at once. The rest of a chunk stays charged to the budget for reads.
+/// The maximum number of bytes that are copied at once. The rest of a chunk stays charged to the
+/// budget for reads.
 const PIECE_BYTES: usize = 128 * 1024;
 
 type DownloadProof = Authorized<ReadContent, Place>;
@@ -82,7 +83,7 @@ impl Archive {
             selected: Vec::new(),
             entries: VecDeque::new(),
             versions: FileHasher::new(),
-            memory: caller.service().collected_size(caller.context()),
+            memory: caller.service().collected_size(),
         };
         // Charge the output buffers to the memory budget, which limits the number of open archives.
         archive.memory.add(limits::COLLECTED_BYTES_FREE)?;
@@ -168,7 +169,7 @@ impl Archive {
         Ok((headers, Body::from_stream(pieces)).into_response())
     }
 
-    /// Opens a file under the present rights, and returns its size and its bytes.
+    /// Opens a file with the rights that the caller has now, and returns its size and its bytes.
     async fn open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
         let (service, context) = (&self.service, self.context.continued());
         let (proof, _) = &mut self.selected[entry.selected];
@@ -240,8 +241,8 @@ impl ZipStream {
     }
 }
 
-/// Joins names. Windows reads a backslash or a colon as part of a path, with which a name could
-/// escape the folder that it is unpacked into, so they become their full-width forms.
+/// Joins names. Backslashes and colons are replaced by their full-width forms. Windows treats them
+/// as path syntax, so a name could otherwise escape the folder into which the archive is unpacked.
 fn name_in_archive(top: &str, below: &[String]) -> String {
     let names: Vec<&str> = [top].into_iter().chain(below.iter().map(String::as_str)).collect();
     names.join("/").replace('\\', "\u{ff3c}").replace(':', "\u{ff1a}")

@@ -16,6 +16,7 @@
 //!
 //! [`ports`] defines what this crate needs from the node that runs it. [`limits`] lists its bounds.
 
+mod account;
 pub mod app;
 mod archive;
 pub mod auth;

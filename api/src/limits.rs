@@ -4,6 +4,8 @@ use std::time::Duration;
 
 /// The deadline for all metadata operations of one request. It restarts after a body is read.
 pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
+/// The time for which a job waits for a group that it reads. No client is waiting for an answer.
+pub const JOB_READ_WAIT: Duration = Duration::from_secs(600);
 /// The timeout for one command of a job.
 pub const JOB_STEP_WAIT: Duration = Duration::from_secs(10);
 /// The idle timeout while receiving a body.
@@ -42,15 +44,15 @@ pub const STREAM_WINDOW_BYTES: u32 = 512 * 1024;
 pub const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
 /// The maximum number of concurrent streams per HTTP/2 connection.
 pub const STREAMS_PER_CONNECTION: u32 = 128;
-/// The maximum estimated memory of all open HTTP/2 requests, without authenticated bodies.
+/// The maximum estimated memory of all open HTTP/2 requests and their unread bodies.
 pub const STREAMS_BYTES: usize = 256 << 20;
 /// The part of that memory per address that is exempt from the fairness rule.
 pub const STREAMS_BYTES_MODEST: usize = 1 << 20;
 /// The maximum size of a JSON or form body.
 pub const JSON_BODY_BYTES: usize = 4 * 1024 * 1024;
-/// The number of values that a JSON body of any length may have.
+/// The number of values that a JSON body may contain, however short it is.
 pub const JSON_VALUES_FREE: usize = 4_096;
-/// The number of bytes that a JSON body must have for each further value.
+/// The number of body bytes required for each JSON value beyond [`JSON_VALUES_FREE`].
 pub const JSON_BYTES_PER_VALUE: usize = 8;
 /// The maximum size of a WebDAV request's XML body.
 pub const XML_BODY_BYTES: usize = 32 * 1024;
@@ -64,8 +66,6 @@ pub const XML_PREFIX_BYTES: usize = 64;
 pub const XML_NAMESPACES_BYTES: usize = 64 * 1024;
 /// The maximum total size of the properties that one request sets, as XML.
 pub const PROPERTY_PATCH_BYTES: usize = 256 * 1024;
-/// The maximum number of XML bodies parsed concurrently.
-pub const XML_READERS: usize = 2;
 /// The maximum size of a WebDAV property, as XML.
 pub const PROPERTY_BYTES: usize = 8 * 1024;
 /// The maximum size of a request's headers.
@@ -104,8 +104,8 @@ pub const RECENT_CHANGES_BYTES: usize = 1 << 20;
 pub const PAGE_ENTRIES: u32 = 1_000;
 /// The maximum number of page boundaries that a node caches to speed up paging.
 pub const PAGE_HINTS: usize = 4_096;
-/// The age at which an instant is behind every clock in the cluster, so that the state at that
-/// instant can no longer change.
+/// The age at which an instant is in the past for every clock in the cluster. From then on, the
+/// state at that instant can no longer change.
 pub const SETTLED_MICROS: u64 = 20_000_000;
 /// The maximum number of folder entries sorted in memory.
 pub const SORTED_ENTRIES: usize = 10_000;
@@ -113,7 +113,8 @@ pub const SORTED_ENTRIES: usize = 10_000;
 pub const COLLECTED_BYTES: usize = 64 * 1024 * 1024;
 /// The size of results that a request may collect without charging the node's budget.
 pub const COLLECTED_BYTES_FREE: usize = 1024 * 1024;
-/// The same allowance for one page of a listing, of which a client can hold thousands.
+/// The same allowance for one page of a listing. It is smaller, because a client can keep thousands
+/// of pages in memory at once.
 pub const LISTING_BYTES_FREE: usize = 64 * 1024;
 /// The node's budget for the collected results of all requests.
 pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
@@ -121,7 +122,8 @@ pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
 pub const CHUNKS_PER_PAGE: u32 = 256;
 /// The maximum number of concurrent password checks. Each takes 19 MiB.
 pub const PASSWORD_CHECKS: usize = 2;
-/// The maximum number of new passwords that are hashed beside those checks.
+/// The maximum number of new passwords that are hashed concurrently, in addition to the password
+/// checks.
 pub const PASSWORD_CHANGES: usize = 1;
 /// The maximum number of queued password checks per node.
 pub const PASSWORD_CHECKS_WAITING: usize = 128;
@@ -162,13 +164,15 @@ pub const HOMES_REMEMBERED: usize = 10_000;
 pub const COPY_NAMES: u32 = 100;
 /// The maximum number of concurrent jobs per node.
 pub const JOBS_AT_ONCE: usize = 8;
-/// The number of running jobs from which a node starts only those of users who have none running.
+/// The threshold for sharing job slots: once a node runs this many jobs, it starts new ones only
+/// for users who have no job running there.
 pub const JOBS_WITHOUT_SHARING: usize = 2;
 /// The maximum number of unfinished copy, move and restore jobs per user.
 pub const JOBS_PER_USER: usize = 100;
 /// The size of parameters above which a job counts as large.
 pub(crate) const LARGE_JOB_BYTES: usize = 4 << 10;
-/// The size of the parameters of a user's unfinished jobs from which large jobs are refused.
+/// The total size of parameters that a user's unfinished jobs may reach before further large jobs
+/// are refused.
 pub(crate) const JOB_BYTES_PER_USER: usize = 1 << 20;
 /// The length at which a job's message is cut off.
 pub const JOB_MESSAGE_BYTES: usize = 4 << 10;
@@ -288,13 +292,10 @@ pub const SLOW_REQUEST: Duration = Duration::from_secs(2);
 
 /// The maximum size of an image file that gets a thumbnail.
 pub(crate) const THUMBNAIL_SOURCE_BYTES: u64 = 32 << 20;
-
 /// The maximum size of an image's decoded pixels.
 pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 96 << 20;
-
 /// The time that a request waits for its thumbnail.
 pub(crate) const THUMBNAIL_WAIT: Duration = Duration::from_secs(30);
-
 /// The number of thumbnails that a node makes at once, each for a different user.
 pub(crate) const THUMBNAILS_AT_ONCE: usize = 2;
 
@@ -310,7 +311,7 @@ pub(crate) const ASSET_PATH_BYTES: usize = 128;
 /// The maximum total size of the assets from peers that a node keeps in memory.
 pub(crate) const PEER_ASSETS_KEPT_BYTES: usize = 8 << 20;
 
-/// The maximum number of a file's versions for which their removal is forecast.
+/// The maximum number of a file's versions whose removal times are predicted.
 pub(crate) const FORECAST_VERSIONS: usize = 100;
 
 /// The maximum number of times that a forecast evaluates the policy.
@@ -325,7 +326,9 @@ pub(crate) const THUMBNAILS_KEPT_BYTES: usize = 32 << 20;
 /// The period over which the growth of the stored data is measured.
 pub(crate) const GROWTH_DAYS: u64 = 30;
 
-/// The maximum length of each fact about a request.
+/// The size above which a user's command is tried out before it enters the system group's log.
+pub(crate) const REHEARSED_COMMAND_BYTES: usize = 8 << 10;
+/// The maximum length of each fact about a request (such as its path) that security policies see.
 pub const FACT_BYTES: usize = 256;
 /// The average interval between two changes of rights by one user on one node. Each change forces
 /// all commands in flight to be reauthorized.
@@ -388,13 +391,14 @@ pub const MAIL_RECIPIENTS: usize = 20;
 pub const MAIL_NOTE_BYTES: usize = 2_000;
 /// The length at which the text of a mail is cut.
 pub const MAIL_TEXT_BYTES: usize = 8_000;
-/// The timeout for handing one mail to the SMTP server. It is shorter than a claim on the mail.
+/// The timeout for handing one mail to the SMTP server. It is shorter than the time for which a
+/// node reserves the mail, so that no other node sends it meanwhile.
 pub const SMTP_WAIT: Duration = Duration::from_secs(25);
 /// The number of attempts after which a mail is given up. They take about two days.
 pub const MAIL_ATTEMPTS: u32 = 50;
 /// The interval at which each node looks for mail that is due.
 pub const MAIL_SEARCH: Duration = Duration::from_millis(500);
-/// The maximum size of the answer to a call of the command line.
+/// The maximum size of the answer to a REST call from the command line.
 pub const OPERATOR_ANSWER_BYTES: usize = 60 << 20;
 
 /// The period within which a node audits repeated reads of one version by one user only once.
@@ -415,7 +419,8 @@ pub const AUDIT_LINES_PER_QUERY: u32 = 250;
 pub const AUDIT_LINES_SEARCHED: u64 = 100_000;
 /// The number of audit lines after which a count stops reading.
 pub const AUDIT_LINES_COUNTED: u64 = 2_000_000;
-/// The time by which an export reaches beyond its start, because the groups' clocks may differ.
+/// The margin for which an export still includes lines dated after the export began. It is needed
+/// because the groups' clocks may differ.
 pub const AUDIT_EXPORT_LEEWAY_MICROS: u64 = 60_000_000;
 /// The maximum number of audit lines in an XLSX file.
 pub const AUDIT_WORKBOOK_ROWS: usize = 2_000_000;
@@ -446,17 +451,14 @@ pub const PEOPLE_FILTERS: usize = 256;
 pub const PEOPLE_SEARCH_BYTES: usize = 32 << 10;
 /// The maximum number of users, user groups or roles in one answer.
 pub const PEOPLE_LISTED: usize = 10_000;
-/// The number of searches for people that run at once on a node.
-pub const PEOPLE_SCANS: usize = 8;
-/// The number of listings of jobs that run at once on a node, each for a different user.
-pub(crate) const JOB_SCANS: usize = 2;
 /// The time that an expensive read waits for its turn.
 pub(crate) const SCAN_WAIT: Duration = Duration::from_secs(30);
 /// The number of contacts in a page.
 pub const CONTACTS_PAGE: usize = 100;
 /// The maximum number of activities in a page, and the number at which unread ones stop counting.
 pub const ACTIVITIES_PAGE: usize = 100;
-/// The maximum number of notices whose visibility one request decides.
+/// The maximum number of inbox notices for which one request checks whether the caller may see
+/// them.
 pub const ACTIVITIES_EXAMINED: usize = 1_000;
 /// The interval at which the leader of a datasource turns new changes into notices.
 pub const ACTIVITY_INTERVAL: Duration = Duration::from_millis(500);
@@ -470,7 +472,7 @@ pub const SIGNAL_PAUSE: Duration = Duration::from_millis(50);
 pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of rooms that one chat socket joins.
 pub const SOCKET_ROOMS: usize = 16;
-/// The time that other nodes have to say who is in a chat.
+/// The timeout for asking other nodes who is in a chat.
 pub const PRESENCE_WAIT: Duration = Duration::from_secs(1);
 /// The minimum interval at which one socket makes its node ask the others who is in a chat.
 pub const PRESENCE_PAUSE: Duration = Duration::from_millis(500);
@@ -491,5 +493,6 @@ pub(crate) const NOTICE_MAIL_AGE_MICROS: u64 = 24 * 3_600 * 1_000_000;
 /// The interval at which leaders look for notices to mail and for days to archive.
 pub const ERRAND_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The time in microseconds after midnight from which no group adds an audit line to the old day.
+/// The delay in microseconds before a finished day is archived. After it, no group adds audit lines
+/// to that day any more.
 pub(crate) const AUDIT_ARCHIVE_DELAY_MICROS: u64 = 600 * 1_000_000;

@@ -3,6 +3,9 @@
 //! Nothing here depends on HTTP. Both sides keep one invariant: data first, metadata last.
 //! [`ChunkIo::write`] returns only when the bytes are durable under the write rule. The resulting
 //! [`Written`] owns them, and is either consumed by a commit or dropped, which deletes the bytes.
+//!
+//! The *write rule* says on how many failure domains a chunk must be durable before it is
+//! acknowledged.
 
 mod cluster;
 mod proposal;
@@ -73,6 +76,8 @@ pub struct ContentWriteRequest {
     pub datasource: DatasourceId,
     /// The user, who is recorded in registered uploads.
     pub actor: Actor,
+    /// The id of the account whose share of memory is charged.
+    pub account: Bytes,
     /// The length that the sender declared. Any other length causes [`WriteError::LengthMismatch`].
     pub expected_length: Option<u64>,
     /// Also compute the MD5.
@@ -194,7 +199,7 @@ pub enum WriteError {
 pub struct ReadRequest {
     /// The datasource that stores the content.
     pub datasource: DatasourceId,
-    /// The record id of the user whose memory share is charged. Empty for the cluster's own reads.
+    /// The id of the account whose memory share is charged. Empty for the cluster's own reads.
     pub reader: Bytes,
     /// The first manifest page for the requested range. Further pages are fetched by its content
     /// id.
@@ -253,7 +258,7 @@ pub trait NodePort: Send + Sync {
     /// if the file is malformed or exceeds a limit.
     ///
     /// # Errors
-    /// Fails for reasons that may pass: the source cannot be read, or the machine is overloaded.
+    /// Fails for temporary reasons: the source cannot be read, or the machine is overloaded.
     ///
     /// # Cancel safety
     /// Dropping the future ends the process.

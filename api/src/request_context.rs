@@ -3,6 +3,7 @@
 
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -51,6 +52,8 @@ pub struct RequestContext {
     /// Present if the request arrived over a connection.
     pub(crate) mark: Option<SignInMark>,
     asker: Arc<ClientIdentity>,
+    /// The time from a fresh start to the deadline.
+    wait: Duration,
     deadline: Instant,
 }
 
@@ -61,7 +64,7 @@ struct ClientIdentity {
     claimed_login: OnceLock<String>,
     /// The authenticated user.
     authenticated: OnceLock<Actor>,
-    /// The profile of the admitted caller, and the reads that were audited at that time.
+    /// The profile of the admitted caller, and the setting for auditing reads when it was admitted.
     admitted: OnceLock<(&'static str, AuditReads)>,
 }
 
@@ -70,6 +73,8 @@ struct ClientIdentity {
 pub struct IdempotentRequest {
     key: String,
     request: [u8; 32],
+    /// True if all commands under this key are attempts at the same change.
+    is_one_step: bool,
 }
 
 impl IdempotentRequest {
@@ -92,13 +97,13 @@ impl IdempotentRequest {
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        Ok(Some(Self { key: key.to_owned(), request: hash(parts) }))
+        Ok(Some(Self { key: key.to_owned(), request: hash(parts), is_one_step: false }))
     }
 
     /// Returns a copy whose request hash also covers `parts`, for example the body.
     #[must_use]
     pub fn with(&self, parts: &[u8]) -> Self {
-        Self { key: self.key.clone(), request: hash(&[&self.request, parts]) }
+        Self { request: hash(&[&self.request, parts]), ..self.clone() }
     }
 
     /// Returns an id for the object that the request creates. A retry gets the same one.
@@ -116,10 +121,15 @@ impl IdempotentRequest {
         content: &[u8],
     ) -> Option<Idempotency> {
         let (action, subject) = skep_metadata::command::described(command)?;
+        let step = if self.is_one_step {
+            hash(&[])
+        } else {
+            hash(&[action.as_bytes(), subject.as_bytes()])
+        };
         Some(Idempotency {
             key: hash(&[&user.0, self.key.as_bytes()]).to_vec().into(),
             request: hash(&[&self.request, content]).to_vec().into(),
-            step: hash(&[action.as_bytes(), subject.as_bytes()]).to_vec().into(),
+            step: step.to_vec().into(),
         })
     }
 }
@@ -153,6 +163,7 @@ impl RequestContext {
             operator: None,
             mark: None,
             asker: Arc::default(),
+            wait: limits::METADATA_WAIT,
             deadline: Instant::now() + limits::METADATA_WAIT,
         }
     }
@@ -165,9 +176,6 @@ impl RequestContext {
     /// Records the authenticated user.
     pub(crate) fn asked_by(&self, actor: Actor) {
         self.asker.authenticated.get_or_init(|| actor);
-        if let Some(mark) = &self.mark {
-            mark.set();
-        }
     }
 
     /// Returns the authenticated user, or else the claimed login, or `None` without credentials.
@@ -191,7 +199,7 @@ impl RequestContext {
         self.asker.admitted.get().map_or("", |(profile, _)| *profile)
     }
 
-    /// Returns the reads that get an audit line. Those of the cluster's own work get none.
+    /// Returns the kinds of read that are audited. The cluster's own background reads never are.
     pub(crate) fn audited_reads(&self) -> AuditReads {
         self.asker.admitted.get().map_or(AuditReads::None, |(_, reads)| *reads)
     }
@@ -235,14 +243,26 @@ impl RequestContext {
     }
 
     /// Returns a copy with a separate idempotency key for one item of the request. Batches of equal
-    /// length have the same description, so under one key the second would pass for a retry.
+    /// length have the same description, so with a shared key the second batch would be mistaken
+    /// for a retry of the first.
     pub(crate) fn for_item(&self, item: usize) -> Self {
-        // A client's own key cannot contain a space.
+        // A client's own key cannot contain a space, so it never collides with this one.
         let own = self.repeatable.as_ref().map(|whole| IdempotentRequest {
             key: format!("{} {item}", whole.key),
-            request: whole.request,
+            ..IdempotentRequest::clone(whole)
         });
         self.clone().repeatable(own)
+    }
+
+    /// Returns a copy under which only one command takes effect, however the attempts differ. `id`
+    /// names the change, unless the context already has an idempotency key.
+    pub(crate) fn at_most_once(&self, id: RecordId) -> Self {
+        let (key, request) = match &self.repeatable {
+            Some(sent) => (sent.key.clone(), sent.request),
+            // A client's own key cannot contain a space.
+            None => (format!("once {id}"), [0; 32]),
+        };
+        self.clone().repeatable(Some(IdempotentRequest { key, request, is_one_step: true }))
     }
 
     /// Returns the deadline for metadata operations. All of them share it, so that together they
@@ -250,6 +270,11 @@ impl RequestContext {
     #[must_use]
     pub fn deadline(&self) -> Instant {
         self.deadline
+    }
+
+    /// Returns a copy that waits this long for metadata, now and whenever it is continued.
+    pub(crate) fn waiting(self, wait: Duration) -> Self {
+        Self { wait, deadline: Instant::now() + wait, ..self }
     }
 
     /// Returns a copy with another deadline.
@@ -260,7 +285,7 @@ impl RequestContext {
     /// Returns a copy with a fresh deadline, for use after reading a body or finishing a job step.
     #[must_use]
     pub fn continued(&self) -> Self {
-        Self { deadline: Instant::now() + limits::METADATA_WAIT, ..self.clone() }
+        Self { deadline: Instant::now() + self.wait, ..self.clone() }
     }
 }
 
@@ -351,5 +376,13 @@ mod tests {
         for bad in [None, Some(""), Some("a b"), Some("line\nbreak"), Some(&*"x".repeat(65))] {
             assert_eq!(&*request_id(bad, &Sevens), drawn);
         }
+    }
+
+    #[test]
+    fn a_longer_wait_also_holds_for_later_steps() {
+        let (start, wait) = (super::Instant::now(), crate::limits::JOB_READ_WAIT);
+        let request = super::RequestContext::new("job".into(), [127, 0, 0, 1].into());
+        assert!(request.continued().deadline() < start + wait);
+        assert!(request.waiting(wait).continued().deadline() >= start + wait);
     }
 }

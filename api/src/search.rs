@@ -36,7 +36,8 @@ pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms};
 /// The handle through which requests use the index. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// The number of searches so far. Each one asks the follower to catch up.
+    /// The number of searches so far. Each search asks the task that follows the change feeds (the
+    /// follower) to catch up.
     requested: watch::Sender<u64>,
     progress: watch::Sender<IndexProgress>,
     turns: Arc<Turns<RecordId>>,
@@ -146,8 +147,8 @@ impl Search {
         Ok(())
     }
 
-    /// Waits briefly until the index has every acknowledged change. Returns false if it still lacks
-    /// some, or lacks texts that the search needs.
+    /// Waits briefly until the index has every acknowledged change. Returns false if the index
+    /// still lacks some changes, or lacks document texts that the search needs.
     pub(crate) async fn catch_up(&self, terms: &SearchTerms) -> bool {
         self.requested.send_modify(|count| *count += 1);
         let round = *self.requested.borrow();
@@ -164,15 +165,16 @@ impl Search {
     /// Returns the best `count` candidates in the given scopes.
     pub(crate) async fn candidates(
         &self,
-        user: RecordId,
         terms: SearchTerms,
         scopes: Vec<SearchScope>,
         count: usize,
     ) -> Result<Vec<SearchHit>, Failure> {
         let Some(index) = self.index.borrow().clone() else { return Ok(Vec::new()) };
-        let turn = timeout(limits::TURN_WAIT, self.turns.wait(user)).await.map_err(|_elapsed| {
-            Failure::new(ErrorCode::TooBusy, "too many searches are waiting; try again")
-        })?;
+        let turn = timeout(limits::TURN_WAIT, self.turns.wait(crate::account::id()))
+            .await
+            .map_err(|_elapsed| {
+                Failure::new(ErrorCode::TooBusy, "too many searches are waiting; try again")
+            })?;
         let finding = on_blocking_thread(move || {
             // The thread keeps its search slot, even if the request is cancelled.
             let _turn = turn;

@@ -3,7 +3,7 @@
 //!
 //! It limits every resource that a client can hold, and drains in-flight requests at shutdown.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +14,8 @@ use axum::response::{IntoResponse, Response};
 use http::header::{CONNECTION, HOST, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode, Uri, Version};
 use percent_encoding::percent_decode;
+use skep_placement::ids::RecordId;
+use skep_raft::fair_share::Meter;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -23,6 +25,7 @@ use tracing::Instrument;
 
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
+use crate::budget::network_of;
 use crate::client_address::client_address;
 use crate::error_code::{ErrorCode, Failure};
 use crate::metrics::{Interface, OpenConnection};
@@ -39,8 +42,8 @@ mod activity;
 mod connection;
 mod request_line;
 mod response_budget;
-mod stranger_bytes;
 mod stream_budget;
+mod unread_bytes;
 mod write_timeout;
 
 use connection::ConnectionHandler;
@@ -48,8 +51,8 @@ use connection::ConnectionHandler;
 /// The server's limits and timeouts.
 #[derive(Clone, Debug)]
 pub struct ServerOptions {
-    /// The maximum number of open connections. One address cannot take them all, and those that
-    /// have never authenticated give way to newcomers.
+    /// The maximum number of open connections. One address cannot take them all. When there is no
+    /// room, a connection that has never authenticated can be closed to admit a new one.
     pub connections: usize,
     /// The timeout for receiving a request's headers. It also applies to idle connections.
     pub head_wait: Duration,
@@ -254,9 +257,9 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     let shown = &shown[..shown.floor_char_boundary(limits::PATH_LOGGED_BYTES)];
     let span = tracing::info_span!("request", request_id = %id, %method, path = %shown, %remote);
     let admitted = admit_stranger(&app, &context).map_err(rest::wire::RestFailure);
-    let mut response = async move {
+    let mut response = async {
         let response = match admitted {
-            Ok(()) => next.run(request).await,
+            Ok(()) => run_metered(&app, remote, request, next).await,
             Err(refusal) => refusal.into_response(),
         };
         let (status, took) = (response.status().as_u16(), started.elapsed());
@@ -275,9 +278,6 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     if let Some(Refused(failure)) = response.extensions_mut().remove() {
         app.refusals().note(&failure, &context, subject_of(&method, &uri, &target));
     }
-    if let Some(asker) = context.asker().filter(|_| context.is_signed_in()) {
-        response = response_budget::charge(app.responses(), asker.user, &method, response);
-    }
     let is_switching = response.status() == StatusCode::SWITCHING_PROTOCOLS;
     let headers = response.headers_mut();
     if app.draining().is_cancelled() && version <= Version::HTTP_11 && !is_switching {
@@ -289,6 +289,22 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     }
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
+}
+
+/// Runs a request under a meter, and charges its response to the account that it turns out to have.
+async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) -> Response {
+    let (shares, method) = (app.service().metadata().shares(), request.method().clone());
+    let meter = Meter::new(shares);
+    let response = meter.clone().run(std::pin::pin!(next.run(request))).await;
+    let Some(account) = meter.account() else {
+        let network = match network_of(remote) {
+            IpAddr::V4(address) => address.to_ipv6_mapped(),
+            IpAddr::V6(address) => address,
+        };
+        meter.settle_as_stranger(RecordId(network.octets())).await;
+        return response;
+    };
+    response_budget::charge(app.responses(), (shares, account), &method, response)
 }
 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it

@@ -2,7 +2,8 @@
 //! changes the metadata, and transfers contents through the node's ports.
 //!
 //! Invariant: a use case changes nothing without an `Authorized` proof taken by value. Its commands
-//! are sent through `proposal` and its queries through `queries`, which attach the proof's reach.
+//! are sent through `proposal` and its queries through `queries`, which attach the proof's *reach*:
+//! the rights that the caller has in each folder.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -60,6 +61,7 @@ mod rate_limit;
 pub(crate) mod recent_changes;
 pub mod recycle;
 pub mod restore;
+mod restrictions;
 pub(crate) mod resumable;
 mod rights_pace;
 mod roots;
@@ -107,14 +109,13 @@ pub struct Service {
     page_hints: Arc<page_hints::PageHints>,
     creations: Arc<RateLimit<RecordId>>,
     sign_ins: Arc<RateLimit<(RecordId, IpAddr)>>,
-    people_scans: Budget<RecordId>,
     scan_turns: Arc<scan_turns::ScanTurns>,
     signals: Arc<activity::signals::Signals>,
     visitors: Arc<sharing::visitors::Visitors>,
     audit_queue: Arc<audit::queue::AuditQueue>,
     recent_reads: Arc<Mutex<audit::reads::RecentReads>>,
     rights_pace: Arc<rights_pace::RightsPace>,
-    /// The memory for results that are not streamed, by user id.
+    /// The memory for results that are not streamed, by account.
     collected: Budget<Bytes>,
 }
 
@@ -128,7 +129,6 @@ impl Service {
             page_hints: Arc::default(),
             creations: Arc::new(RateLimit::new(USER_CREATIONS, USER_CREATIONS_PERIOD)),
             sign_ins: Arc::new(RateLimit::new(SIGN_INS, SIGN_INS_PERIOD)),
-            people_scans: Budget::new(limits::PEOPLE_SCANS, 1),
             scan_turns: Arc::default(),
             signals: Arc::default(),
             visitors: Arc::default(),
@@ -137,14 +137,9 @@ impl Service {
         }
     }
 
-    /// Starts counting the results of a request against its user's share of the node's memory.
-    pub(crate) fn collected_size(&self, context: &RequestContext) -> CollectedSize {
-        CollectedSize::new(self.collected.clone(), context.asker().unwrap_or_default().user)
-    }
-
-    /// Returns the slots for searches that read all users.
-    pub(crate) fn people_scans(&self) -> &Budget<RecordId> {
-        &self.people_scans
+    /// Starts counting the results of a request against its account's share of the node's memory.
+    pub(crate) fn collected_size(&self) -> CollectedSize {
+        CollectedSize::new(self.collected.clone(), crate::account::bytes())
     }
 
     pub(crate) fn scan_turns(&self) -> &scan_turns::ScanTurns {
@@ -223,6 +218,7 @@ pub(crate) fn command_of(
     let request_id = context.request_id.to_string();
     let mut command = Command {
         actor: Some(actor),
+        account: crate::account::bytes(),
         rights_index,
         request_id,
         from,

@@ -1,9 +1,11 @@
-//! Slots for connections or sockets, which strangers cannot keep from others.
+//! A limited number of slots for connections or sockets. Unauthenticated clients cannot lock others
+//! out by taking them all.
 //!
-//! If a newcomer finds no room, the network with the most unauthenticated connections loses its
-//! oldest one, provided that it has more of them than the newcomer's network has slots.
+//! If there is no slot for a new connection, the client network with the most unauthenticated
+//! connections loses the oldest of them. This happens only if that network has more unauthenticated
+//! connections than the newcomer's network has slots in total.
 //!
-//! Invariant: a connection on which a request has authenticated is never evicted.
+//! Invariant: a connection on which a user has authenticated is never evicted.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -15,27 +17,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::budget::{Budget, BudgetPermit, network_of};
 
-/// Tells the server that a request, and so its connection, has authenticated.
+/// Tells the server that a user has authenticated on a connection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SignInMark {
     connection: Arc<AtomicBool>,
-    request: Arc<AtomicBool>,
 }
 
 impl SignInMark {
-    /// Returns the mark for a new request on the same connection.
-    pub(crate) fn for_request(&self) -> Self {
-        Self { connection: Arc::clone(&self.connection), request: Arc::default() }
-    }
-
     pub(crate) fn set(&self) {
         self.connection.store(true, Ordering::Relaxed);
-        self.request.store(true, Ordering::Relaxed);
-    }
-
-    /// Returns true if this request has authenticated.
-    pub(crate) fn is_set(&self) -> bool {
-        self.request.load(Ordering::Relaxed)
     }
 }
 
@@ -76,7 +66,7 @@ impl Slots {
         Self { budget: Budget::new(total, modest), occupants: Arc::default() }
     }
 
-    /// Takes a free slot, or that of a stranger.
+    /// Takes a free slot, or else evicts an unauthenticated connection and takes its slot.
     pub(crate) fn take(&self, remote: IpAddr) -> Option<Slot> {
         let network = network_of(remote);
         let mut occupants = self.occupants.lock().expect("no holder of this lock panics");

@@ -37,7 +37,8 @@ pub(crate) struct Thumbnail {
 pub struct ThumbnailJob {
     key: ThumbnailKey,
     source_bytes: u64,
-    requester: Requester,
+    /// The account that the thumbnail is charged to in fair scheduling.
+    requester: [u8; 16],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
@@ -47,19 +48,11 @@ struct ThumbnailKey {
     pixels: u32,
 }
 
-/// The party that a thumbnail is charged to in fair scheduling.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-enum Requester {
-    User(Vec<u8>),
-    /// The visitors of all links of one user, who gains no turns by creating more links.
-    VisitorsOf(Vec<u8>),
-}
-
 /// The node's thumbnails.
 #[derive(Debug)]
 pub(crate) struct Thumbnails {
     service: Service,
-    turns: Turns<Requester>,
+    turns: Turns<[u8; 16]>,
     /// The thumbnails that this node has made. An unsuitable file has an empty one.
     made: ByteCache<ThumbnailKey>,
 }
@@ -87,14 +80,11 @@ impl Thumbnails {
         if !(1..=limits::THUMBNAIL_SOURCE_BYTES).contains(&file.size()) {
             return Err(unsuitable);
         }
-        let (datasource, workspace) = (file.place().datasource().0, file.place().workspace());
+        let datasource = file.place().datasource().0;
         let job = ThumbnailJob {
             key: ThumbnailKey { datasource, content: file.version.content, pixels },
             source_bytes: file.size(),
-            requester: match workspace.link {
-                Some(_) => Requester::VisitorsOf(workspace.owner.to_vec()),
-                None => Requester::User(context.asker().unwrap_or_default().user.to_vec()),
-            },
+            requester: crate::account::id().0,
         };
         // The timeout also cancels the call to another node, and with it the work there.
         let bytes =
@@ -127,12 +117,12 @@ impl Thumbnails {
         }
         let worker = self.service.metadata().worker(WorkerName::Thumbnails);
         if worker.is_paused() {
-            // Clients would retry after a 503, although a pause can last for days.
+            // Avoid 503: clients would keep retrying, and a pause can last for days.
             let why = "an administrator has paused the making of thumbnails";
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
         let queued = worker.enqueue();
-        let _turn = self.turns.wait(job.requester.clone()).await;
+        let _turn = self.turns.wait(job.requester).await;
         if let Some(made_meanwhile) = self.made.get(&job.key) {
             return Ok(made_meanwhile);
         }

@@ -30,7 +30,7 @@ use crate::rest::charged_response::{charged, reserve_page};
 use crate::rest::tree::is_writable;
 use crate::service::content::OpenRequest;
 use crate::service::listing::ListRequest;
-use crate::service::tree::{DeleteRequest, FolderRequest};
+use crate::service::tree::{DeleteRequest, FolderRequest, same_entry};
 use crate::service::user_path::UserPath;
 use crate::sign_in::first_page;
 use crate::sign_in::site::Site;
@@ -175,7 +175,8 @@ async fn style() -> Response {
     (headers, STYLE).into_response()
 }
 
-/// Sends browsers to the full page if this build has it. Without scripts, it leads back to `/web`.
+/// Sends browsers to the full page if this build has it. In a browser without scripts, that page
+/// leads back to `/web`.
 async fn start(app: State<App>, request: Request) -> WebResult {
     if crate::page::is_offered_to(request.headers()) {
         return Ok(Redirect::to("/f").into_response());
@@ -308,18 +309,23 @@ async fn upload(State(app): State<App>, Path(path): Path<String>, request: Reque
     Ok(to_folder(&folder))
 }
 
+#[derive(Deserialize)]
+struct DeleteForm {
+    proof: String,
+    /// The id of the entry that the page showed.
+    #[serde(default)]
+    entry: String,
+}
+
 async fn delete(State(app): State<App>, Path(path): Path<String>, request: Request) -> WebResult {
     let context = context_of(&request)?;
     let visitor = Visitor::of(&app, request.headers(), &context).await?;
-    let sent: ProofForm = form(request).await?;
+    let sent: DeleteForm = form(request).await?;
     visitor.check(&sent.proof)?;
     let path: UserPath = path.parse()?;
     let proof = visitor.caller.at::<WriteTree>(&path)?;
-    visitor
-        .caller
-        .service()
-        .delete(proof, DeleteRequest::default(), visitor.caller.context())
-        .await?;
+    let wanted = DeleteRequest { permanently: false, condition: same_entry(&sent.entry)? };
+    visitor.caller.service().delete(proof, wanted, visitor.caller.context()).await?;
     Ok(to_folder(&path.parent().unwrap_or_default()))
 }
 

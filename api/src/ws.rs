@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use axum::{Extension, Router};
 use futures_util::FutureExt;
+use skep_raft::fair_share::Meter;
 
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
@@ -58,8 +59,9 @@ async fn open(
     Ok(upgrade
         .on_upgrade(move |socket| async move {
             let evicted = greeting.evicted.clone();
+            let meter = Meter::new(app.service().metadata().shares());
             let serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();
-            evicted.run_until_cancelled(serving).await;
+            evicted.run_until_cancelled(meter.run(serving)).await;
         })
         .into_response())
 }

@@ -120,7 +120,7 @@ impl ClusterActions {
                 settings::pause(meta::PauseWorker { worker, paused: false })
             }
             Action::Scrub {} => {
-                let scrub = meta::operator_command::What::Scrub(meta::RequestScrub {});
+                let scrub = meta::operator_command::What::Scrub(meta::RequestScrub::default());
                 Ok(prepared(scrub, "all shards and replicas are being checked".to_owned()))
             }
             Action::ThrottleWorker { worker, per_second } => settings::throttle(worker, per_second),

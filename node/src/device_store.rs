@@ -43,6 +43,7 @@ use std::convert::Infallible;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use skep_placement::ids::{DeviceId, InstanceId, PgId, Revision};
@@ -79,6 +80,7 @@ pub struct DeviceStore {
     queues: RwLock<Option<Queues>>,
     /// Closes when the last thread has exited.
     ended: tokio::sync::Mutex<mpsc::Receiver<Infallible>>,
+    has_unreported_loss: AtomicBool,
 }
 
 #[derive(Clone, Debug)]
@@ -116,7 +118,7 @@ impl DeviceStore {
         let events = Events { device: options.identity.device, sender: options.events.clone() };
         let recovery::RecoveredDevice { index, appender, corrupt } =
             recovery::recover(&options, &segments, &events).inspect_err(|error| {
-                // An index can open and still fail on the first key that recovery looks up.
+                // A damaged index may open successfully and fail only when recovery looks up a key.
                 if matches!(error, OpenError::Index { .. }) {
                     let _best_effort = recovery::mark_for_rebuild(folder);
                 }
@@ -138,6 +140,19 @@ impl DeviceStore {
         shared.measure_allocation().map_err(io)?;
         let writer = DeviceWriter::new(Arc::clone(&shared), appender, &options);
         start(shared, writer, &options).map_err(io)
+    }
+
+    /// Returns true if a recovery found that records are gone, and the cluster may not know yet.
+    pub(crate) fn has_unreported_loss(&self) -> bool {
+        self.has_unreported_loss.load(Ordering::Relaxed)
+    }
+
+    /// Records that the cluster knows about the lost records.
+    pub(crate) async fn note_loss_reported(&self) {
+        self.has_unreported_loss.store(false, Ordering::Relaxed);
+        let mark = self.shared.folder.join(recovery::LOSS_MARK);
+        // If the mark stays, the next start only requests another scrub.
+        let _best_effort = tokio::task::spawn_blocking(|| std::fs::remove_file(mark)).await;
     }
 
     /// Returns the device's id.
@@ -244,7 +259,7 @@ impl DeviceStore {
     }
 
     /// Lists a page of the shards of all placement groups that follow `after`. An empty page marks
-    /// the end. Blocks.
+    /// the end. This call blocks the thread.
     pub(crate) fn list_all(&self, after: Option<ShardKey>) -> Result<Vec<ShardHeader>, IndexError> {
         self.shared.index.list_all(after, limits::LIST_LIMIT_MAX)
     }
@@ -387,7 +402,9 @@ fn start(
         drop(failing);
         drop(running);
     })?;
+    let has_unreported_loss = shared.folder.join(recovery::LOSS_MARK).exists().into();
     Ok(DeviceStore {
+        has_unreported_loss,
         shared,
         queues: RwLock::new(Some(Queues { writes, reads, _open: open })),
         ended: tokio::sync::Mutex::new(ended),

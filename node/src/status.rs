@@ -144,6 +144,10 @@ impl StatusSource {
         workers::sum_up(&mut status, &map, &counted);
         // A stale map would report the cluster as settled just after an operator has changed it.
         status.full_redundancy &= is_fresh && is_mapped;
+        if let Some(warning) = scrub::loss_warning(&replicas) {
+            status.warnings.push(warning);
+            status.full_redundancy = false;
+        }
         status.settled &= status.full_redundancy;
         status
     }

@@ -26,7 +26,7 @@ use crate::workers::placement::PlacementWorker;
 use crate::workers::repair::{Lane, RepairWorker};
 use crate::workers::scrub::ScrubWorker;
 use crate::workers::sweep::SweepWorker;
-use crate::workers::{exposure, purge, scan};
+use crate::workers::{exposure, loss, purge, scan};
 
 /// The capacity of the queue of damage reports.
 const DAMAGES_MAX: usize = 1_024;
@@ -166,6 +166,7 @@ impl Storage {
             ScrubWorker::new(metadata.clone(), self.maps.clone(), self.chunks.clone(), period);
         spawn_until_stopped(tasks, "replica check", scrub.clone().start_comparisons());
         spawn_until_stopped(tasks, "scrub", scrub.check_shards());
+        spawn_until_stopped(tasks, "lost records", loss::run(metadata.clone(), self.local.clone()));
     }
 
     /// Shuts down chunk I/O and closes the devices. The workers must already have been joined.

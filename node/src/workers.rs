@@ -5,6 +5,7 @@ mod calls;
 pub mod collect;
 pub mod damage;
 pub mod exposure;
+pub(crate) mod loss;
 pub mod placement;
 pub mod purge;
 pub(crate) mod removal;

@@ -27,6 +27,7 @@ use crate::consensus::requests::read::wait_until_fresh;
 use crate::consensus::transport::line;
 use crate::consensus::{Leadership, MetadataService, RaftService, limits};
 use crate::errors::{ProposeError, QueryError, StartError};
+use crate::fair_share::FairShares;
 use crate::log::{DiskFiles, Log, LogError, LogOptions};
 use crate::options::{MetadataOptions, Peers};
 use crate::recovery::{Choice, RecoverError, Recovered, Survey};
@@ -109,6 +110,12 @@ impl Metadata {
     #[must_use]
     pub fn workers(&self) -> &Workers {
         &self.context.workers
+    }
+
+    /// Returns the accounts' shares of this node's threads.
+    #[must_use]
+    pub fn shares(&self) -> &FairShares {
+        &self.context.shares
     }
 
     /// Returns the handle through which a background worker reports and is controlled.

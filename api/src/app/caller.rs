@@ -50,9 +50,9 @@ impl Caller {
         Ok(Self { app: self.app.clone(), who: Arc::new(who), view, context: context.clone() })
     }
 
-    /// Waits for the user's turn at an expensive read, and then revalidates the caller.
+    /// Waits for the account's turn at an expensive read, and then revalidates the caller.
     pub(crate) async fn in_turn(&self, kind: ScanKind) -> Result<(Self, Turn), Failure> {
-        let turn = self.service().scan_turns().wait(self.user(), kind).await?;
+        let turn = self.service().scan_turns().wait(kind).await?;
         Ok((self.refreshed(&self.context.continued()).await?, turn))
     }
 
@@ -117,7 +117,8 @@ impl Caller {
         Ok(workspaces)
     }
 
-    /// Returns the workspaces to list for the caller. A scoped token cannot list them.
+    /// Returns the workspaces to list for the caller. A token that is restricted to certain folders
+    /// (a scoped token) cannot list them.
     pub(crate) fn seen_workspaces(&self) -> Result<Vec<SeenWorkspace>, Failure> {
         if self.identity().link {
             return seen_by(&self.view, &self.who);

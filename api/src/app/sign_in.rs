@@ -42,7 +42,8 @@ impl App {
         self.service().begin_sign_in(caller.own()?, party, caller.context()).await
     }
 
-    /// Authenticates a ticket of one of these kinds. The caller is only for spending the ticket.
+    /// Authenticates a ticket (a secret that is exchanged for tokens) of one of these kinds. The
+    /// returned caller may be used only for that exchange.
     pub(crate) async fn caller_by_ticket(
         &self,
         secret: Secret,
@@ -56,13 +57,13 @@ impl App {
         if !kinds.contains(&record.kind()) || !record.is_valid_ticket(&user, now) {
             return Err(ticket::ended());
         }
-        let caller = self.caller_for(SignedIn::by_ticket(&user)?, view, context)?;
+        let caller = self.caller_for(SignedIn::by_ticket(&user)?, view, context).await?;
         Ok((caller, Ticket { secret, record }))
     }
 
-    /// Answers a REST call of the command line, with the rights of the account `login` or, if that
-    /// is empty, of an administrator. Security policies on calls and sign-ins do not apply, and the
-    /// audit log names the operator.
+    /// Answers a REST call from the command line, with the rights of the account `login` or, if
+    /// that is empty, of an administrator. Security policies on calls and sign-ins do not apply,
+    /// and the audit log names the operator.
     ///
     /// # Errors
     /// [`ErrorCode::Forbidden`] unless the proof is an operator's; [`ErrorCode::TooLarge`] if the
@@ -96,7 +97,7 @@ impl App {
             "" => first_administrator(&view)?,
             login => by_login(&view, login)?,
         };
-        self.caller_for(SignedIn::operator_for(&user)?, view, context)
+        self.caller_for(SignedIn::operator_for(&user)?, view, context).await
     }
 }
 

@@ -25,6 +25,14 @@ enum AttemptKey {
 struct FailureCount {
     count: u32,
     first: Instant,
+    /// True if no account has the login, so that the row protects no password.
+    is_unknown: bool,
+}
+
+impl FailureCount {
+    fn none(first: Instant) -> Self {
+        Self { count: 0, first, is_unknown: false }
+    }
 }
 
 /// Counts failed sign-ins within a time window.
@@ -66,6 +74,13 @@ impl Attempts {
         Ok(if of_address > limits::ATTEMPTS_PER_ADDRESS { Pace::AfterPause } else { Pace::AtOnce })
     }
 
+    /// Records that no account has the login of an attempt that has begun.
+    pub fn mark_unknown(&self, login: &str, address: IpAddr) {
+        if let Some(failures) = self.rows().get_mut(&login_key(login, address)) {
+            failures.is_unknown = true;
+        }
+    }
+
     fn rows(&self) -> MutexGuard<'_, BTreeMap<AttemptKey, FailureCount>> {
         self.rows.lock().expect("no holder of this lock panics")
     }
@@ -104,17 +119,17 @@ fn count(rows: &mut BTreeMap<AttemptKey, FailureCount>, row: AttemptKey, now: In
         rows.retain(|_, failures| now < failures.first + limits::ATTEMPT_WINDOW);
     }
     if rows.len() >= limits::ATTEMPTS_REMEMBERED && !rows.contains_key(&row) {
-        // Evict the oldest row. If the lowest count went first, a guesser who has filled the table
-        // could erase each guess with one more request.
-        if let Some(oldest) =
-            rows.iter().min_by_key(|(_, failures)| failures.first).map(|(row, _)| row.clone())
-        {
+        // Evict the oldest row, not the one with the lowest count. Otherwise an attacker who has
+        // filled the table could erase the record of each guess by sending one more request.
+        // Invented logins go before all others, because anybody can add any number of them.
+        let oldest = rows.iter().min_by_key(|(_, failures)| (!failures.is_unknown, failures.first));
+        if let Some(oldest) = oldest.map(|(row, _)| row.clone()) {
             rows.remove(&oldest);
         }
     }
-    let failures = rows.entry(row).or_insert(FailureCount { count: 0, first: now });
+    let failures = rows.entry(row).or_insert_with(|| FailureCount::none(now));
     if now >= failures.first + limits::ATTEMPT_WINDOW {
-        *failures = FailureCount { count: 0, first: now };
+        *failures = FailureCount::none(now);
     }
     failures.count = failures.count.saturating_add(1);
     failures.count
@@ -168,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_tries_many_logins_is_slowed_down_and_counts_by_its_network() {
+    fn trying_many_logins_slows_down_the_whole_client_network() {
         let (attempts, now) = (Attempts::default(), Instant::now());
         for number in 0..limits::ATTEMPTS_PER_ADDRESS {
             let from = address(&format!("2001:db8::{number:x}"));
@@ -201,6 +216,21 @@ mod tests {
         for number in 0..limits::ATTEMPTS_PER_LOGIN {
             attempts.begin("alice", here, later).expect("open");
             attempts.begin(&format!("other{number}"), here, later).expect("open");
+        }
+        attempts.check("alice", here, later).expect_err("closed");
+    }
+
+    #[test]
+    fn invented_logins_do_not_displace_the_failures_of_an_account() {
+        let (attempts, now, here) = (Attempts::default(), Instant::now(), address("10.0.0.1"));
+        for _ in 0..limits::ATTEMPTS_PER_LOGIN {
+            attempts.begin("alice", here, now).expect("open");
+        }
+        let later = now + limits::ATTEMPT_PAUSE;
+        for number in 0..limits::ATTEMPTS_REMEMBERED + 10 {
+            let login = format!("invented{number}");
+            attempts.begin(&login, here, later).expect("open");
+            attempts.mark_unknown(&login, here);
         }
         attempts.check("alice", here, later).expect_err("closed");
     }

@@ -8,7 +8,7 @@ mod tickets;
 mod tokens;
 
 pub(crate) use link::LinkSession;
-pub(crate) use tokens::wants_extension;
+pub(crate) use tokens::{looks_like_token, wants_extension};
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, UserRecord};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use self::tokens::{bad_token, by_token_hash, looks_like_token};
+use self::tokens::{bad_token, by_token_hash};
 use crate::auth::attempts::{Attempts, Pace, network};
 use crate::auth::credentials::Credentials;
 use crate::auth::password::Passwords;
@@ -40,14 +40,14 @@ enum SignInMethod {
         /// Set for an access token.
         session: Option<AccessSession>,
     },
-    /// A job runs on behalf of the user who started it. It ends with the token that has this
-    /// hash.
+    /// A job runs on behalf of the user who started it. It stops when the token with this hash
+    /// expires or is revoked.
     Job {
         token: Option<[u8; 32]>,
     },
     /// An operator runs the CLI on a node.
     Operator,
-    /// A stranger visits a public link.
+    /// Someone without an account visits a public link.
     Link(LinkSession),
 }
 
@@ -283,7 +283,8 @@ impl Authenticator {
         context: SignInContext<'_>,
     ) -> Result<SignedIn, Failure> {
         let user = context.view.user_by_login(login)?;
-        // The limit comes before the cache, or a cached password could be guessed without end.
+        // Check the rate limit before the cache. Otherwise an attacker would get unlimited guesses
+        // at a cached password.
         self.attempts.check(login, context.remote, Instant::now())?;
         if let Some(known) = self.remembered(user.as_ref(), password, Asked::BeforeQueue)? {
             return Ok(known);
@@ -294,7 +295,11 @@ impl Authenticator {
         if let Some(known) = self.remembered(user.as_ref(), password, Asked::InTurn)? {
             return Ok(known);
         }
-        if self.attempts.begin(login, context.remote, Instant::now())? == Pace::AfterPause {
+        let pace = self.attempts.begin(login, context.remote, Instant::now())?;
+        if user.is_none() {
+            self.attempts.mark_unknown(login, context.remote);
+        }
+        if pace == Pace::AfterPause {
             tokio::time::sleep(limits::ATTEMPT_PAUSE).await;
         }
         let phc = user.as_ref().map(|user| user.password_phc.clone()).filter(|phc| !phc.is_empty());

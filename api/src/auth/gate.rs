@@ -1,8 +1,8 @@
 //! The gate, which checks each request against the security policies.
 //!
-//! Invariant: every caller of every protocol is made by `App::caller_for`, which runs this check.
-//! The check is repeated whenever a sign-in is validated again, so open streams and sockets end
-//! too.
+//! Invariant: for every protocol, each caller is created by `App::caller_for`, which runs this
+//! check. The check is repeated whenever a sign-in is validated again, so open streams and sockets
+//! end too.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use skep_metadata::lock_out;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::state::rights::gate::{self, Closed, Person, Rules};
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::Command;
+use skep_metadata::wire::meta::v1::{Command, UserRecord};
 
 use super::authenticator::SignedIn;
 use crate::app::App;
@@ -41,11 +41,26 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
     Ok(person.profile())
 }
 
+/// Applies the rules against uploads on the pages of links to a visitor's other calls.
+pub(crate) fn admit_upload(view: &SystemView, who: &SignedIn) -> Result<(), Failure> {
+    if who.facts().request.path.starts_with("/public/") {
+        return Ok(());
+    }
+    let (rules, person) = (Rules::of(view)?, Person::of_link(who.identity().user));
+    for (method, path) in [("POST", "/public/*/upload"), ("PUT", "/public/*/dav/*")] {
+        let mut upload = who.facts().clone();
+        let request = Arc::make_mut(&mut upload.request);
+        (request.method, request.path) = (method.to_owned(), path.to_owned());
+        rules.admit(&person, &upload).map_err(refusal)?;
+    }
+    Ok(())
+}
+
 /// Checks the policies for a path that needs no sign-in. Other paths pass, because their handlers
 /// ask for credentials.
 ///
 /// The node's own replica is enough here, so these pages work without a quorum. A caller who then
-/// signs in or opens a link is admitted again, against a fresh view.
+/// signs in or opens a link is checked again, against a fresh view.
 pub(crate) fn admit_stranger(app: &App, context: &RequestContext) -> Result<(), Failure> {
     if !gate::is_open_to_strangers(&context.facts.path) {
         return Ok(());
@@ -56,7 +71,36 @@ pub(crate) fn admit_stranger(app: &App, context: &RequestContext) -> Result<(), 
     Rules::of(&view)?.admit(&Person::anonymous(), &facts).map_err(refusal)
 }
 
-/// Refuses an administrator's command if its author could not change the rules afterwards.
+/// Applies the policies before a password is checked, so that a refusal does not show whether the
+/// password was right.
+///
+/// Whoever sends a password is still a stranger and is signing in, whatever the protocol. An
+/// unknown login is judged as a standard user, so that a refusal does not show which logins exist.
+pub(crate) fn admit_password(
+    app: &App,
+    view: &SystemView,
+    login: &str,
+    context: &RequestContext,
+) -> Result<(), Failure> {
+    let (rules, now_micros) = (Rules::of(view)?, app.authenticator().now_micros(view)?);
+    let facts = Facts { request: Arc::clone(&context.facts), now_micros };
+    let mut sign_in = facts.clone();
+    if !gate::is_sign_in_path(&facts.request.path) {
+        let request = Arc::make_mut(&mut sign_in.request);
+        (request.method, request.path) = ("POST".to_owned(), "/a/frontend/session".to_owned());
+    }
+    rules.admit(&Person::anonymous(), &sign_in).map_err(refusal)?;
+    let nobody = || UserRecord { id: vec![0xff; 16].into(), ..UserRecord::default() };
+    let user = view.user_by_login(login)?.unwrap_or_else(nobody);
+    match rules.admit(&rules.person(view, &user)?, &facts) {
+        Err(closed) if closed.is_sign_in || closed.rule.is_some() => Err(refusal(closed)),
+        // Refusing the calls that no rule allows would tell strangers who is an administrator.
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// Refuses a command that would lock out the administrator who sent it, so that they could no
+/// longer change the rules.
 pub(crate) fn refuse_lock_out(
     view: &SystemView,
     who: &SignedIn,

@@ -1,32 +1,33 @@
 //! Password hashing with argon2id. A check takes 19 MiB and tens of milliseconds, so only a few run
 //! at a time, on blocking threads.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use argon2::password_hash::PasswordHasher;
-use argon2::password_hash::phc::{Output, PasswordHash};
-use argon2::{Argon2, Block, Params};
+use argon2::Argon2;
+use argon2::password_hash::phc::PasswordHash;
+use argon2::password_hash::{PasswordHasher, PasswordVerifier};
+use skep_placement::ids::RecordId;
 use tokio::sync::Semaphore;
 
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
 use crate::ports::Random;
+use crate::turns::Turns;
+use crate::{account, limits};
 
 /// A dummy hash for unknown logins, so that they take as long to check as known ones.
 const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2tlcC1ub2JvZHktc2FsdA$\
                           3Y4kmFAGyNw3bUDe2Uh0pWd0nq7pMNZyAAs8yqQ0yPU";
 
-/// The buffers of finished checks, at most as many as have run at once. Allocating one for each
-/// check would let strangers fragment the heap.
-static SPARE_BUFFERS: Mutex<Vec<Vec<Block>>> = Mutex::new(Vec::new());
-
 /// Hashes and checks passwords.
 #[derive(Clone, Debug)]
 pub struct Passwords {
     sign_ins: PasswordQueue,
-    /// New passwords are not limited by address, so they must not fill the queue of sign-ins.
+    /// A separate queue for hashing new passwords. These requests are not limited per address, so
+    /// they could otherwise fill the queue of sign-ins.
     changes: PasswordQueue,
+    /// Lets each account have only one new password in that queue.
+    changers: Arc<Turns<RecordId>>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,7 +42,11 @@ impl Default for Passwords {
             running: Arc::new(Semaphore::new(at_once)),
             waiting: Arc::new(Semaphore::new(limits::PASSWORD_CHECKS_WAITING)),
         };
-        Self { sign_ins: queue(limits::PASSWORD_CHECKS), changes: queue(limits::PASSWORD_CHANGES) }
+        Self {
+            sign_ins: queue(limits::PASSWORD_CHECKS),
+            changes: queue(limits::PASSWORD_CHANGES),
+            changers: Arc::new(Turns::new(Semaphore::MAX_PERMITS)),
+        }
     }
 }
 
@@ -66,11 +71,13 @@ impl Passwords {
     pub async fn hash(&self, password: Secret, random: &dyn Random) -> Result<String, Failure> {
         let mut salt = [0; 16];
         random.fill(&mut salt);
+        let _turn = self.changers.wait(account::id()).await;
         self.changes.blocking(move || hash_password(&password, salt)).await
     }
 
     /// Returns true if a new password is the same as the old one, which has the hash `phc`.
     pub(crate) async fn is_unchanged(&self, new: Secret, phc: String) -> Result<bool, Failure> {
+        let _turn = self.changers.wait(account::id()).await;
         self.changes.blocking(move || verify_password(&new, Some(phc.as_str()))).await
     }
 }
@@ -118,25 +125,8 @@ pub fn hash_password(password: &Secret, salt: [u8; 16]) -> Result<String, Failur
 fn verify_password(password: &Secret, phc: Option<&str>) -> Result<bool, Failure> {
     let malformed = |_bad_form| internal("a stored password hash is malformed; set a new password");
     let stored = PasswordHash::new(phc.unwrap_or(DUMMY_HASH)).map_err(malformed)?;
-    let spare = SPARE_BUFFERS.lock().expect("no holder of this lock panics").pop();
-    let mut buffer = spare.unwrap_or_default();
-    let computed = hash_like(&stored, password, &mut buffer);
-    SPARE_BUFFERS.lock().expect("no holder of this lock panics").push(buffer);
-    // Outputs are compared in constant time.
-    Ok(computed.is_some() && computed == stored.hash && phc.is_some())
-}
-
-/// Hashes a password with the salt and the costs of a stored hash.
-fn hash_like(stored: &PasswordHash, password: &Secret, buffer: &mut Vec<Block>) -> Option<Output> {
-    let params = Params::try_from(stored).ok()?;
-    let salt = stored.salt.as_ref()?;
-    let mut output = vec![0_u8; params.output_len()?];
-    buffer.resize(params.block_count(), Block::new());
-    let password = password.expose().as_bytes();
-    Argon2::from(params)
-        .hash_password_into_with_memory(password, salt, &mut output, buffer.as_mut_slice())
-        .ok()?;
-    Output::new(&output).ok()
+    let right = Argon2::default().verify_password(password.expose().as_bytes(), &stored).is_ok();
+    Ok(right && phc.is_some())
 }
 
 fn check_strength(password: &Secret) -> Result<(), Failure> {
@@ -164,8 +154,11 @@ fn internal(sentence: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use argon2::password_hash::phc::PasswordHash;
+    use futures_util::FutureExt;
+    use skep_raft::fair_share::{FairShares, Meter};
+    use tokio::task::unconstrained;
 
-    use super::{DUMMY_HASH, Passwords, hash_like, hash_password};
+    use super::{DUMMY_HASH, Passwords, RecordId, hash_password, limits};
     use crate::auth::secret::Secret;
 
     fn secret(text: &str) -> Secret {
@@ -186,6 +179,24 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn one_account_cannot_fill_the_queue_of_new_passwords() {
+        let (passwords, shares) = (Passwords::default(), FairShares::default());
+        let change = |account: u8| {
+            let check = passwords.is_unchanged(secret("new"), DUMMY_HASH.to_owned());
+            Box::pin(Meter::of_account(&shares, RecordId([account; 16])).run(check))
+        };
+        let running = passwords.changes.running.try_acquire().expect("nothing runs");
+        let mut flood: Vec<_> = (0..limits::PASSWORD_CHECKS_WAITING).map(|_| change(1)).collect();
+        for queued in &mut flood {
+            assert!(unconstrained(queued).now_or_never().is_none());
+        }
+        let mut other = change(2);
+        assert!(unconstrained(&mut other).now_or_never().is_none(), "it was not queued");
+        drop((flood, running));
+        other.await.expect("it is checked");
+    }
+
+    #[tokio::test]
     async fn a_flood_of_new_passwords_does_not_stop_sign_ins() {
         let passwords = Passwords::default();
         let _queued: Vec<_> =
@@ -195,17 +206,9 @@ mod tests {
     }
 
     #[test]
-    fn the_stand_in_for_unknown_logins_has_the_usual_cost() {
+    fn the_dummy_hash_costs_as_much_as_a_real_one() {
         let nobody = PasswordHash::new(DUMMY_HASH).expect("PHC form");
         assert!(nobody.salt.is_some() && nobody.hash.is_some(), "a check would end early");
-    }
-
-    #[test]
-    fn a_used_buffer_gives_the_same_hash() {
-        let phc = hash_password(&secret("correct horse"), [3; 16]).expect("hashed");
-        let (stored, mut buffer) = (PasswordHash::new(&phc).expect("PHC form"), Vec::new());
-        assert_ne!(hash_like(&stored, &secret("wrong horse"), &mut buffer), stored.hash);
-        assert_eq!(hash_like(&stored, &secret("correct horse"), &mut buffer), stored.hash);
     }
 
     #[test]

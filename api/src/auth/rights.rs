@@ -5,8 +5,9 @@
 //! system index of the decision. Use cases take it by value, so each use needs its own decision. If
 //! no decision can be made, access is denied.
 //!
-//! A proof for a place does not vouch for single entries. It holds the reach, which the service
-//! attaches to each query and command, and which the datasource's group enforces.
+//! A proof for a place does not guarantee access to each entry there. Instead it holds the *reach*:
+//! the rights that the caller has in each folder. The service attaches the reach to each query and
+//! command, and the datasource's Raft group enforces it.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
 use crate::auth::authenticator::SignedIn;
+use crate::auth::gate;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::service::place::Place;
@@ -41,11 +43,16 @@ pub trait Subject: Send + Sync {
     fn is_past(&self) -> bool {
         false
     }
+    /// Returns the reach for reading the past, for a caller who needs none in the present.
+    fn reach_of_past(&self, _who: &SignedIn) -> Option<Reach> {
+        None
+    }
     /// Returns the quotas that a change to the subject must respect.
     fn quotas(&self) -> Vec<QuotaLimit> {
         Vec::new()
     }
-    /// Applies the subject's own rules, each time that an action on its resource was allowed.
+    /// Runs the subject's own additional checks. This is called after each decision that allows an
+    /// action on the subject's resource.
     ///
     /// # Errors
     /// Any failure refuses the action.
@@ -257,8 +264,8 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         Ok(())
     }
 
-    /// Repeats the decision against `view` and puts its result into a command. Any revocation in
-    /// the view stops the command, however recent the proof is.
+    /// Repeats the decision against `view` and puts its result into a command. If the view contains
+    /// a revocation, the command is refused, even if the proof was only just created.
     pub(crate) fn authorize_command(
         &self,
         view: &SystemView,
@@ -309,7 +316,8 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         self.clearance.revision
     }
 
-    /// Returns the rights by entry, or `None` if the action is allowed on every entry.
+    /// Returns the caller's rights in each folder, or `None` if the action is allowed on every
+    /// entry.
     pub fn reach(&self) -> Option<&Arc<Reach>> {
         self.clearance.reach.as_ref()
     }
@@ -353,11 +361,15 @@ impl<A: Action> Authorized<A, Place> {
         if let Some(reach) = reach.as_mut().filter(|_| self.is_browsing) {
             reach.set_purpose(ReadPurpose::Browse);
         }
+        // A restore reads the past through a place in the present.
+        if self.action == rights::Action::WriteTree && matches!(what, query::What::Diff(_)) {
+            reach = reach.or_else(|| self.subject.reach_of_past(&self.who));
+        }
         Query { what: Some(what), reach }
     }
 
-    /// Makes listings and stats also show the folders that lead to a right on an inner entry. A
-    /// folder that such a stat finds need not be readable.
+    /// Makes listings and stats also show the folders on the way to a deeper entry on which the
+    /// caller has a right. A stat can then find a folder that the caller may not read.
     pub(crate) fn browsing(self) -> Self {
         Self { is_browsing: self.action == rights::Action::ReadTree, ..self }
     }
@@ -437,7 +449,11 @@ fn decide_value(
     let reason = match decide(action)? {
         Decision::Allowed { reach } => {
             subject.check(view, who, action)?;
-            return Clearance::new(view, reach);
+            if who.identity().link && is_write(action) {
+                gate::admit_upload(view, who)?;
+            }
+            let of_past = || subject.is_past().then(|| subject.reach_of_past(who)).flatten();
+            return Clearance::new(view, reach.or_else(|| of_past().map(Arc::new)));
         }
         Decision::Denied { reason } => reason,
     };
@@ -446,7 +462,8 @@ fn decide_value(
     }
     let hidden = match &resource {
         rights::Resource::Workspace(_) | rights::Resource::Root { .. } => {
-            // A caller who may only upload finds nothing to read.
+            // For a write, it is enough to see the workspace, because a caller who may only upload
+            // has no right to read.
             let visible = if is_write(action) {
                 rights::Action::SeeWorkspace
             } else {

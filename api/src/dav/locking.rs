@@ -45,6 +45,7 @@ pub(super) async fn lock(
             .locks_of(caller.at::<ReadTree>(path)?, false, &context(caller))
             .await?;
         let root = seen
+            .locks
             .into_iter()
             .find(|seen| seen.lock.token == lock.token)
             .map_or_else(|| path.clone(), |seen| seen.path);
@@ -157,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_without_a_body_refreshes_the_one_that_is_named() {
+    fn a_lock_request_without_a_body_refreshes_the_named_lock() {
         let of =
             |value: &str| token_to_refresh(&headers("if", value)).map_err(|failure| failure.code);
         assert_eq!(of(&format!("(<{TOKEN}>) (<{TOKEN}> [\"v\"])")), Ok([7; 16]));

@@ -150,7 +150,7 @@ pub(super) async fn propfind(
             caller.service().usage(caller.at::<ReadTree>(path)?, &context(caller)).await?;
     }
     let itself = ListedEntry::of(path.clone(), entry);
-    let mut size = caller.service().collected_size(caller.context()).for_listing();
+    let mut size = caller.service().collected_size().for_listing();
     size.add(writer.locks.bytes())?;
     let folder = folder.map(|folder| (folder, path.clone()));
     Ok(charged(MultistatusStream::new(writer, vec![itself], folder).into_response(), size))
@@ -230,7 +230,7 @@ async fn locks(
     }
     Ok(ListingLocks::of(
         path,
-        caller.service().locks_of(proof, with_members, &context(caller)).await?,
+        caller.service().locks_of(proof, with_members, &context(caller)).await?.locks,
     ))
 }
 
@@ -355,7 +355,7 @@ struct MultistatusStream {
     /// The reader and the path of the folder whose members are still to be written.
     folder: Option<(FolderReader, UserPath)>,
     is_ended: bool,
-    /// The hash of the public link below whose address the entries are shown.
+    /// The hash of a public link, if the entries are to be shown under that link's URL.
     link_hash: Option<String>,
 }
 
@@ -395,7 +395,7 @@ impl MultistatusStream {
                     return Ok(Some(std::mem::take(&mut self.text).into()));
                 }
             }
-            // Each item has its whole path, so they are made one at a time.
+            // Each item contains its whole path, so items are built one at a time to save memory.
             if let (Some(entry), Some((_, path))) = (self.members.next(), &self.folder) {
                 self.items = vec![ListedEntry::of(path.child(&entry.name)?, entry)].into_iter();
                 continue;

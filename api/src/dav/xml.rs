@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roxmltree::{Document, Node};
-use tokio::sync::Semaphore;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -19,19 +18,13 @@ use crate::service::properties::PropertyName;
 pub(super) const DAV: &str = "DAV:";
 const XML: &str = "http://www.w3.org/XML/1998/namespace";
 
-/// Limits the number of bodies that are parsed concurrently.
-static READERS: Semaphore = Semaphore::const_new(limits::XML_READERS);
-
 /// Parses a body and calls `read` with its root element.
 pub(super) async fn read<T: Send + 'static>(
     xml: Bytes,
     read: impl FnOnce(Node<'_, '_>) -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
     refuse_costly(&xml)?;
-    let permit = READERS.acquire().await.expect("the semaphore is never closed");
-    let reading = tokio::task::spawn_blocking(move || {
-        // Parsing continues even if the request is cancelled.
-        let _permit = permit;
+    let reading = skep_raft::fair_share::run_blocking(move || {
         let text = std::str::from_utf8(&xml).map_err(|_not_utf8| bad("it is not in UTF-8"))?;
         let document = Document::parse(text).map_err(|error| bad(&error.to_string()))?;
         if document.descendants().any(undeclares_prefix) {

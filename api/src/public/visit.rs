@@ -1,7 +1,7 @@
 //! Lets a visitor in to a link, for the page, for WebDAV and for Cells' clients alike.
 //!
-//! Invariant: a link that is unknown, not yet open, ended, used up, or without its target gives
-//! one and the same answer, before any password is asked for.
+//! Invariant: the answer is the same whether a link is unknown, not yet open, expired, out of
+//! downloads, or has lost its target. It is given before any password is asked for.
 
 use std::sync::Arc;
 
@@ -29,7 +29,8 @@ pub(crate) struct Arrival<'a> {
     /// The token of an earlier visit. Empty if there is none.
     pub(crate) token: &'a str,
     pub(crate) password: Option<&'a Secret>,
-    /// True for a request for bytes, which may resume the download that used up the link.
+    /// True if file content is requested. Such a request may be resuming the link's last allowed
+    /// download.
     pub(crate) wants_content: bool,
     /// True for a client that is not expected to keep cookies.
     pub(crate) is_webdav: bool,
@@ -41,7 +42,7 @@ pub(crate) struct OpenLink {
     pub(crate) settings: LinkRecord,
     pub(crate) root: WorkspaceRoot,
     pub(crate) label: String,
-    /// The link's rights, as far as its owner still has them.
+    /// The rights that the link grants, limited to those that its owner still has.
     rights: u32,
 }
 
@@ -65,7 +66,8 @@ pub(crate) struct Visit {
 }
 
 impl Visit {
-    /// Finds the link and checks its password. Fails with `Unauthorized` if that is missing.
+    /// Finds the link and checks its password. Fails with `Unauthorized` if the password is
+    /// missing.
     pub(crate) async fn begin(
         app: &App,
         arrival: Arrival<'_>,
@@ -100,7 +102,8 @@ impl Visit {
             None => new_session(app, &view, &link, arrival, context).await?,
         };
         // All visitors share one identity, so their idempotency keys could collide.
-        let caller = app.caller_for(SignedIn::of_link(session), view, &context.aside().once())?;
+        let caller =
+            app.caller_for(SignedIn::of_link(session), view, &context.aside().once()).await?;
         Ok(Self { caller, link, session, has_returned: known.is_some() })
     }
 
@@ -159,7 +162,8 @@ async fn new_session(
         app.authenticator().check_link_password(id, settings, password, context.remote).await?;
     }
     let mut visitor = app.service().draw_id();
-    // Without a download limit, the ranges that a mounted folder reads need not count one by one.
+    // A mounted folder reads a file in many ranges. Without a download limit, they need not count
+    // as separate downloads.
     if arrival.is_webdav && !link.is_limited() {
         let client = format!("{} {}", context.remote, context.facts.user_agent);
         visitor.copy_from_slice(&digest(&SHA256, client.as_bytes()).as_ref()[..16]);

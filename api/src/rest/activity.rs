@@ -18,7 +18,7 @@ use crate::service::activity::shown::{self, ActivityItem};
 use crate::service::by_id::entry_finder::ReadableEntry;
 use crate::service::identity::record_id;
 use crate::service::people::{Viewer, malformed};
-use crate::service::scan_turns::{ScanKind, run_to_end};
+use crate::service::scan_turns::ScanKind;
 
 /// The only event that can be watched.
 const CHANGE: &str = "change";
@@ -115,8 +115,8 @@ pub(crate) struct WatchesResponse {
     responses((status = 200, body = ActivityCollection), (status = 404, body = RestError))
 )]
 pub(crate) async fn activity_stream(request: RestRequest) -> RestResult {
-    let (caller, turn) = request.caller().await?.in_turn(ScanKind::Activity).await?;
-    run_to_end(turn, Box::pin(list_activities(caller, request))).await?
+    let (caller, _turn) = request.caller().await?.in_turn(ScanKind::Activity).await?;
+    Box::pin(list_activities(caller, request)).await
 }
 
 async fn list_activities(caller: Caller, request: RestRequest) -> RestResult {
@@ -181,8 +181,8 @@ pub(crate) async fn subscribe(request: RestRequest) -> RestResult {
     responses((status = 200, body = WatchesResponse), (status = 403, body = RestError))
 )]
 pub(crate) async fn subscriptions(request: RestRequest) -> RestResult {
-    let (caller, turn) = request.caller().await?.in_turn(ScanKind::Activity).await?;
-    run_to_end(turn, Box::pin(list_watches(caller, request))).await?
+    let (caller, _turn) = request.caller().await?.in_turn(ScanKind::Activity).await?;
+    Box::pin(list_watches(caller, request)).await
 }
 
 async fn list_watches(caller: Caller, request: RestRequest) -> RestResult {

@@ -14,6 +14,7 @@ use crate::app::{App, Proofs};
 use crate::auth::rights::{WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::batch::{Step, check_step_count};
+use crate::service::tree::same_entry;
 use crate::service::user_path::UserPath;
 
 /// A batch of changes to one datasource.
@@ -54,6 +55,8 @@ pub(crate) struct BatchOperation {
     pub if_match: String,
     /// The ETag that the node must not have, or `*` if it must not exist.
     pub if_none_match: String,
+    /// The id that the node must have, so that no other node with its path is changed.
+    pub uuid: String,
 }
 
 /// The result of a batch.
@@ -102,7 +105,7 @@ fn step_of(
     operation: &BatchOperation,
 ) -> Result<Step, Failure> {
     let path: UserPath = operation.path.parse()?;
-    let condition = condition_of(operation);
+    let condition = condition_of(operation)?;
     let mtime = u64::try_from(operation.mtime).unwrap_or(0).saturating_mul(1_000_000);
     match operation.kind.as_str() {
         "CREATE_FOLDER" => {
@@ -147,7 +150,7 @@ pub(crate) fn version_id(text: &str) -> Result<VersionId, Failure> {
     Ok(VersionId(id.into_bytes()))
 }
 
-fn condition_of(operation: &BatchOperation) -> Option<Precondition> {
+fn condition_of(operation: &BatchOperation) -> Result<Option<Precondition>, Failure> {
     let etags = |text: &str| {
         if matches!(text, "" | "*") { Vec::new() } else { vec![text.trim_matches('"').to_owned()] }
     };
@@ -156,9 +159,9 @@ fn condition_of(operation: &BatchOperation) -> Option<Precondition> {
         must_not_exist: operation.if_none_match == "*",
         etags_any: etags(&operation.if_match),
         etags_none: etags(&operation.if_none_match),
-        ..Precondition::default()
+        ..same_entry(&operation.uuid)?.unwrap_or_default()
     };
-    (condition != Precondition::default()).then_some(condition)
+    Ok((condition != Precondition::default()).then_some(condition))
 }
 
 #[cfg(test)]
@@ -173,6 +176,7 @@ mod tests {
                 if_none_match: if_none_match.to_owned(),
                 ..BatchOperation::default()
             })
+            .expect("it has no id")
         };
         assert_eq!(of("", ""), None);
         assert!(

@@ -11,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::stream::Fuse;
 use futures_util::{Stream, StreamExt, stream};
 use skep_placement::ids::RecordId;
+use skep_raft::fair_share;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::budget::{Budget, BudgetPermit};
@@ -33,6 +34,7 @@ where
     let bytes = Box::pin(bytes);
     Box::pin(stream::unfold(Some(bytes), move |open| async move {
         let mut bytes = open?;
+        fair_share::pause().await;
         match timeout(silence, bytes.next()).await {
             Ok(Some(Ok(piece))) => Some((Ok(piece), Some(bytes))),
             Ok(Some(Err(error))) => Some((Err(BodyError::Broken(error.to_string())), None)),

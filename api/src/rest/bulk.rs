@@ -196,7 +196,7 @@ impl BulkResults {
             total: 0,
             listed: false,
             missing: Vec::new(),
-            size: caller.service().collected_size(caller.context()).for_listing(),
+            size: caller.service().collected_size().for_listing(),
         }
     }
 

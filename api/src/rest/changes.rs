@@ -129,7 +129,7 @@ pub(crate) async fn changes(
     let follower =
         caller.service().follow(caller.at::<ReadTree>(&path)?, position, caller.context()).await?;
     if is_stream {
-        return Ok(streamed(follower, app.open_feed(caller.user())?, app.draining().clone()));
+        return Ok(streamed(follower, app.open_feed()?, app.draining().clone()));
     }
     if position.is_none() {
         return Ok(answer(ChangesResponse {
@@ -137,7 +137,7 @@ pub(crate) async fn changes(
             ..ChangesResponse::default()
         }));
     }
-    let _open = if wait.is_zero() { None } else { Some(app.open_feed(caller.user())?) };
+    let _open = if wait.is_zero() { None } else { Some(app.open_feed()?) };
     page(follower, limit, wait, app.draining()).await
 }
 

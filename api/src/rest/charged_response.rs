@@ -1,4 +1,5 @@
-//! Keeps a large response charged to its user until it has been sent, however slowly it is read.
+//! Counts a large response against its user's memory budget ("charges" it) until it has been sent,
+//! however slowly the client reads.
 
 use std::sync::Arc;
 
@@ -16,10 +17,11 @@ use crate::service::user_path::UserPath;
 
 /// The estimated size of a row's markup.
 const ROW_BYTES: usize = 1024;
-/// The memory per byte of a path in a row, which has it in two escaped addresses.
+/// The memory needed per byte of a row's path. Each row contains the path twice, in escaped URLs.
 const PATH_FACTOR: usize = 8;
 
-/// Charges an HTML page before it is rendered. It links to each member and each ancestor.
+/// Charges an HTML page before it is rendered. The estimate assumes a link to each member and each
+/// ancestor of the folder.
 pub(crate) fn reserve_page(
     caller: &Caller,
     path: &UserPath,
@@ -27,7 +29,7 @@ pub(crate) fn reserve_page(
 ) -> Result<CollectedSize, Failure> {
     let rows = members.len() + path.names().len();
     let names: usize = members.iter().map(|member| member.name.len()).sum();
-    let mut size = caller.service().collected_size(caller.context()).for_listing();
+    let mut size = caller.service().collected_size().for_listing();
     size.add(rows * ROW_BYTES + PATH_FACTOR * (rows * path_bytes(path.names()) + names))?;
     Ok(size)
 }

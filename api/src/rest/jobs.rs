@@ -9,6 +9,7 @@ use super::messages::{
     StartJobRequest, StartJobResponse, TaskMessage,
 };
 use super::wire::{RestRequest, RestResult, answer, seconds};
+use crate::account::run_blocking;
 use crate::app::{App, Caller};
 use crate::auth::rights::{ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -28,8 +29,8 @@ use crate::service::user_path::UserPath;
         (
             "JobName" = String,
             Path,
-            description = "copy or move, with JsonParameters {nodes, target, targetParent}; \
-                or restore-instant, with {node, at}"
+            description = "copy or move, with JsonParameters {nodes, target, targetParent} and \
+                optional nodeIds; or restore-instant, with {node, at}"
         )
     ),
     responses((status = 200, body = StartJobResponse), (status = 404, body = RestError))
@@ -76,10 +77,8 @@ pub(crate) async fn start(
         }
     };
     let target = caller.at::<WriteTree>(&parameters.target.parse()?)?;
-    let job = caller
-        .service()
-        .queue_transfer(target, sources, parameters.target_parent, caller.context())
-        .await?;
+    let job =
+        caller.service().queue_transfer(target, sources, parameters, caller.context()).await?;
     Ok(answer(StartJobResponse { job_uuid: job_name(&job) }))
 }
 
@@ -112,15 +111,14 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
 pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: ListJobsRequest = request.json()?;
     let caller = request.caller().await?;
-    let (turns, user) = (request.app.service().scan_turns(), caller.user());
     let records = if message.events_only || message.timers_only {
         Vec::new()
     } else if message.job_ids.is_empty() {
         let owner = message.owner.clone();
-        turns.read_jobs(user, move || listed(&caller, &owner)).await?
+        run_blocking(move || listed(&caller, &owner)).await?
     } else {
         let names = message.job_ids.clone();
-        turns.read_jobs(user, move || named(&caller, &names)).await?
+        run_blocking(move || named(&caller, &names)).await?
     };
     let wanted = |job: &JobMessage| {
         matches!(message.load_tasks.as_str(), "" | "Any" | "Unknown")

@@ -10,6 +10,7 @@ use super::messages::RestError;
 use super::wire::{Context, RestResult, answer, seconds};
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
+use crate::error_code::{ErrorCode, Failure};
 use crate::request_conditions::shown;
 use crate::service::locks::SeenLock;
 use crate::service::user_path::UserPath;
@@ -89,7 +90,11 @@ pub(crate) async fn list(
         .service()
         .locks_of(caller.at::<ReadTree>(&path)?, query.below, caller.context())
         .await?;
-    Ok(answer(LocksResponse { locks: seen.iter().map(message_of).collect() }))
+    if seen.is_truncated {
+        let why = "there are too many locks for one list; ask for those of each subfolder";
+        return Err(Failure::new(ErrorCode::TooLarge, why).into());
+    }
+    Ok(answer(LocksResponse { locks: seen.locks.iter().map(message_of).collect() }))
 }
 
 /// Breaks the locks on an entry. Administrators break all of them, and other users those whose

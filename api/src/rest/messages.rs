@@ -71,7 +71,8 @@ pub(crate) struct SentNode {
     /// LEAF or COLLECTION.
     #[serde(rename = "Type")]
     pub kind: Option<String>,
-    /// The node id. It cannot be used in place of the path.
+    /// The node id. It cannot be used in place of the path. If it is set, a deletion or a restore
+    /// is refused when another node has the path.
     pub uuid: String,
     /// JSON values by key. `Contents` holds the text of a new file.
     pub meta_store: BTreeMap<String, String>,

@@ -114,7 +114,10 @@ pub(crate) fn version_node(
     node.mtime = seconds(version.mtime).to_string();
     node.etag.clone_from(&id);
     let author = version.author.as_ref().map(|author| author.login.as_str()).unwrap_or_default();
-    let described = if version.description.is_empty() {
+    // A link's visitors must not learn logins.
+    let described = if place.workspace().link.is_some() {
+        format!("version {}", version.number)
+    } else if version.description.is_empty() {
         format!("version {} by {author}", version.number)
     } else {
         version.description.clone()

@@ -16,7 +16,7 @@ use crate::auth::rights::{Authorized, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::search::{SearchTerms, limits};
 use crate::service::place::Place;
-use crate::service::scan_turns::{ScanKind, run_to_end};
+use crate::service::scan_turns::ScanKind;
 use crate::service::search::search;
 use crate::service::user_path::UserPath;
 
@@ -94,8 +94,8 @@ pub(crate) struct NodeSearchResults {
     responses((status = 200, body = NodeSearchResults), (status = 400, body = RestError))
 )]
 pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
-    let (caller, turn) = request.caller().await?.in_turn(ScanKind::Search).await?;
-    run_to_end(turn, Box::pin(answer_search(caller, request))).await?
+    let (caller, _turn) = request.caller().await?.in_turn(ScanKind::Search).await?;
+    Box::pin(answer_search(caller, request)).await
 }
 
 async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
@@ -113,7 +113,7 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
         folders.clear();
     }
     let wanted = (from + size).max(if with_counts { limits::COUNTED_MAX } else { 0 });
-    let mut memory = caller.service().collected_size(caller.context());
+    let mut memory = caller.service().collected_size();
     let outcome = search(&caller, folders, terms, wanted + 1, &mut memory).await?;
     let now_micros = caller.service().now_micros();
     let results = outcome.found.iter().skip(from).take(size).map(|(entry, place)| {

@@ -23,7 +23,7 @@ use crate::service::batch::Step;
 use crate::service::content::PutRequest;
 use crate::service::jobs::{JobKind, job_name};
 use crate::service::place::Place;
-use crate::service::tree::{DeleteRequest, FolderRequest, StatRequest};
+use crate::service::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
 use crate::service::user_path::UserPath;
 
 /// Returns the virtual root, whose members are the workspaces.
@@ -274,20 +274,17 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     let message: DeleteNodesRequest = request.json()?;
     let caller = request.caller().await?;
     check_count(message.nodes.len())?;
-    let paths = message
+    // Authorize all paths first, so that nothing is deleted if one of them is forbidden.
+    let proofs = message
         .nodes
         .iter()
-        .map(|sent| sent.path.parse())
-        .collect::<Result<Vec<UserPath>, Failure>>()?;
-    // Authorize all paths first, so that nothing is deleted if one of them is forbidden.
-    let proofs = paths
-        .iter()
-        .map(|path| caller.at::<WriteTree>(path))
+        .map(|sent| Ok((caller.at::<WriteTree>(&sent.path.parse()?)?, same_entry(&sent.uuid)?)))
         .collect::<Result<Vec<_>, Failure>>()?;
-    let first = proofs.first().map(|proof| proof.subject().clone());
+    let first = proofs.first().map(|(proof, _)| proof.subject().clone());
+    let count = proofs.len();
     let mut node_uuid = String::new();
-    for proof in proofs {
-        let request = DeleteRequest { permanently: message.remove_permanently, condition: None };
+    for (proof, condition) in proofs {
+        let request = DeleteRequest { permanently: message.remove_permanently, condition };
         let deleted =
             caller.service().delete(proof, request, &caller.context().continued()).await?;
         if node_uuid.is_empty() {
@@ -295,9 +292,7 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
         }
     }
     let delete_jobs = match first {
-        Some(place) => {
-            record_finished_job(&caller, place, JobKind::Delete, paths.len(), node_uuid).await
-        }
+        Some(place) => record_finished_job(&caller, place, JobKind::Delete, count, node_uuid).await,
         None => Vec::new(),
     };
     Ok(answer(DeleteNodesResponse { delete_jobs }))
@@ -324,9 +319,9 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
     for (item, sent) in message.nodes.iter().enumerate() {
         let path: UserPath = sent.path.parse()?;
         let context = caller.context().continued().for_item(item);
-        let (from, came_from) =
-            caller.service().recycled_from(caller.at::<WriteTree>(&path)?, &context).await?;
-        let to = caller.at::<WriteTree>(&came_from)?;
+        let proof = caller.at::<WriteTree>(&path)?;
+        let from = caller.service().find_recycled(proof, &sent.uuid, &context).await?;
+        let to = caller.at::<WriteTree>(&from.original_path)?;
         restored.push((
             to.subject().clone(),
             caller.service().restore_recycled(from, to, &context).await?,

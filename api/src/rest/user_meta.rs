@@ -68,7 +68,7 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
         }
     };
     let mut changes = Vec::with_capacity(message.meta_datas.len());
-    let mut size = caller.service().collected_size(caller.context());
+    let mut size = caller.service().collected_size();
     let mut meta_datas = Vec::with_capacity(message.meta_datas.len());
     for (number, sent) in message.meta_datas.into_iter().enumerate() {
         let place = place_of_text(&caller.continued(), &sent.node_uuid).await;
@@ -110,7 +110,7 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
     for uuid in &message.meta_uuids {
         asked.push(parts_of(uuid)?);
     }
-    let mut size = caller.service().collected_size(caller.context());
+    let mut size = caller.service().collected_size();
     let found = if !asked.is_empty() {
         check_count("NodeUuids and MetaUuids", asked.len())?;
         notes_of_nodes(&caller, asked, &mut size).await?
@@ -138,7 +138,7 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
 pub(crate) async fn bookmarks(State(_app): State<App>, request: RestRequest) -> RestResult {
     let _message: BookmarksRequest = request.json()?;
     let caller = request.caller().await?;
-    let mut size = caller.service().collected_size(caller.context());
+    let mut size = caller.service().collected_size();
     let nodes: Vec<TreeNode> = in_all_workspaces(&caller, BOOKMARK, "", &mut size)
         .await?
         .iter()
@@ -224,7 +224,7 @@ pub(crate) async fn delete(
 
 async fn change_node(caller: &Caller, path: &str, values: Vec<(String, String)>) -> RestResult {
     let place = caller.at::<ReadTree>(&path.parse()?)?.subject().clone();
-    let mut size = caller.service().collected_size(caller.context()).for_listing();
+    let mut size = caller.service().collected_size().for_listing();
     size.add(values.len() * 2 * path_bytes(place.path().names()))?;
     let changes = values
         .into_iter()

@@ -19,6 +19,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::by_id::place_of_text;
 use crate::service::forecast::removals;
+use crate::service::place::Place;
 use crate::service::required;
 
 /// The paging options of a version listing.
@@ -136,7 +137,7 @@ pub(crate) async fn list(
                 removals.as_ref().map(|stamps| {
                     stamps.get(&version.number).copied().map_or(0, seconds).to_string()
                 }),
-            ..message_of(version)
+            ..message_at(&place, version)
         }))?;
         if !page.more || before == 0 || window.is_full() {
             break;
@@ -245,6 +246,15 @@ pub(crate) async fn delete(
         version: message_of(&done.version),
         node: entry_node(&done.entry, &place, true),
     }))
+}
+
+/// Leaves out the author in a public link, whose visitors must not learn logins.
+fn message_at(place: &Place, version: &VersionRecord) -> VersionMessage {
+    let mut message = message_of(version);
+    if place.workspace().link.is_some() {
+        message.owner_name.clear();
+    }
+    message
 }
 
 fn message_of(version: &VersionRecord) -> VersionMessage {

@@ -77,13 +77,14 @@ async fn read(
     if body.read(limits::ANONYMOUS_BODY_BYTES).await? == BodyProgress::Complete {
         return Ok((body.bytes(), None));
     }
-    let caller = app.caller(headers, &context.continued()).await?;
-    let memory =
-        body.read_within_budget(caller.user(), app.bodies(), app.options().json_body_bytes).await?;
+    app.caller(headers, &context.continued()).await?;
+    let memory = body
+        .read_within_budget(crate::account::id(), app.bodies(), app.options().json_body_bytes)
+        .await?;
     let body = body.bytes();
-    // JSON can also write a slash by its code.
+    // In JSON, a slash can also be written as a Unicode escape.
     let is_slash = |text: &&[u8]| text.starts_with(b"/") || text.eq_ignore_ascii_case(b"u002f");
-    let mut names = app.service().collected_size(context).for_listing();
+    let mut names = app.service().collected_size().for_listing();
     names.add(body.windows(5).filter(is_slash).count() * limits::PARSED_NAME_BYTES)?;
     Ok((body, Some((memory, names))))
 }

@@ -13,7 +13,7 @@ use bytes::Buf;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 
-use crate::slots::SignInMark;
+use super::unread_bytes::BodyWatch;
 
 /// How long a connection may go without progress.
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +67,7 @@ impl Activity {
         self.unclaimed_bytes.fetch_add(bytes, Ordering::AcqRel);
     }
 
-    /// Returns the number of bytes received, less those that authenticated requests have read.
+    /// Returns the number of bytes received, minus the bytes that HTTP/2 requests have read.
     pub(super) fn unclaimed_bytes(&self) -> usize {
         self.unclaimed_bytes.load(Ordering::Acquire)
     }
@@ -115,13 +115,13 @@ impl Drop for RequestInFlight {
 pub(super) struct CountedBody<B> {
     body: B,
     request: Arc<RequestInFlight>,
-    /// Absent for the body of a response.
-    mark: Option<SignInMark>,
+    /// Present for the body of an HTTP/2 request, until it ends.
+    watch: Option<BodyWatch>,
 }
 
 impl<B> CountedBody<B> {
-    pub(super) fn new(body: B, request: Arc<RequestInFlight>, mark: Option<SignInMark>) -> Self {
-        Self { body, request, mark }
+    pub(super) fn new(body: B, request: Arc<RequestInFlight>, watch: Option<BodyWatch>) -> Self {
+        Self { body, request, watch }
     }
 }
 
@@ -137,11 +137,18 @@ impl<B: Body + Unpin> Body for CountedBody<B> {
         if frame.is_ready() {
             self.request.0.record_progress();
         }
-        if let Poll::Ready(Some(Ok(piece))) = &frame
-            && let Some(data) = piece.data_ref()
-            && self.mark.as_ref().is_some_and(SignInMark::is_set)
-        {
-            self.request.0.unclaimed_bytes.fetch_sub(Buf::remaining(data), Ordering::AcqRel);
+        let Self { request, watch, .. } = &mut *self;
+        match (&frame, watch.as_mut()) {
+            (_, None) => {}
+            (Poll::Pending, Some(watch)) => watch.drained(request.0.unclaimed_bytes()),
+            (Poll::Ready(Some(Ok(piece))), Some(watch)) => {
+                let bytes = piece.data_ref().map_or(0, Buf::remaining);
+                request.0.unclaimed_bytes.fetch_sub(bytes, Ordering::AcqRel);
+                watch.read(bytes, request.0.unclaimed_bytes());
+            }
+            // A reset stream keeps the frames that it had received, until its body is dropped.
+            (Poll::Ready(Some(Err(_))), Some(_)) => {}
+            (Poll::Ready(None), Some(_)) => *watch = None,
         }
         frame
     }

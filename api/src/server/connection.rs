@@ -15,7 +15,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
 use http::{StatusCode, Version};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::request_line::FragmentScanner;
-use super::stranger_bytes::StrangerBytes;
+use super::unread_bytes::UnreadBytes;
 use super::write_timeout::WriteTimeout;
 use super::{ServerOptions, stream_budget};
 use crate::budget::Budget;
@@ -66,8 +66,8 @@ impl ConnectionHandler {
         }));
         let (stream, fragments) = FragmentScanner::new(stream);
         let counted = Arc::clone(&activity);
-        let strangers = StrangerBytes::new(streams.clone(), remote.ip());
-        let watcher = strangers.clone();
+        let unread = UnreadBytes::new(streams.clone(), remote.ip());
+        let watcher = unread.clone();
         let first_request = CancellationToken::new();
         let first = first_request.clone();
         let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
@@ -75,12 +75,13 @@ impl ConnectionHandler {
             let has_fragment = fragments.had_fragment(&request);
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
-            let mark = mark.for_request();
             request.extensions_mut().insert(mark.clone());
-            let watched = (request.version() == Version::HTTP_2).then(|| watcher.watch(&mark));
+            let has_frames =
+                request.version() == Version::HTTP_2 && !request.body().is_end_stream();
+            let watch = has_frames.then(|| watcher.watch());
             let open = counted.begin();
-            let request = request
-                .map(|body| Body::new(CountedBody::new(body, Arc::clone(&open), Some(mark))));
+            let request =
+                request.map(|body| Body::new(CountedBody::new(body, Arc::clone(&open), watch)));
             let (router, streams) = (router.clone(), streams.clone());
             async move {
                 let answered = if has_fragment {
@@ -89,7 +90,6 @@ impl ConnectionHandler {
                 } else {
                     stream_budget::answer_within(streams, remote.ip(), router, request).await
                 };
-                drop(watched);
                 answered.map(|response| response.map(|body| CountedBody::new(body, open, None)))
             }
         });
@@ -103,7 +103,7 @@ impl ConnectionHandler {
             () = wait_for_drain(&ending, &first_request) => None,
             () = activity.timed_out() => None,
             ended = connection.as_mut() => Some(ended),
-            () = strangers.exceeded(&activity) => return,
+            () = unread.exceeded(&activity) => return,
         };
         if ended.is_none() && !activity.is_stuck() {
             connection.as_mut().graceful_shutdown();
@@ -112,7 +112,7 @@ impl ConnectionHandler {
                 biased;
                 () = activity.timed_out_since(Instant::now(), limits::CLOSE_WAIT) => None,
                 ended = connection.as_mut() => Some(ended),
-                () = strangers.exceeded(&activity) => return,
+                () = unread.exceeded(&activity) => return,
             };
         }
         match ended {

@@ -1,15 +1,16 @@
 //! Limits the memory of the responses that users and link visitors have not read yet.
 //!
-//! Invariant: whichever route made it, a large piece of a response is charged to its caller until
-//! it has been sent. File contents are left out, because they have a budget of their own.
+//! Invariant: on every route, a large piece of a response counts against its caller's memory budget
+//! until it has been sent. File contents are left out, because they have a budget of their own.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
-use futures_util::StreamExt;
+use futures_util::{StreamExt, stream};
 use http::Method;
 use http::header::CONTENT_LENGTH;
 use http_body::Body as _;
+use skep_placement::ids::RecordId;
+use skep_raft::fair_share::{FairShares, Meter};
 
 use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
@@ -20,26 +21,27 @@ use crate::rest::wire::RestFailure;
 const REFUSAL: &str =
     "the response was dropped, because too many large ones are waiting to be read";
 
-/// Charges a response to a user. Beyond the user's share it becomes an error or, if it is streamed,
-/// is aborted.
+/// Charges a response to an account, with the work of streaming it. If that exceeds the account's
+/// share, the response is replaced by an error, or aborted if it is streamed.
 pub(super) fn charge(
-    budget: &Budget<Bytes>,
-    user: Bytes,
+    budget: &Budget<RecordId>,
+    (shares, account): (&FairShares, RecordId),
     method: &Method,
     mut response: Response,
 ) -> Response {
     let Some(length) = response.body().size_hint().exact() else {
-        // Only the length of a file is known before it is streamed.
+        // This identifies file contents: no other streamed response has a known length.
         if response.headers().contains_key(CONTENT_LENGTH) {
             return response;
         }
-        return response.map(|body| charge_pieces(budget.clone(), user, body));
+        let meter = Meter::of_account(shares, account);
+        return response.map(|body| charge_pieces(budget.clone(), account, meter, body));
     };
     let length = usize::try_from(length).unwrap_or(usize::MAX);
     if length <= limits::RESPONSE_BYTES_FREE {
         return response;
     }
-    let Some(permit) = budget.try_take(&user, length) else {
+    let Some(permit) = budget.try_take(&account, length) else {
         // The request may have changed something, so the client must not simply repeat it.
         let code = if method.is_safe() { ErrorCode::TooBusy } else { ErrorCode::Unknown };
         return RestFailure(Failure::new(code, REFUSAL)).into_response();
@@ -48,11 +50,13 @@ pub(super) fn charge(
     hold_until_sent(response, permit)
 }
 
-fn charge_pieces(budget: Budget<Bytes>, user: Bytes, body: Body) -> Body {
-    Body::from_stream(body.into_data_stream().map(move |piece| {
+fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body: Body) -> Body {
+    let mut pieces = body.into_data_stream();
+    let pieces = stream::poll_fn(move |context| meter.measure(|| pieces.poll_next_unpin(context)));
+    Body::from_stream(pieces.map(move |piece| {
         match piece {
             Ok(piece) if piece.len() > limits::RESPONSE_BYTES_FREE => budget
-                .try_take(&user, piece.len())
+                .try_take(&account, piece.len())
                 .map(|permit| charged_piece(piece, permit))
                 .ok_or_else(|| axum::Error::new(REFUSAL)),
             other => other,
@@ -62,13 +66,19 @@ fn charge_pieces(budget: Budget<Bytes>, user: Bytes, body: Body) -> Body {
 
 #[cfg(test)]
 mod tests {
-    use super::{Body, Budget, Method, Response, charge};
+    use super::{Body, Budget, FairShares, Method, RecordId, Response, charge};
 
     #[tokio::test]
     async fn unread_responses_use_up_only_their_users_share() {
         let budget = Budget::new(1_000_000, 0);
-        let ask = |user: &'static str, method: Method, body: Body| {
-            charge(&budget, user.into(), &method, Response::new(body))
+        let shares = FairShares::default();
+        let ask = |user: &str, method: Method, body: Body| {
+            charge(
+                &budget,
+                (&shares, RecordId([user.as_bytes()[0]; 16])),
+                &method,
+                Response::new(body),
+            )
         };
         let body = |length: usize| Body::from(vec![0_u8; length]);
         let read_stream = async || {

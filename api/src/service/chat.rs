@@ -90,6 +90,20 @@ impl OpenRoom {
         matches!(self.room, Room::Cell(_)) && record_id(&self.place.workspace().owner) == user
     }
 
+    /// Returns the logins of those [`Self::members`] who are in the caller's address book, and the
+    /// caller's own.
+    pub(crate) fn known_members(&self, caller: &Caller) -> Result<Vec<String>, Failure> {
+        let (viewer, mut known) = (Viewer::calling(caller)?, Vec::new());
+        for login in self.members(caller)? {
+            let Some(user) = viewer.view.user_by_login(&login)? else { continue };
+            let id = record_id(&user.id);
+            if id == caller.user() || viewer.holder(id)?.is_some() {
+                known.push(login);
+            }
+        }
+        Ok(known)
+    }
+
     /// Returns the logins of a cell's owner and of the members who were added by name.
     pub(crate) fn members(&self, caller: &Caller) -> Result<BTreeSet<String>, Failure> {
         let mut logins = BTreeSet::new();
@@ -102,7 +116,7 @@ impl OpenRoom {
         Ok(logins)
     }
 
-    /// Returns the names of those users who are still members of the cell, without the caller.
+    /// Returns the names of the given users who are still members of the cell, except the caller.
     /// Somebody who is a member only through a group or team must be in the caller's address book.
     pub(crate) async fn other_members_among(
         &self,
@@ -154,7 +168,8 @@ impl OpenRoom {
         let id = if client_id.is_empty() {
             id_bytes(caller.service().draw_id())
         } else {
-            // The author is part of the id, so that nobody can block the message of another.
+            // The author is part of the id, so that nobody can block another user's message by
+            // using its id first.
             let hash =
                 digest(&SHA256, &[caller.user().0.as_slice(), client_id.as_bytes()].concat());
             hash.as_ref().iter().copied().take(size_of::<RecordId>()).collect()
@@ -178,7 +193,8 @@ impl OpenRoom {
     }
 
     /// Returns the users whom a text names as `@login`: members of the cell and, in a comment,
-    /// people in the author's address book. Nobody can fill the inbox of a stranger.
+    /// people in the author's address book. This keeps users from filling the inboxes of people
+    /// whom they do not know.
     fn mentioned(&self, caller: &Caller, text: &str) -> Result<Vec<Bytes>, Failure> {
         let (viewer, workspace) = (Viewer::calling(caller)?, self.place.workspace());
         let mut users = Vec::new();

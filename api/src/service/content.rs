@@ -154,8 +154,8 @@ impl Service {
         self.commit(proof, request, written, &context).await
     }
 
-    /// Refuses a write that cannot succeed before its body is read. Otherwise returns how much it
-    /// would add. The commit repeats these checks.
+    /// Checks a write before its body is read, and refuses it if it cannot succeed. Otherwise
+    /// returns how much it would add to the quota usage. The commit repeats these checks.
     pub(super) async fn refuse_early(
         &self,
         proof: &mut Authorized<WriteContent, Place>,
@@ -210,6 +210,7 @@ impl Service {
         let writing = ContentWriteRequest {
             datasource: proof.subject().datasource(),
             actor: proof.actor(),
+            account: crate::account::bytes(),
             expected_length: request.expected_length,
             want_md5: request.expected_md5.is_some(),
             is_part: false,
@@ -388,7 +389,8 @@ impl OpenFile {
         self.read_uncounted(offset, length, context).await
     }
 
-    /// Like [`OpenFile::read`], for bytes that are not sent, or that are part of a counted archive.
+    /// Like [`OpenFile::read`], but does not count a download. This is for bytes that are not sent
+    /// to the client, or that belong to an archive which was counted already.
     pub(crate) async fn read_uncounted(
         mut self,
         offset: u64,
@@ -405,7 +407,7 @@ impl OpenFile {
         if length == 0 {
             return Ok(Box::pin(stream::empty()));
         }
-        let reader = self.proof.actor().user;
+        let reader = crate::account::bytes();
         let bytes = self.service.chunks().read(ReadRequest {
             datasource,
             reader,

@@ -232,8 +232,8 @@ impl Service {
 }
 
 impl Follower {
-    /// Makes this follower take turns with the others of its user, since a socket has many.
-    /// End it with `stop`, because dropping it would free the turn of a query that still runs.
+    /// Makes this follower take turns with its user's other followers, because one socket has many.
+    /// End it with `stop`: dropping it would release the turn while its query is still running.
     pub(crate) fn taking_turns(self, stop: CancellationToken) -> Self {
         Self { takes_turns: true, stop, ..self }
     }
@@ -260,9 +260,8 @@ impl Follower {
         let mut applied = self.service.metadata().watch_applied(self.group());
         loop {
             let turn = if self.takes_turns {
-                let user = self.proof.who().identity().user;
                 let kind = ScanKind::SocketFeed(self.place().datasource());
-                let turn = self.service.scan_turns().wait(user, kind);
+                let turn = self.service.scan_turns().wait(kind);
                 let stopped = || Failure::new(ErrorCode::Conflict, "the feed was stopped");
                 Some(self.stop.run_until_cancelled(turn).await.ok_or_else(stopped)??)
             } else {

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::transfer::check_move;
 use super::{Service, id_bytes};
+use crate::account;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeJob, Cluster, Job, ReadAccount, ReadContent,
@@ -23,7 +24,7 @@ use crate::request_context::RequestContext;
 use crate::request_facts::for_the_record;
 use crate::service::identity::record_id;
 use crate::service::place::Place;
-use crate::service::scan_turns::{ScanKind, read_blocking};
+use crate::service::scan_turns::ScanKind;
 use crate::service::transfer::TransferRequest;
 
 mod carried_notes;
@@ -79,6 +80,7 @@ impl TransferSources {
 
 impl Service {
     /// Queues a copy or a move. When the job runs, it rechecks the user's rights for each item.
+    /// Only `target_parent` and `node_ids` are taken from `sent`.
     ///
     /// # Errors
     /// [`ErrorCode::BadRequest`] for no sources or too many; [`ErrorCode::Unavailable`],
@@ -87,11 +89,16 @@ impl Service {
         &self,
         target: Authorized<WriteTree, Place>,
         sources: TransferSources,
-        target_is_parent: bool,
+        sent: TransferParameters,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
+        let TransferParameters { target_parent, node_ids, .. } = sent;
+        if !node_ids.is_empty() && node_ids.len() != sources.places().len() {
+            return Err(Failure::new(ErrorCode::BadRequest, "nodeIds: send one for each node"));
+        }
+        node_ids.iter().try_for_each(|id| super::tree::same_entry(id).map(drop))?;
         let parameters =
-            TransferParameters { target_parent: target_is_parent, ..TransferParameters::default() };
+            TransferParameters { target_parent, node_ids, ..TransferParameters::default() };
         self.queue(target, sources, parameters, context).await
     }
 
@@ -317,8 +324,9 @@ impl Service {
         let mut token = Bytes::new();
         let request = &proof.who().facts().request;
         let mut facts = for_the_record(request);
-        let (user, is_large) = (identity.user, parameters_json.len() > limits::LARGE_JOB_BYTES);
-        let turn = self.scan_turns().wait(user, ScanKind::JobBacklog).await?;
+        let is_large = parameters_json.len() > limits::LARGE_JOB_BYTES;
+        let turn = self.scan_turns().wait(ScanKind::JobBacklog).await?;
+        let (context, account) = (&context.continued(), account::bytes());
         let view = if kind.has_work() {
             let view = self.metadata().system(context.deadline()).await?;
             token = binding_token(&view, proof.who())?;
@@ -329,10 +337,10 @@ impl Service {
         } else {
             self.metadata().system_stale()
         };
-        let check = move || check_backlog(&view, user, kind, is_large);
-        let ((), turn) = read_blocking(turn, check).await?;
-        // A large job keeps the turn until it is stored, so that the next check counts it.
-        let _turn = is_large.then_some(turn);
+        account::run_blocking(move || check_backlog(&view, &account, kind, is_large)).await?;
+        // Keep the turn until the job is stored, so that the check of the next job counts this one.
+        // Deletions also make jobs, and must not wait for each other's commits.
+        let _turn = (is_large || kind.has_work()).then_some(turn);
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
             name: kind.name().to_owned(),
@@ -380,17 +388,18 @@ fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
     Ok(if is_session { Bytes::new() } else { Bytes::copy_from_slice(&hash) })
 }
 
-/// Fails if a user has too many unfinished jobs. Concurrent requests may exceed the limit.
+/// Fails if an account has too many unfinished jobs. Requests to other nodes may exceed the limit.
 /// Jobs that only record a finished change are counted separately. Sizes are limited too, because
 /// each listing reads everybody's jobs.
 fn check_backlog(
     view: &SystemView,
-    user: RecordId,
+    account: &Bytes,
     new: JobKind,
     is_large: bool,
 ) -> Result<(), Failure> {
     let states = vec![JobState::Queued, JobState::Running];
-    let jobs = view.jobs(&JobFilter { user: Some(user), states, limit: 0 })?;
+    let mut jobs = view.jobs(&JobFilter { user: None, states, limit: 0 })?;
+    jobs.retain(|job| job.account == account || account.is_empty());
     let unfinished = jobs
         .iter()
         .filter_map(JobKind::of)
@@ -421,6 +430,34 @@ fn newest_first(view: &SystemView, filter: JobFilter) -> Result<Vec<JobRecord>, 
     jobs.truncate(filter.limit);
     jobs.sort_by_key(|job| std::cmp::Reverse(job.created_at));
     Ok(jobs)
+}
+
+/// Returns true if an unfinished job restores or copies from the past. It may need the contents of
+/// deleted files.
+///
+/// Public: it reveals nothing about any job.
+///
+/// # Errors
+/// [`ErrorCode::Internal`] for a damaged record.
+pub fn is_past_in_use(view: &SystemView) -> Result<bool, Failure> {
+    let states = vec![JobState::Queued, JobState::Running];
+    for job in view.jobs(&JobFilter { user: None, states, limit: 0 })? {
+        let reads_the_past = match JobKind::of(&job) {
+            Some(JobKind::Restore) => true,
+            Some(JobKind::Copy) => {
+                let whole = view.job(job_id(&job))?.unwrap_or_default();
+                let is_past = |node: &String| {
+                    node.split('/').next().is_some_and(|workspace| workspace.contains('@'))
+                };
+                TransferParameters::from_json(&whole.parameters_json)?.nodes.iter().any(is_past)
+            }
+            Some(JobKind::Move | JobKind::Delete | JobKind::Recycled) | None => false,
+        };
+        if reads_the_past {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 pub(crate) fn has_ended(job: &JobRecord) -> bool {

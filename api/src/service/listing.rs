@@ -87,14 +87,15 @@ impl FolderReader {
         self.proof.subject()
     }
 
-    /// Charges each page to the user until the next is read, for a client that sets the pace.
+    /// Counts each page against the user's memory budget until the next one is read. Use this if
+    /// the client controls how fast pages are read.
     pub(crate) fn charged(mut self) -> Result<Self, Failure> {
         self.charge = Some(self.charge_for(self.page.as_deref().unwrap_or_default())?);
         Ok(self)
     }
 
     fn charge_for(&self, page: &[Entry]) -> Result<CollectedSize, Failure> {
-        let mut size = self.service.collected_size(&self.context).for_listing();
+        let mut size = self.service.collected_size().for_listing();
         size.add_entry(&self.folder, &[])?;
         page.iter().try_for_each(|entry| size.add_entry(entry, &[]))?;
         Ok(size)
@@ -123,8 +124,8 @@ impl FolderReader {
         Ok(Some(page.entries))
     }
 
-    /// Reads the first page. Starts from the nearest valid hint at or before the offset, or else
-    /// skips members from the start of the folder.
+    /// Reads the first page. Starts from the nearest valid hint (a cached page boundary) at or
+    /// before the offset, or else skips members from the start of the folder.
     async fn first(&mut self) -> Result<EntryPage, Failure> {
         let request = self.request;
         if !self.sees_everything() {
@@ -196,7 +197,8 @@ impl FolderReader {
         Ok(page)
     }
 
-    /// Returns true if offsets and counts are those of the stored folder. Only then do hints apply.
+    /// Returns true if no member is hidden from the caller, so that offsets and counts match the
+    /// stored folder. Only then do hints apply.
     fn sees_everything(&self) -> bool {
         self.proof.reach().is_none() && !self.place().is_top_level()
     }
@@ -214,8 +216,9 @@ impl FolderReader {
         }
     }
 
-    /// Returns true if hints may be cached from this page. A page of the past must be final. A page
-    /// of the present is always safe, because its hints record the folder state they are valid for.
+    /// Returns true if hints may be cached from this page. A page from a past instant qualifies
+    /// only once that instant can no longer change. A page of the present is always safe, because
+    /// its hints record the folder state they are valid for.
     fn is_settled(&self, page: &EntryPage) -> bool {
         let at = self.place().instant();
         at == 0

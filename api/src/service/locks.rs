@@ -75,6 +75,15 @@ pub struct SeenLock {
     pub own: bool,
 }
 
+/// The locks that one query has found.
+#[derive(Clone, Debug)]
+pub struct LockList {
+    /// The locks that the caller may see.
+    pub locks: Vec<SeenLock>,
+    /// True if further locks did not fit.
+    pub is_truncated: bool,
+}
+
 impl Service {
     /// Takes a lock.
     ///
@@ -184,7 +193,7 @@ impl Service {
         mut proof: Authorized<ReadTree, Place>,
         below: bool,
         context: &RequestContext,
-    ) -> Result<Vec<SeenLock>, Failure> {
+    ) -> Result<LockList, Failure> {
         let question = LocksQuery { path: Some(proof.subject().entry()), below };
         let answer =
             self.query_creating_home(&mut proof, query::What::Locks(question), context).await?;
@@ -192,7 +201,7 @@ impl Service {
             Some(answer::What::Locks(page)) => page,
             other => return Err(absent_or_fault(proof.subject(), other)),
         };
-        let root = proof.subject().root();
+        let (root, is_truncated) = (proof.subject().root(), page.truncated);
         let user = proof.actor();
         let now = self.now_micros();
         let mut seen = Vec::with_capacity(page.locks.len());
@@ -208,7 +217,7 @@ impl Service {
             seen.push((held.names, lock, own));
         }
         if seen.is_empty() {
-            return Ok(Vec::new());
+            return Ok(LockList { locks: Vec::new(), is_truncated });
         }
         // Lock paths start at the datasource root, so strip the components down to the workspace
         // root. Unless the root's path is absolute, its depth has to be queried.
@@ -219,12 +228,14 @@ impl Service {
             self.depth_of_root(&proof, context).await?
         };
         let place = proof.subject();
-        seen.into_iter()
+        let locks = seen
+            .into_iter()
             .map(|(names, lock, own)| {
                 let path = place.root_path().descendant(names.get(depth..).unwrap_or_default())?;
                 Ok(SeenLock { lock, path, own })
             })
-            .collect()
+            .collect::<Result<_, Failure>>()?;
+        Ok(LockList { locks, is_truncated })
     }
 
     /// Returns the depth of the workspace root in the datasource's tree.

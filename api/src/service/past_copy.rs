@@ -1,11 +1,13 @@
 //! Copies a file or folder as it was at a past instant into the current tree. Contents are shared,
 //! so no bytes are copied.
 //!
-//! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history and are
-//! not copied.
+//! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history, so
+//! files get their latest ones. A copy to its source's own path is a restore: its entries have the
+//! lineage of the originals, so all restrictions still apply.
 
 use bytes::Bytes;
 use skep_metadata::query::path_bytes;
+use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
     BatchStep, CreateFolder, DeleteEntry, Entry, EntryPath, HoldsStill, Precondition, TreeBatch,
     UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
@@ -21,7 +23,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::collected_size::CollectedSize;
-use crate::service::place::Place;
+use crate::service::place::{Place, RECYCLE_BIN};
 
 /// The maximum number of attempts while the target keeps changing.
 const TRIES: usize = 8;
@@ -43,7 +45,7 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::PreconditionFailed, why));
         }
-        let mut size = self.collected_size(context);
+        let mut size = self.collected_size();
         let below = if is_folder(&was) && !request.shallow {
             self.past_descendants(&mut from, &mut size, context).await?
         } else {
@@ -59,7 +61,7 @@ impl Service {
                 ));
             }
             let (steps, at) = self.steps(
-                to.subject(),
+                (from.subject(), to.subject()),
                 &was,
                 &below,
                 there.as_ref(),
@@ -159,13 +161,19 @@ impl Service {
     /// Returns the steps that recreate the tree, and the index of the step that creates its root.
     fn steps(
         &self,
-        target: &Place,
+        (source, target): (&Place, &Place),
         was: &Entry,
         below: &[WalkEntry],
         there: Option<&Entry>,
         condition: Option<&Precondition>,
     ) -> (Vec<batch_step::What>, usize) {
         let path = target.entry();
+        let is_restore = source.entry() == path
+            || there.is_some_and(|there| lineage::are_related(&there.entry, &was.entry));
+        let id_for = |of: &Entry| {
+            let drawn = self.draw_entry().0;
+            id_bytes(if is_restore { lineage::successor(&of.entry, drawn) } else { drawn })
+        };
         let mut steps = Vec::with_capacity(below.len() + 3);
         if let Some(condition) = condition {
             let still = HoldsStill {
@@ -192,15 +200,17 @@ impl Service {
                     ..Precondition::default()
                 }),
                 recursive_forbidden: false,
+                replaced: true,
+                replaced_by: if is_restore { was.entry.clone() } else { Bytes::new() },
             }));
         }
         let at = steps.len();
-        let item = id_bytes(self.draw_entry().0);
+        let item = id_for(was);
         steps.push(self.recreate_step(path, item.clone(), was));
-        for walked in below {
+        for walked in below.iter().filter(|walked| !is_of_bin(walked)) {
             let Some(entry) = &walked.entry else { continue };
             let path = EntryPath { base: item.clone(), names: walked.names.clone() };
-            steps.push(self.recreate_step(path, id_bytes(self.draw_entry().0), entry));
+            steps.push(self.recreate_step(path, id_for(entry), entry));
         }
         (steps, at)
     }
@@ -226,6 +236,13 @@ impl Service {
             ..UseVersion::default()
         })
     }
+}
+
+/// Returns true for a recycle bin and the entries in it. Copies leave them out, because they would
+/// not record when and where these entries were deleted.
+pub(super) fn is_of_bin(walked: &WalkEntry) -> bool {
+    let own_name = usize::from(!walked.entry.as_ref().is_some_and(is_folder));
+    walked.names.iter().rev().skip(own_name).any(|name| name == RECYCLE_BIN)
 }
 
 fn is_race(failure: &Failure) -> bool {

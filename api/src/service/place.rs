@@ -10,7 +10,7 @@ use bytes::Bytes;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    EntryPath, QuotaLimit, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+    EntryPath, Layer, QuotaLimit, Reach, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
 
@@ -60,6 +60,17 @@ impl Subject for Place {
             },
             None => rights::Resource::Workspace(self.workspace_id),
         }
+    }
+
+    /// Hides the past of what has left the workspace. An administrator sees it, to be able to undo
+    /// such a move, and so does the only person who ever sees a personal folder.
+    fn reach_of_past(&self, who: &SignedIn) -> Option<Reach> {
+        let root = self.root_id()?;
+        if who.is_operator() || who.identity().admin || self.root_record().folder_per_user {
+            return None;
+        }
+        let (within, rights) = (root.0.to_vec().into(), rights::bits::READING);
+        Some(Reach { layers: vec![Layer { within, rights, at: Vec::new() }], ..Reach::default() })
     }
 
     fn check(
@@ -278,7 +289,7 @@ impl Place {
         self.is_top_level() || (self.is_workspace_root() && !self.root_record().is_file)
     }
 
-    /// Returns the record of the place's root. The top level has that of the first root.
+    /// Returns the record of the place's root. For the top level, returns the first root's record.
     pub(crate) fn root_record(&self) -> &WorkspaceRoot {
         &self.workspace.roots[self.root_index.unwrap_or(0)]
     }

@@ -1,12 +1,14 @@
 //! The one way in which commands are proposed on behalf of a caller.
 //!
-//! Invariant: each attempt is authorized against a fresh view, and carries the reach and the
-//! revision of that decision. A group that knows a later revision rejects it without effect, and it
-//! is reauthorized and retried, so only a caller who has really lost the right notices.
+//! Invariant: each attempt is authorized against a fresh view. The command carries the caller's
+//! *reach* (the rights in each folder) and the revision of rights from that decision. A group that
+//! knows a later revision rejects the command without effect. The command is then reauthorized and
+//! retried, so the caller sees an error only if the right was really lost.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_metadata::apply::rehearse;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Command, PutFile, Reach, RejectionCode, TreeCommand, command, tree_command,
@@ -20,10 +22,10 @@ use super::place::Place;
 use super::{Service, command_of};
 use crate::auth::gate;
 use crate::auth::rights::{Action, Authorized, Subject};
-use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
+use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::ports::{Proposal, Written};
 use crate::request_context::RequestContext;
+use crate::{account, limits};
 
 impl Service {
     /// Proposes a command under a proof.
@@ -89,8 +91,9 @@ impl Service {
     ) -> Result<Proposed, Failure> {
         let place = proof.subject();
         place.refuse_top_level()?;
-        let command =
-            self.command_for(proof, command::What::Tree(TreeCommand { what: Some(what) }), context);
+        let restrictions = self.restrictions_for(place, &what, context).await?;
+        let what = command::What::Tree(TreeCommand { what: Some(what) });
+        let command = Command { restrictions, ..self.command_for(proof, what, context) };
         let proposed = self.submit(proof, place.group(), command, context, further).await;
         if let (Err(failure), Some(home)) = (&proposed, place.home())
             && matches!(failure.code, ErrorCode::NotFound | ErrorCode::ParentNotFound)
@@ -177,15 +180,21 @@ impl Service {
         let is_paced = group == GroupId::SYSTEM && !who.admin;
         loop {
             if is_paced {
-                self.rights_pace.wait(who.user, deadline).await?;
+                self.rights_pace.wait(account::id(), deadline).await?;
             }
             let view = self.authorize(proof, &mut command, deadline).await?;
             further(&view, &mut command)?;
-            drop(view);
+            if is_paced
+                && skep_metadata::wire::encoded_bytes(&command) > limits::REHEARSED_COMMAND_BYTES
+            {
+                self.refuse_before_log(proof, view, command.clone()).await?;
+            } else {
+                drop(view);
+            }
             match self.metadata().propose(group, command.clone(), deadline).await {
                 Ok(proposed) => {
                     if is_paced && self.has_changed_rights(&proposed, deadline).await {
-                        self.rights_pace.count(who.user);
+                        self.rights_pace.count(account::id());
                     }
                     return Ok(proposed);
                 }
@@ -195,7 +204,24 @@ impl Service {
         }
     }
 
-    /// Returns true if a command of the system group was the latest change of rights.
+    /// Fails if the system group would reject a large command for good, such as one with an
+    /// overlong text. Every node would otherwise have to store it in its log first.
+    async fn refuse_before_log<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        view: SystemView,
+        command: Command,
+    ) -> Result<(), Failure> {
+        let now = self.now_micros();
+        let rejection = account::run_blocking(move || Ok(rehearse(&view, command, now)?)).await?;
+        let passing = [RejectionCode::RightsStale, RejectionCode::TooFrequent];
+        let Some(rejection) = rejection.filter(|it| !passing.contains(&it.code())) else {
+            return Ok(());
+        };
+        Err(failure_for(proof, ProposeError::Rejected(rejection)).audit(AuditRule::ByCode))
+    }
+
+    /// Returns true if `proposed`, a command of the system group, is the latest change of rights.
     async fn has_changed_rights(&self, proposed: &Proposed, deadline: Instant) -> bool {
         let Ok(view) = self.metadata().system(deadline).await else { return false };
         view.rights_revision().is_ok_and(|revision| revision == proposed.index)
@@ -232,7 +258,8 @@ impl Service {
 pub(super) type FurtherDecisions<'a> =
     dyn Fn(&SystemView, &mut Command) -> Result<(), Failure> + Sync + 'a;
 
-/// Returns the reach to send for the source of a transfer. `None` stands for that of the target.
+/// Returns the reach to send for the source of a transfer. `None` means that the target's reach
+/// applies to the source too.
 pub(super) fn source_reach(source: Option<Reach>, target: Option<&Reach>) -> Option<Reach> {
     (source.as_ref() != target).then(|| source.unwrap_or_default())
 }

@@ -13,7 +13,7 @@ use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
-use crate::service::tree::StatRequest;
+use crate::service::tree::{StatRequest, check_same_entry};
 use crate::service::user_path::UserPath;
 
 /// The note that holds a recycled entry's original path, as a JSON string.
@@ -49,17 +49,27 @@ pub(crate) fn bin_root(place: &Place) -> Option<EntryPath> {
     place.has_recycle_bin().then(|| place.root())
 }
 
+/// An entry in a recycle bin, with the proof that the caller may take it out.
+#[derive(Debug)]
+pub struct RecycledEntry {
+    proof: Authorized<WriteTree, Place>,
+    entry: Bytes,
+    /// The path from which the entry was deleted.
+    pub original_path: UserPath,
+}
+
 impl Service {
-    /// Returns a recycled entry's original path. Also hands back the proof, for use in the restore.
+    /// Looks up a recycled entry. Unless `expected_id` is empty, the entry must have that id.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`]; [`ErrorCode::BadRequest`] if the entry is not in a recycle bin, or
-    /// is inside a recycled folder.
-    pub async fn recycled_from(
+    /// is inside a recycled folder; [`ErrorCode::PreconditionFailed`] if it has another id.
+    pub async fn find_recycled(
         &self,
         mut proof: Authorized<WriteTree, Place>,
+        expected_id: &str,
         context: &RequestContext,
-    ) -> Result<(Authorized<WriteTree, Place>, UserPath), Failure> {
+    ) -> Result<RecycledEntry, Failure> {
         let shown = proof.subject().path().to_string();
         if !proof.subject().is_in_recycle_bin() {
             return Err(Failure::new(
@@ -70,6 +80,7 @@ impl Service {
         let entry =
             self.stat_if_exists(&mut proof, StatRequest { with_meta: true }, context).await?;
         let entry = entry.ok_or_else(|| Failure::not_found(&shown))?;
+        check_same_entry(&entry, expected_id).map_err(|failure| failure.at(&shown))?;
         let note = entry
             .meta
             .iter()
@@ -82,8 +93,8 @@ impl Service {
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        let path = path_of_note(proof.subject(), &note)?;
-        Ok((proof, path))
+        let original_path = path_of_note(proof.subject(), &note)?;
+        Ok(RecycledEntry { proof, entry: entry.entry, original_path })
     }
 
     /// Moves an entry from the recycle bin to its original path and creates missing parents, in one
@@ -94,10 +105,11 @@ impl Service {
     /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
     pub async fn restore_recycled(
         &self,
-        mut from: Authorized<WriteTree, Place>,
+        recycled: RecycledEntry,
         to: Authorized<WriteTree, Place>,
         context: &RequestContext,
     ) -> Result<Entry, Failure> {
+        let RecycledEntry { proof: mut from, entry, .. } = recycled;
         let (bin, place) = (from.subject().clone(), to.subject().clone());
         if bin.datasource() != place.datasource() {
             let why = format!(
@@ -108,12 +120,13 @@ impl Service {
             return Err(Failure::new(ErrorCode::AcrossDatasources, why));
         }
         check_move(&bin, &place)?;
-        let former = self.former_parents(&mut from, &place, context).await?;
+        let former = self.former_parents(&mut from, &entry, &place, context).await?;
         let mut steps =
             Vec::from_iter(recreate_parents(&place.entry(), &former, &mut || self.draw_id()));
         steps.push(batch_step::What::MoveEntry(MoveEntry {
             from: Some(bin.entry()),
             to: Some(place.entry()),
+            expected: entry,
             restore: true,
             ..MoveEntry::default()
         }));
@@ -124,19 +137,19 @@ impl Service {
         required(moved.and_then(|done| done.entry), "entry")
     }
 
-    /// Returns the id of each folder on the way to `place` when the entry was deleted from there.
-    /// An id that is not known is empty.
+    /// Returns the ids that the folders above `place` had when the entry was deleted. An id that is
+    /// not known is empty.
     async fn former_parents(
         &self,
         recycled: &mut Authorized<WriteTree, Place>,
+        entry: &Bytes,
         place: &Place,
         context: &RequestContext,
     ) -> Result<Vec<Bytes>, Failure> {
         if place.below().len() <= 1 {
             return Ok(Vec::new());
         }
-        let found = self.stat_if_exists(recycled, StatRequest::default(), context).await?;
-        let question = query::What::Locate(LocateQuery { entry: found.unwrap_or_default().entry });
+        let question = query::What::Locate(LocateQuery { entry: entry.clone() });
         let mut former = match self.ask(recycled, question, context).await? {
             answer::What::Locate(found) => found.recycled_from,
             _ => Vec::new(),

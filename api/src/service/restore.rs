@@ -15,6 +15,8 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind, HoldsStill, Precondition,
     TreeBatch, answer, batch_step, query, tree_command,
 };
+use skep_placement::ids::RecordId;
+use tokio::time::Instant;
 
 use super::recycle::note_of_place;
 use super::tree::absent_or_fault;
@@ -71,6 +73,7 @@ impl Service {
     ) -> Result<Restored, Failure> {
         super::instant::check_past(at, self.now_micros())?;
         let place = proof.subject().clone();
+        let context = context.at_most_once(RecordId(self.draw_id()));
         let mut moves = true;
         // The result of an attempt with an unknown outcome. The next comparison shows whether it
         // was applied.
@@ -79,17 +82,22 @@ impl Service {
             let context = context.continued();
             let question =
                 DiffQuery { path: Some(place.entry()), at, moves, ..DiffQuery::default() };
-            let page = self.differences(&mut proof, question, &context).await?;
+            let page = self.differences(&mut proof, question, &context.once()).await?;
             let (steps, restored) = self.plan(&place, &page)?;
             // The first step is only a precondition.
             if dry_run || steps.len() <= 1 {
                 return Ok(maybe_applied.unwrap_or(restored));
             }
             confirm().await?;
-            // Restart the deadline, because comparing a large folder may have used it up.
-            let context = context.continued();
+            // Restart the deadline, because comparing a large folder may have used it up. It is
+            // short even for a job, so that the command is not sent long after it was authorized.
+            let context = context.until(Instant::now() + limits::METADATA_WAIT);
             let what = tree_command::What::Batch(TreeBatch { steps });
             match self.propose_tree(&proof, what, &context).await {
+                // An earlier attempt was applied, and this plan only found later changes.
+                Ok(proposed) if proposed.done.replayed => {
+                    return Ok(maybe_applied.unwrap_or_default());
+                }
                 Ok(_done) => return Ok(restored),
                 Err(failure) if failure.code == ErrorCode::PreconditionFailed => {}
                 Err(failure) if failure.code == ErrorCode::Unknown => {
@@ -142,7 +150,8 @@ impl Service {
         }
     }
 
-    /// Refuses to restore a restricted entry into an unrelated one that has taken its name.
+    /// Refuses the restore if an entry with restricted access has since been replaced by an
+    /// unrelated entry of the same name. The old content would end up in the unrestricted entry.
     async fn refuse_exposure(
         &self,
         place: &Place,
@@ -202,8 +211,9 @@ impl Service {
         Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
     }
 
-    /// Makes `steps` recycle, rather than destroy, what was in the recycle bin at the instant. The
-    /// bin is not restored, so such an entry would be left nowhere.
+    /// Changes `steps` so that entries which were in the recycle bin at the instant go back to the
+    /// bin instead of being destroyed. The bin itself is not restored, so they would otherwise be
+    /// lost.
     fn return_to_bin(
         &self,
         place: &Place,
@@ -215,7 +225,7 @@ impl Service {
         for difference in &page.differences {
             if is_bin(place, &difference.names) {
                 spared.extend(difference.was.as_ref().map(|was| &was.entry));
-                // It may be inside a newer folder now.
+                // The entry may now be inside a newer folder, which must not be destroyed either.
                 spared.extend(difference.above.iter());
             } else if let Some(is) = &difference.is {
                 paths.insert(&is.entry, difference.names.as_slice());

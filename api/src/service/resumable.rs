@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A part is acknowledged only after one command has recorded both its chunks and the progress.
-//!   From then on the group owns and repairs them. Only the owner's abort or the end of the lease
-//!   frees them; a failed request or a refused commit never does.
+//!   From then on the group owns and repairs them. The chunks are freed only if the user aborts the
+//!   upload or its lease expires, never because a request fails or a commit is refused.
 //! - The group accepts each part number once and in order, so of two racing requests one wins, and
 //!   the hashes in the progress always describe the recorded chunks.
 //! - Just before the commit, every part has a write quorum on devices that are in service.
@@ -40,7 +40,8 @@ pub(crate) use progress::UploadProgress;
 
 const LEASE_SECONDS: u64 = limits::RESUMABLE_UPLOAD_LEASE.as_secs();
 
-/// The id of a resumable upload. Its random half tells apart equal numbers of different groups.
+/// The id of a resumable upload. Half of it is random, because different Raft groups can assign the
+/// same upload number.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ResumableId {
     upload: u64,
@@ -156,6 +157,7 @@ impl Service {
         let writing = ContentWriteRequest {
             datasource: proof.subject().datasource(),
             actor: proof.actor(),
+            account: crate::account::bytes(),
             expected_length: Some(progress.next_part_bytes()),
             want_md5: false,
             is_part: true,

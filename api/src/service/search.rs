@@ -46,10 +46,10 @@ pub(crate) async fn search(
         }
     }
     let mut examined = BTreeSet::new();
-    // The first attempt is enough unless rules on files hide many of the candidates.
+    // The first, small round is enough unless security policies hide many of the candidates.
     for wanted in [2 * count, count + limits::CANDIDATES_MAX] {
         let scopes = folders.iter().map(SearchedFolder::scope).collect();
-        let mut hits = index.candidates(caller.user(), terms.clone(), scopes, wanted).await?;
+        let mut hits = index.candidates(terms.clone(), scopes, wanted).await?;
         let are_all = hits.len() < wanted;
         hits.retain(|hit| examined.insert(hit.key));
         for some in hits.chunks(limits::LOCATED_AT_ONCE) {

@@ -181,6 +181,7 @@ impl Service {
             recycle_note_json: if permanently { String::new() } else { note_of_place(place) },
             condition: request.condition,
             recursive_forbidden: false,
+            ..DeleteEntry::default()
         }
     }
 
@@ -323,6 +324,28 @@ pub(crate) fn is_folder(entry: &Entry) -> bool {
 
 pub(crate) fn entry_id(entry: &Entry) -> EntryId {
     EntryId::try_from(entry.entry.as_ref()).unwrap_or_default()
+}
+
+/// Returns the condition that a path still has the entry with this id. An empty id sets none.
+pub(crate) fn same_entry(id: &str) -> Result<Option<Precondition>, Failure> {
+    if id.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(Precondition { entry: id_bytes(parse_entry_id(id)?.0), ..Precondition::default() }))
+}
+
+/// Fails unless `entry` has the id that a client has sent. An empty id matches every entry.
+pub(crate) fn check_same_entry(entry: &Entry, id: &str) -> Result<(), Failure> {
+    if id.is_empty() || parse_entry_id(id)? == entry_id(entry) {
+        return Ok(());
+    }
+    Err(Failure::new(ErrorCode::PreconditionFailed, "another entry has that name now"))
+}
+
+/// Parses an entry id that a client has sent.
+pub(crate) fn parse_entry_id(id: &str) -> Result<EntryId, Failure> {
+    id.parse()
+        .map_err(|_no_uuid| Failure::new(ErrorCode::BadRequest, format!("{id:?} is not a node id")))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::dav::http_date;
 use crate::error_code::Failure;
 use crate::ports::ClusterStatus;
 use crate::rest::wire::seconds;
-use crate::service::tree::is_folder;
+use crate::service::tree::{entry_id, is_folder};
 use crate::service::user_path::UserPath;
 use crate::service::workspaces::SeenWorkspace;
 
@@ -174,6 +174,7 @@ fn member(frame: &Frame<'_>, shown: &Folder<'_>, entry: &Entry) -> Markup {
             @if shown.writable {
                 form method="post" action=(href("delete", &names)) {
                     input type="hidden" name="proof" value=(frame.proof);
+                    input type="hidden" name="entry" value=(entry_id(entry));
                     button.quiet aria-label={ "Delete " (entry.name) } { "Delete" }
                 }
             }

@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use super::is_transient;
 use super::subscription::SubscriptionEvent;
+use crate::account::run_blocking;
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::limits;
@@ -23,7 +24,8 @@ use crate::service::id_bytes;
 use crate::service::identity::record_id;
 use crate::service::scan_turns::ScanKind;
 
-/// Sends the changes to the user's workspaces and jobs after the caller's view.
+/// Sends the changes to the user's workspaces and jobs that are newer than the caller's system
+/// view.
 pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionEvent>) {
     let mut system = caller.service().metadata().watch_system();
     loop {
@@ -58,7 +60,7 @@ async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, F
     }
     let (view, user, stamp) = (now.view().clone(), now.user(), before.view().stamp()?);
     let read = move || view.jobs_changed_after(user, stamp).map_err(Failure::from);
-    for job in now.service().scan_turns().read_jobs(user, read).await? {
+    for job in run_blocking(read).await? {
         let job = job_message(&job);
         events.push(event(&json!({"TaskUpdated": job.tasks.first(), "Job": job})));
     }

@@ -84,7 +84,8 @@ struct JoinedRoom {
     open: OpenRoom,
     /// The stamp of the last message or deletion that was delivered.
     position: u64,
-    /// The value that the room's signal had before the room was last read to its end.
+    /// The value that the room's signal (a stamp that grows with each new message) had before the
+    /// room was last read to its end.
     signal: u64,
     /// Keeps the user online in a cell's chat. Comments do not show who reads them.
     _attendance: Option<Arc<Attendance>>,
@@ -267,7 +268,7 @@ impl ChatSession {
             "Type": if matches!(open.room, Room::Cell(_)) { "WORKSPACE" } else { "NODE" },
             "RoomTypeObject": uuid,
             "RoomLabel": open.label(),
-            "Users": open.members(&self.caller)?,
+            "Users": open.known_members(&self.caller)?,
             "CanModerate": open.is_moderated_by(self.caller.user()),
         }))
     }

@@ -13,6 +13,7 @@ use axum::extract::ws::{CloseFrame, Message, WebSocket};
 use serde::Deserialize;
 use serde_json::Value;
 use skep_placement::ids::RecordId;
+use skep_raft::fair_share;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::chat::ChatSession;
@@ -40,8 +41,8 @@ struct ClientMessage {
 enum SocketSlot {
     /// A slot for clients that have not authenticated yet.
     Anonymous { _slot: Slot },
-    /// One of a user's feed slots.
-    User { user: RecordId, _slot: BudgetPermit<RecordId> },
+    /// One of the feed slots of the account that subscribed first, which pays for the socket.
+    Account { _slot: BudgetPermit<RecordId> },
 }
 
 pub(super) struct Socket {
@@ -111,6 +112,7 @@ impl Socket {
         let mut tick = interval(limits::FEED_HEARTBEAT);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
+            fair_share::pause().await;
             let next = tokio::select! {
                 sent = self.socket.recv() => SocketWakeup::Received(sent),
                 event = next_event(&mut self.subscription) => SocketWakeup::Event(event),
@@ -178,9 +180,9 @@ impl Socket {
                     Failure::new(ErrorCode::Unauthorized, "subscribe: send an access token as jwt")
                 })?;
                 let caller = self.app.caller_by(&credentials, &self.context.continued()).await?;
-                let user = caller.user();
-                if !matches!(&self.slot, SocketSlot::User { user: holder, .. } if *holder == user) {
-                    self.slot = SocketSlot::User { user, _slot: self.app.open_feed(user)? };
+                if matches!(self.slot, SocketSlot::Anonymous { .. }) {
+                    self.slot = SocketSlot::Account { _slot: self.app.open_feed()? };
+                    fair_share::leave_flight();
                 }
                 match self.kind {
                     SocketKind::Chat => {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_raft::fair_share::inherit;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
@@ -24,7 +25,7 @@ use crate::service::place::Place;
 pub(super) enum SubscriptionEvent {
     /// An event, serialized as JSON.
     Event(String),
-    /// The user can open other workspaces than before.
+    /// The set of workspaces that the user can open has changed.
     WorkspacesChanged,
     /// The user's credentials are no longer valid.
     Ended(Failure),
@@ -58,7 +59,7 @@ impl Subscription {
         };
         subscription.follow_all().await?;
         let account = forward_account(subscription.caller.clone(), subscription.to_events.clone());
-        subscription.tasks.spawn(account);
+        subscription.tasks.spawn(inherit(account));
         Ok(subscription)
     }
 
@@ -103,11 +104,13 @@ impl Subscription {
         for datasource in self.caller.view().datasources()? {
             let id = DatasourceId(datasource.id);
             if self.inboxes.insert(id) {
-                self.tasks.spawn(forward_inbox(self.caller.clone(), id, self.to_events.clone()));
+                let inbox = forward_inbox(self.caller.clone(), id, self.to_events.clone());
+                self.tasks.spawn(inherit(inbox));
             }
         }
-        // Anybody can add the user to cells, which must not crowd out the other workspaces. So the
-        // owners share the room equally, and so do the cells of each owner.
+        // A socket follows a limited number of workspaces. Anybody can add the user to cells, and
+        // those must not crowd out the other workspaces. So the limit is shared equally between the
+        // owners, and then between the cells of each owner.
         let roots = interleave(self.caller.roots::<ReadTree>()?, |root| root.subject().id());
         let mut roots = interleave(roots, |root| root.subject().workspace().owner.clone());
         roots.sort_by_key(|root| root.subject().is_share());
@@ -123,7 +126,8 @@ impl Subscription {
                 Ok(follower) => {
                     let stop = CancellationToken::new();
                     let follower = follower.taking_turns(stop.clone());
-                    let task = tokio::spawn(forward_changes(follower, self.to_events.clone()));
+                    let changes = forward_changes(follower, self.to_events.clone());
+                    let task = tokio::spawn(inherit(changes));
                     self.followed.insert(key, (task, stop.drop_guard()));
                 }
                 // Retry this root at the next refresh, and follow the others in the meantime.

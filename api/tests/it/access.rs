@@ -13,6 +13,7 @@ mod browsing;
 mod canary;
 mod deleted;
 mod explanations;
+mod lasting;
 mod lineage;
 mod moves;
 mod revocation;

@@ -103,10 +103,23 @@ impl ChatScene {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_room_does_not_name_members_who_are_hidden_from_the_viewer() {
+    let scene = ChatScene::start().await;
+    let rival = scene.node.external(&scene.ana, "rival").await;
+    let add = json!({"Add": [crate::shares::member(&rival.id, "r")]});
+    let members = format!("/a/skep/share/cell/{}/members", scene.cell);
+    scene.node.call_as(&scene.ana, "PATCH", &members, add).await;
+    for (who, is_named) in [(&scene.ana, true), (&scene.guest, false)] {
+        assert_eq!(scene.join(who).await.joined.to_string().contains("rival"), is_named);
+    }
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broken_connection_neither_loses_nor_repeats_a_message() {
     let scene = ChatScene::start().await;
     let (mut ana, mut guest) = (scene.join(&scene.ana).await, scene.join(&scene.guest).await);
-    assert_eq!(guest.joined["Room"]["Users"], json!(["ana", "guest"]), "{}", guest.joined);
+    assert_eq!(ana.joined["Room"]["Users"], json!(["ana", "guest"]), "{}", ana.joined);
     let first = guest.post("first").await;
     assert_eq!((&ana.next().await, &first["Author"]), (&first, &json!("guest")));
     drop(guest);
@@ -152,7 +165,7 @@ async fn a_removed_member_is_not_online_and_cannot_see_who_is() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_present_members_hear_the_chat() {
+async fn only_current_members_receive_chat_messages() {
     let scene = ChatScene::start().await;
     let admin = scene.node.admin().await;
     let missing = scene.enter(&admin, "WORKSPACE", &new_uuid(), &Value::Null).await.joined;

@@ -5,14 +5,16 @@ use std::sync::atomic::Ordering;
 
 use axum::body::Body;
 use serde_json::json;
+use skep_api::service::jobs::is_past_in_use;
 use skep_metadata::wire::meta::v1::{
-    DeletedStrategy, KeepPeriod, PruneVersions, QueuePruning, VersioningPolicyRecord, tree_command,
+    ContentCommand, DeletedStrategy, KeepPeriod, PruneVersions, PurgeDeleted, QueuePruning,
+    VersioningPolicyRecord, command, content_command, tree_command,
 };
 use tokio::time::{Duration, Instant, sleep};
 
 use crate::harness::{Node, now_micros};
-use crate::jobs::run;
-use crate::shortcuts::now;
+use crate::jobs::{begin, end_of, run};
+use crate::shortcuts::{COMMON, now};
 
 /// Creates a folder and then changes it. Returns an instant before the changes.
 async fn changed_since(node: &Node) -> String {
@@ -235,5 +237,46 @@ async fn notes_survive_a_move_across_datasources() {
         found.text()
     );
     worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_purge_keeps_what_a_copy_from_the_past_has_overwritten() {
+    let node = Node::start().await;
+    let skip = json!({"Attributes": r#"{"SKIP_RECYCLE":true}"#});
+    let set = node.rest(&node.token().await, "PUT", "/a/workspace/common-files", &skip).await;
+    assert_eq!(set.status, 200, "{}", set.text());
+    node.write("common-files/a", "old").await;
+    let (then, newer) = (now(), "x".repeat(10_000));
+    node.write("common-files/a", &newer).await;
+    let before_copy = now();
+    let target = [("destination", "/dav/common-files/a")];
+    let copied = node.dav("COPY", &format!("/dav/common-files@{then}/a"), &target, "").await;
+    assert_eq!(copied.status, 204, "{}", copied.text());
+    assert_eq!(node.read("common-files/recycle_bin/a").await, Err(404));
+    let purge = PurgeDeleted { bytes: u64::MAX, limit: 100, ..PurgeDeleted::default() };
+    let what = Some(content_command::What::PurgeDeleted(purge));
+    node.propose_command(COMMON, command::What::Content(ContentCommand { what })).await;
+    assert_eq!(node.read(&format!("common-files@{before_copy}/a")).await, Ok(newer));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_unfinished_jobs_that_read_the_past_hold_up_a_purge() {
+    let node = Node::start().await;
+    let (token, then) = (node.token().await, changed_since(&node).await);
+    let copy = |from: &str, to: &str| json!({"nodes": [from], "target": to});
+    for (kind, parameters, holds_up) in [
+        ("copy", copy("common-files/d", "common-files/now"), false),
+        ("copy", copy(&format!("common-files@{then}/d"), "common-files/then"), true),
+        ("restore-instant", json!({"node": "common-files/d", "at": then}), true),
+    ] {
+        let id = begin(&node, &token, kind, &parameters).await;
+        assert_eq!(is_past_in_use(&node.metadata.system_stale()), Ok(holds_up), "{parameters}");
+        let worker = node.start_worker();
+        end_of(&node, &token, &id).await;
+        worker.stop().await;
+        assert_eq!(is_past_in_use(&node.metadata.system_stale()), Ok(false));
+    }
     node.stop().await;
 }

@@ -3,10 +3,15 @@
 use axum::body::Body;
 use bytes::Bytes;
 use serde_json::{Value, json};
-use skep_metadata::wire::meta::v1::{ContentCommand, PurgeDeleted, command, content_command};
+use skep_api::service::jobs::parse_job_name;
+use skep_metadata::wire::meta::v1::{
+    ContentCommand, CreateJob, JobCommand, PruneJobs, PurgeDeleted, command, content_command,
+    job_command,
+};
+use skep_placement::ids::GroupId;
 
 use crate::harness::Node;
-use crate::jobs::run;
+use crate::jobs::{begin, end_of, run};
 use crate::shortcuts::{COMMON, now, now_plus};
 
 async fn move_to(node: &Node, from: &str, to: &str) {
@@ -429,6 +434,37 @@ async fn restore_fails_if_too_many_top_level_names_differ() {
         "{task}"
     );
     assert_eq!(node.read("common-files/top").await, Ok("two".to_owned()));
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_job_that_runs_again_keeps_what_was_written_after_it() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.mkdir("common-files/d").await;
+    node.write("common-files/d/a", "old").await;
+    let wanted = json!({"node": "common-files/d", "at": now()});
+    node.write("common-files/d/a", "mistake").await;
+    let name = begin(&node, &token, "restore-instant", &wanted).await;
+    let job = node.metadata.system_stale().job(parse_job_name(&name).unwrap()).unwrap();
+    let worker = node.start_worker();
+    assert_eq!(end_of(&node, &token, &name).await["Status"], "Finished");
+    assert_eq!(node.read("common-files/d/a").await, Ok("old".to_owned()));
+    node.write("common-files/d/a", "edited").await;
+    node.write("common-files/d/b", "new").await;
+    // This puts the job back as if its node had died before it reported the result.
+    node.skip_seconds(2).await;
+    for what in [
+        job_command::What::Prune(PruneJobs { retention_seconds: 1, limit: 10 }),
+        job_command::What::Create(CreateJob { job }),
+    ] {
+        let what = command::What::Job(JobCommand { what: Some(what) });
+        node.propose_command(GroupId::SYSTEM, what).await;
+    }
+    assert_eq!(end_of(&node, &token, &name).await["Status"], "Finished");
+    assert_eq!(node.read("common-files/d/a").await, Ok("edited".to_owned()));
+    assert_eq!(node.read("common-files/d/b").await, Ok("new".to_owned()));
     worker.stop().await;
     node.stop().await;
 }

@@ -103,6 +103,28 @@ async fn a_person_signs_in_and_works_with_files() {
     node.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_delete_button_deletes_only_the_entry_that_the_page_showed() {
+    let node = Node::start().await;
+    let login = format!("login=admin&password={}", PASSWORD.replace(' ', "+"));
+    let signed = send(&node, "POST", "/login", "", FORM, login).await;
+    let cookie = signed.header("set-cookie").split(';').next().expect("a cookie");
+    let shown_form = async || {
+        let page = send(&node, "GET", "/web/browse/common-files", cookie, FORM, "").await.text();
+        let (_, rest) = page.split_once("name=\"entry\" value=\"").expect("a form to delete");
+        format!("proof={}&entry={}", proof_of(&page), &rest[..36])
+    };
+    node.write("common-files/a", "first").await;
+    let outdated = shown_form().await;
+    node.dav("MOVE", "/dav/common-files/a", &[("destination", "/dav/common-files/b")], "").await;
+    node.write("common-files/a", "second").await;
+    for (form, status) in [(outdated, 412), (shown_form().await, 303)] {
+        let answer = send(&node, "POST", "/web/delete/common-files/a", cookie, FORM, form).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+    }
+    node.stop().await;
+}
+
 /// Uploads `up.txt`, and checks that truncated and oversized forms are rejected.
 async fn check_uploads(node: &Node, cookie: &str, proof: &str) {
     let boundary = "multipart/form-data; boundary=B";

@@ -273,3 +273,41 @@ test('"Who can do this" agrees with REST and WebDAV in 200 cases @long', async (
   }
   expect(verdicts.size).toBe(2);
 });
+
+test('a person’s access and sessions are shown, and one is ended @long', async ({
+  page,
+  admin,
+}) => {
+  const ana = await admin.createUser('Ana');
+  const { JWT } = await ana.call('POST', '/a/frontend/session', {
+    AuthInfo: { type: 'credentials', login: ana.login, password: ana.password },
+  });
+  const [open, closed] = [unique('reading'), unique('secret')];
+  await signIn(page, admin, '/admin/workspaces');
+  for (const [Name, rights] of [
+    [open, 'r'],
+    [closed, ''],
+  ]) {
+    await press(page, 'New workspace');
+    await page.getByLabel('All colleagues').selectOption(rights);
+    await submit(page, 'Create workspace', { Name });
+  }
+  await goTo(page, 'People');
+  await fill(page, { 'Filter people': ana.login });
+  await expect(page.locator('tbody tr')).toHaveCount(1);
+  await chooseAction(page, ana.name, 'Access and sessions');
+  const panel = page.getByRole('complementary', { name: ana.name });
+  const accessTo = (label: string) => panel.getByRole('listitem').filter({ hasText: label });
+  await expect(accessTo(open).locator('.detail')).toHaveText('view and download');
+  await expect(accessTo(closed)).toContainText('No access');
+  await expect(accessTo('Personal')).toContainText('doesn’t exist yet');
+  await expect(accessTo('Common')).toContainText('add, edit and delete');
+  await checkAccessibility(page);
+
+  await press(panel, 'Sign out');
+  await expect(panel).toContainText('Not signed in anywhere');
+  const authorization = `Bearer ${JWT}`;
+  expect((await ana.send('GET', '/a/skep/start', undefined, { authorization })).status).toBe(401);
+  await accessTo(closed).getByRole('link').click();
+  await expect(page.locator('.answer')).toContainText('No.');
+});

@@ -53,6 +53,7 @@ test('a voter is replaced and a leader is moved @long', async ({ page, admin }) 
     await submit(page, 'Replace a voter');
     await expect(voters).not.toContainText(old);
     await expect(voters).toContainText(next);
+    await expect(voters).toContainText('3 zones: z1, z2, z3');
   }
   const { groups, nodes } = await statusOf(admin);
   const follower = groups[0].voters.find((id: number) => id !== groups[0].leader);

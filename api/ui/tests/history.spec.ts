@@ -60,3 +60,36 @@ test('time travel shows a folder as it was, and restores from it', async ({ page
   await expect(names(page)).toHaveText(['In', 'edited', 'lost', 'moved']);
   expect(String(await admin.get(`${folder}/edited`))).toBe('then');
 });
+
+test('the side panel shows an item as it was @long', async ({ page, admin }) => {
+  const folder = await folderWith(admin, { lost: 'found' });
+  await admin.call('POST', '/a/tree/batch', {
+    Operations: [{ Type: 'DELETE', Path: `${folder}/lost` }],
+  });
+  await signIn(page, admin, `/f/${folder}`);
+  await button(page, 'Previous change').click();
+  await choose(page, 'lost', 'Details and tags');
+  const panel = page.getByRole('complementary', { name: 'Details of lost' });
+  await expect(panel.getByRole('tab')).toHaveText(['Details at that time']);
+  await expect(panel).toContainText(/5 B.*BLAKE3\s*[0-9a-f]{64}/s);
+  await expect(panel.getByRole('alert')).toHaveText([]);
+  await expect(panel.getByLabel('Add a tag')).toBeHidden();
+  await checkAccessibility(page);
+});
+
+test('the recycle bin says how long it keeps items @long', async ({ page, admin }) => {
+  const limit = (seconds: number, bytes: number) =>
+    admin.call('POST', '/a/config/datasource/pydiods1', {
+      StorageConfiguration: {
+        'skep:recycle_seconds': String(seconds),
+        'skep:recycle_bytes': String(bytes),
+      },
+    });
+  await admin.send('DELETE', `/dav/${await folderWith(admin)}`);
+  await limit(30 * 86_400, 5e12);
+  await signIn(page, admin, '/f/common-files/recycle_bin');
+  await expect(page.getByRole('main')).toContainText(/after 30 days here\.\s+Above 5 TB/);
+  await limit(0, 0);
+  await page.reload();
+  await expect(page.getByRole('main')).toContainText('Items stay here until');
+});

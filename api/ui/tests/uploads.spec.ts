@@ -211,3 +211,19 @@ test('a list whose node dies while it loads comes from another @long', async ({
   await expect(page.getByText('Continuing through')).toBeVisible();
   await expect(page.locator('dialog, [role=alert]')).toHaveCount(0);
 });
+
+test('an upload does not recreate its folder after a move', async ({ page, admin }) => {
+  const folder = await folderWith(admin, { 'secret/old': 'text' });
+  await signIn(page, admin, `/f/${folder}/secret`);
+  const { held } = await uploadFirstPart(page, onDisk('big', randomBytes(TWO_PARTS)));
+  await admin.call('POST', '/a/tree/batch', {
+    Operations: [{ Type: 'MOVE', Path: `${folder}/secret`, Target: `${folder}/moved` }],
+  });
+  const commit = page.waitForResponse(
+    (response) =>
+      response.request().method() === 'POST' && response.url().includes('/a/skep/uploads/'),
+  );
+  await held.continue();
+  expect((await commit).status()).toBe(404);
+  expect((await admin.send('GET', `/a/tree/stat/${folder}/secret`)).status).toBe(404);
+});

@@ -120,10 +120,10 @@ async fn a_cluster_is_restored_from_its_disks_and_an_old_backup() {
     assert_eq!(client.get("/common-files/later").await, Ok(None));
     succeeds(&cluster, 0, "debug check").await;
     let workers = succeeds(&cluster, 0, "worker list").await;
-    assert!(
-        workers.lines().any(|row| row.contains("sweep") && row.contains("paused")),
-        "{workers}"
-    );
+    for name in ["pruning", "collection", "sweep"] {
+        let is_paused = workers.lines().any(|row| row.contains(name) && row.contains("paused"));
+        assert!(is_paused, "{name}: {workers}");
+    }
     cluster.kill(2);
     oracle.check(&cluster.client(1)).await;
 }

@@ -98,9 +98,9 @@ fn has_purged(cluster: &Cluster) -> bool {
     lines.unwrap().contains("purge-deleted")
 }
 
-/// Watches for several of the worker's rounds that it purges nothing.
+/// Asserts that the worker purges nothing, for longer than it waits before a purge.
 async fn assert_no_purge(cluster: &Cluster, why: &str) {
-    tokio::time::sleep(Duration::from_secs(4)).await;
+    tokio::time::sleep(Duration::from_secs(65)).await;
     assert!(!has_purged(cluster), "{why}");
 }
 

@@ -98,8 +98,9 @@ impl StagedRestore {
         Ok(Self { nodes: found.heads, missing_devices, datasources, scratch, folder })
     }
 
-    /// Makes the restored metadata the node's own, and deletes the inventories. They become stale
-    /// when the cluster starts, and a second node must not create another cluster from them.
+    /// Makes the restored metadata the node's own, and deletes the inventories. The inventories
+    /// become stale when the cluster starts, and a second node must not create another cluster from
+    /// them.
     pub(crate) fn commit(self, backup: &Backup) -> Result<(), FileError> {
         let built = self.scratch.path().join(METADATA_FOLDER);
         let metadata = self.folder.path().join(METADATA_FOLDER);
@@ -118,7 +119,8 @@ fn plan(
     options: &MetadataOptions,
 ) -> Result<RestoredCluster, BackupError> {
     let groups = view.groups()?;
-    // As in a recovery, the clock gives numbers above all that the lost cluster has used.
+    // As in a group recovery, take the new numbers from the clock, so that they exceed every number
+    // that the lost cluster used.
     let used = groups.iter().map(|group| group.generation);
     let used = used.chain(found.heads.iter().map(|head| head.made_at));
     let used = used.chain(view.cluster()?.map(|cluster| cluster.next_raft_id));
@@ -133,7 +135,10 @@ fn plan(
         generation: Generation(unused),
         // The orphan sweep would delete all shards written after the backup. The operator may first
         // want to try a newer backup, or to add a disk that was overlooked.
-        paused_workers: vec![WorkerName::Sweep.to_string()],
+        // These workers free data, which a newer backup may still need.
+        paused_workers: [WorkerName::Pruning, WorkerName::Collection, WorkerName::Sweep]
+            .map(|name| name.to_string())
+            .to_vec(),
     })
 }
 

@@ -1,11 +1,13 @@
-//! Writes a request body inline, as a chunk list, or as a registered upload.
+//! Writes a request body in one of three forms: inline in the metadata, as a list of chunks, or as
+//! a registered upload. A registered upload records the chunks of a large or slow body in the
+//! metadata while the body is still arriving.
 //!
 //! Invariants:
 //! - Received bytes count against the budget until their last reference is dropped
 //!   ([`super::memory`]).
 //! - Every chunk is durable before the result refers to it.
-//! - A write can be cancelled at any `await`, because every instance has an owner and every upload
-//!   is aborted on drop.
+//! - A write can be cancelled at any `await`, because dropping it deletes the shards that no record
+//!   refers to and aborts its upload.
 
 use std::sync::Arc;
 
@@ -190,7 +192,7 @@ impl ContentWrite {
             .expected_length
             .is_some_and(|expected| expected.checked_sub(self.size) == Some(full));
         let mut chunk =
-            self.shared.memory.chunk_of(&self.request.actor.user, self.request.expected_length);
+            self.shared.memory.chunk_of(&self.request.account, self.request.expected_length);
         let mut filling_since = None;
         // A client that has filled every chunk in time will probably fill this one too.
         let is_fast = self.size > 0 && self.size.is_multiple_of(full);

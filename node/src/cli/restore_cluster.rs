@@ -21,7 +21,8 @@ Steps:
      (`skep key import`), and run this command with --prepare.
   3. Collect the files of DIR/inventories on one machine, unless DIR is a shared folder.
   4. On that machine only, run the command without a flag to see the result, and then with --yes.
-  5. Start every node. Check the files, and then run `skep worker resume sweep`.
+  5. Start every node. Check the files, and then run `skep worker resume NAME` for pruning,
+     collection and sweep. Until then, no space is freed.
 
 Examples:
   skep restore-cluster /mnt/backup --prepare --config /etc/skep/skep.toml
@@ -91,8 +92,8 @@ async fn restore(
     }
     staged.commit(backup)?;
     output::line(
-        "\nthe cluster is restored; start every node\nwhen you have checked the files, \
-         `skep worker resume sweep` frees what was written after the backup",
+        "\nthe cluster is restored; start every node\nwhen you have checked the files, run \
+         `skep worker resume NAME` for pruning, collection and sweep; until then no space is freed",
     );
     Ok(())
 }

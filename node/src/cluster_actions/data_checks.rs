@@ -7,11 +7,12 @@ use std::time::Duration;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_metadata::wire::meta::v1::{self as meta, answer, query};
 use skep_placement::cluster_view::DeviceState;
-use skep_placement::ids::{DatasourceId, DeviceId};
+use skep_placement::ids::{DatasourceId, DeviceId, GroupId};
 use tokio::time::{Instant, timeout_at};
 
 use super::{ActionRequest, ClusterActions, DEADLINE, conflict, size};
 use crate::cluster_map::ClusterMap;
+use crate::workers::loss::is_unchecked;
 
 /// The number of chunk records per query.
 const PAGE: u32 = 1_000;
@@ -32,7 +33,8 @@ impl ActionRequest<'_> {
         meta::Removal { id, step, force: self.force, ..meta::Removal::default() }
     }
 
-    /// Returns the command that removes a dead node or device, if no data depends on its `devices`.
+    /// Returns the command that removes a dead node or device, provided that no data would be lost
+    /// with `devices`.
     pub(super) async fn abandon(
         &self,
         id: u64,
@@ -61,7 +63,14 @@ impl ActionRequest<'_> {
             .map(|device| device.id)
             .partition(|id| health.answers(*id) && !abandoned.contains(id));
         let deadline = Instant::now() + CHECK_TIMEOUT;
+        let scrub_of = |group: GroupId| self.actions.metadata.scrub_record(group);
+        let loss_at = scrub_of(GroupId::SYSTEM).unwrap_or_default().loss_at;
         for (id, datasource) in &map.datasources {
+            if scrub_of((*id).into()).is_some_and(|record| is_unchecked(loss_at, &record)) {
+                let why = "another device has lost records, so files could be lost; wait until \
+                           the scrub has finished, or use --force to accept the risk";
+                return Err(conflict(why.to_owned()));
+            }
             let search = async {
                 let scope = endangered(map, *id, &self.actions.totals(*id).await?, &gone);
                 let is_doomed = |chunk: &meta::ChunkRecord| is_doomed(chunk, abandoned, &usable);
@@ -170,8 +179,9 @@ impl ClusterActions {
     }
 }
 
-/// Returns the chunks that the loss of devices may destroy. After a scan, every chunk outside the
-/// repair queue survives the loss of as many failure domains as the profile has parity shards.
+/// Returns the scope of the chunks that the loss of devices may destroy. Once the datasource has
+/// been scanned for misplaced chunks, every chunk outside the repair queue survives the loss of m
+/// failure domains, where m is the profile's number of parity shards.
 fn endangered(
     map: &ClusterMap,
     datasource: DatasourceId,

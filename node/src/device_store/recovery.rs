@@ -1,8 +1,8 @@
 //! Recovery at startup: opens or rebuilds the index and replays the records that it lacks.
 //!
 //! Every record that recovery accepts is durable, because the newest segments are synced, dropped
-//! from the page cache and reread before any request is served. Only they can have a torn tail,
-//! which is truncated. All other damage is reported.
+//! from the page cache and reread before any request is served. Only these segments can have a torn
+//! tail, which is truncated. All other damage is reported.
 
 mod intake;
 mod tail;
@@ -24,6 +24,8 @@ use intake::Intake;
 
 const INDEX_FOLDER: &str = "index";
 pub(super) const REBUILD_MARK: &str = "skep-index-rebuild";
+/// The file that exists from the discovery of lost records until the cluster knows about it.
+pub(super) const LOSS_MARK: &str = "skep-lost-records";
 
 /// The state of a device after recovery.
 #[derive(Debug)]
@@ -85,6 +87,9 @@ pub(super) fn recover(
             ignore_full(appender.begin_segment(class), folder)?;
         }
     }
+    if intake.corrupt > 0 {
+        mark_loss(folder);
+    }
     intake.commit().map_err(index_failed)?;
     let Intake { quarantined, corrupt, .. } = intake;
     for entry in &quarantined {
@@ -138,7 +143,10 @@ fn open_index(
                 let is_empty = index.ledger().segments.is_empty();
                 return Ok((index, is_empty && segments.count() > 0));
             }
-            Ok(_) => {
+            Ok(outdated) => {
+                if outdated.is_some() {
+                    mark_loss(folder);
+                }
                 tracing::warn!(
                     folder = %folder.display(),
                     "the device's index does not match its segments; rebuilding it"
@@ -253,5 +261,14 @@ fn read_newest(
                 read.is_whole.then(|| ActiveSegment { segment, end: read.end, synced: read.end });
             Ok(NewestRead { active, is_torn: !read.is_whole, to: Some(to) })
         }
+    }
+}
+
+/// Records that records are gone, before the index forgets them. A full disk must still open.
+fn mark_loss(folder: &Path) {
+    let marked = std::fs::write(folder.join(LOSS_MARK), b"")
+        .and_then(|()| std::fs::File::open(folder)?.sync_all());
+    if let Err(error) = marked {
+        tracing::error!(folder = %folder.display(), %error, "records are lost; run `skep scrub`");
     }
 }

@@ -5,6 +5,8 @@ use skep_metadata::wire::meta::v1::ScrubRecord;
 use skep_placement::ids::GroupId;
 use skep_raft::wire::raft::v1::{ReplicaStatus, StateHash};
 
+use crate::workers::loss::is_unchecked;
+
 /// Returns the row of one group.
 pub(super) fn row(group: u64, replicas: &[ReplicaStatus]) -> ScrubStatus {
     let requests = replicas.iter().filter_map(|replica| Some(replica.scrub?.requested_at));
@@ -47,5 +49,20 @@ pub(super) fn damage_warning(replica: &ReplicaStatus) -> Option<String> {
             "the replica of group {group} on node {node} is damaged, and is rebuilt as soon as \
              another node has an intact one: {damage}"
         )
+    })
+}
+
+/// Returns a warning until the scrub has looked for the shards that a device has lost.
+pub(super) fn loss_warning(replicas: &[ReplicaStatus]) -> Option<String> {
+    let loss_at = replicas.iter().filter_map(|replica| Some(replica.scrub?.loss_at)).max()?;
+    let is_pending = |group: u64| {
+        let own = replicas.iter().filter(|replica| replica.group == group);
+        let newest = own.max_by_key(|replica| replica.applied_index);
+        is_unchecked(loss_at, &newest.and_then(|replica| replica.scrub).unwrap_or_default())
+    };
+    let mut groups = replicas.iter().map(|replica| replica.group);
+    groups.any(|group| group != GroupId::SYSTEM.0 && is_pending(group)).then(|| {
+        "a device has lost records; until the scrub has found out which, remove no other device"
+            .to_owned()
     })
 }

@@ -1,12 +1,13 @@
 //! Makes room in the full datasources that this node leads, by purging permanently deleted files.
 //!
-//! Invariant: only devices that report themselves as full cause a purge. An unreachable device
-//! counts as having room, so an outage never costs history.
+//! Invariant: only devices that keep reporting themselves as full cause a purge. An unreachable
+//! device counts as having room, so an outage never costs history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use skep_api::service::jobs::is_past_in_use;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::choose::DeviceFailure;
 use skep_placement::cluster_view::DeviceState;
@@ -25,15 +26,18 @@ use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_health::DeviceHealth;
 
-/// The time that collection gets to free the space of one round, before the next may begin.
+/// The time for which devices must stay full. A failed upload gives its room back sooner.
+const FULL_FOR: Duration = Duration::from_secs(60);
+/// The pause between rounds, in which garbage collection frees the space of the purged files.
 const ROUND_PAUSE: Duration = Duration::from_secs(20);
-/// The part of a datasource's contents after which a round ends.
+/// A round ends once it has purged this percentage of the datasource's chunk bytes.
 const ROUND_PERCENT: u64 = 5;
 
-/// The progress in one datasource. A new leader starts over, and passes what is already purged.
+/// The progress in one datasource. A new leader starts over, and skips what is already purged.
 #[derive(Debug, Default)]
 struct PurgeProgress {
     after: Bytes,
+    full_since: Option<Instant>,
     purged_at: Option<Instant>,
     /// The datasource's deleted bytes when nothing was left to purge.
     exhausted_at_bytes: u64,
@@ -53,8 +57,8 @@ pub async fn run(
         for (datasource, totals) in led {
             let purge = purges.entry(datasource).or_default();
             let needs_room = || is_full(&maps.current(), &health, datasource);
-            if purge.is_due(&totals)
-                && needs_room()
+            if purge.stays_full(needs_room, Instant::now())
+                && purge.is_due(&totals)
                 && let Err(error) = purge.round(&metadata, datasource, &totals, needs_room).await
             {
                 // The command may have been applied.
@@ -66,7 +70,13 @@ pub async fn run(
 }
 
 impl PurgeProgress {
-    /// Returns true if something may be left, and no space is about to be freed anyway.
+    /// Looks at the devices, and returns true if they have been full for long enough.
+    fn stays_full(&mut self, needs_room: impl Fn() -> bool, now: Instant) -> bool {
+        self.full_since = needs_room().then(|| self.full_since.unwrap_or(now));
+        self.full_since.is_some_and(|since| now >= since + FULL_FOR)
+    }
+
+    /// Returns true if something may be left to purge, and no space is about to be freed anyway.
     fn is_due(&self, totals: &meta::GroupTotals) -> bool {
         totals.unlinked_bytes != self.exhausted_at_bytes
             && totals.delete_list == 0
@@ -111,7 +121,7 @@ impl PurgeProgress {
     }
 }
 
-/// Returns false if the datasource is frozen, or if a worker that a purge needs is paused.
+/// Returns false if the datasource is frozen, a job reads the past, or a needed worker is paused.
 /// A purge cannot be undone, so this asks the system group instead of the node's own copy.
 async fn is_allowed(metadata: &Metadata, datasource: DatasourceId) -> bool {
     use WorkerName::{Collection, Compaction, Pruning, Purge};
@@ -120,6 +130,9 @@ async fn is_allowed(metadata: &Metadata, datasource: DatasourceId) -> bool {
     };
     // Nobody can restore the deleted files of a frozen datasource, so they must stay.
     if !matches!(view.datasource(datasource), Ok(Some(record)) if !record.frozen) {
+        return false;
+    }
+    if !matches!(is_past_in_use(&view), Ok(false)) {
         return false;
     }
     let Ok(Some(cluster)) = view.cluster() else { return false };
@@ -144,4 +157,21 @@ fn is_full(map: &ClusterMap, health: &DeviceHealth, datasource: DatasourceId) ->
     }
     let needed = usize::from(pool.profile.code.domains_min());
     with_room.len() < needed && needed <= all.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::{FULL_FOR, PurgeProgress};
+
+    #[test]
+    fn only_devices_that_stay_full_cause_a_purge() {
+        let (mut purge, start) = (PurgeProgress::default(), Instant::now());
+        assert!(!purge.stays_full(|| true, start));
+        assert!(!purge.stays_full(|| false, start + FULL_FOR / 2), "an upload gave its room back");
+        assert!(!purge.stays_full(|| true, start + FULL_FOR));
+        assert!(purge.stays_full(|| true, start + 2 * FULL_FOR));
+        assert!(!purge.stays_full(|| false, start + 3 * FULL_FOR));
+    }
 }

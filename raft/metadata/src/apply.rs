@@ -6,7 +6,7 @@
 //! Invariants:
 //! - Each log entry is applied once.
 //! - A proposal takes effect at most once, and atomically.
-//! - Stamps strictly increase.
+//! - Stamps (the timestamps that proposals are given) strictly increase.
 //!
 //! A rejection is an ordinary outcome. An error means that the local store has failed or is
 //! corrupt. The node must then stop, because skipping the entry would make the replicas diverge.
@@ -22,7 +22,8 @@ use crate::keys::{AppliedIndexKey, FormatKey, StampKey};
 use crate::state::transaction::Transaction;
 use crate::state::{ApplyPosition, GroupKind, read};
 use crate::store::{Changes, ReadState, StateError};
-use crate::wire::meta::v1::{Batch, Outcomes};
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{Batch, Command, Outcomes, Proposal, Rejection, outcome};
 
 /// The format version of the keys and records. A new version must come with a migration from this
 /// one.
@@ -63,6 +64,25 @@ pub fn apply_batch(
     transaction.put(&StampKey {}, &transaction.stamp());
     transaction.put(&AppliedIndexKey {}, &position.index);
     Ok((transaction.into_changes(), Outcomes { outcomes }))
+}
+
+/// Applies a command to a view of the system group and discards its changes. Returns its rejection,
+/// if any. `clock` is the current time in microseconds.
+///
+/// # Errors
+/// The store has failed or is corrupt.
+pub fn rehearse(
+    view: &SystemView,
+    command: Command,
+    clock: u64,
+) -> Result<Option<Rejection>, StateError> {
+    let position = ApplyPosition { index: view.index()? + 1, term: 0 };
+    let mut transaction = Transaction::begin(view.state(), GroupKind::System, position)?;
+    transaction.advance(&Batch { clock, ..Batch::default() });
+    let proposal = Proposal { command: Some(command), ..Proposal::default() };
+    let outcome = session::apply(&mut transaction, &proposal)?.what;
+    let Some(outcome::What::Rejection(rejection)) = outcome else { return Ok(None) };
+    Ok(Some(rejection))
 }
 
 /// A failure to apply a log entry. It stops the node.

@@ -43,6 +43,7 @@ mod put_file;
 mod recover_group;
 mod recycle;
 mod repair;
+mod replacement;
 mod rights_revision;
 mod role;
 mod scan;

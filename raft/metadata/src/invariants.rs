@@ -18,9 +18,9 @@ use skep_placement::ids::{ChunkId, EntryId, Stamp};
 
 use crate::command::by_value;
 use crate::keys::{
-    ByIdKey, ChangeKey, CurrentKey, EntryMetaKey, GoneKey, HistoryKey, LockBelowKey, LockExpiryKey,
-    LockKey, MetaValueKey, NoteIndexKey, NoteUserKey, PruneDueKey, StampKey, StateKey, SumsKey,
-    TotalsKey, TrailingName, UserNoteKey, VersionKey,
+    ByIdKey, ChangeKey, CurrentKey, EntryMetaKey, GoneKey, HistoryKey, LockBelowKey,
+    LockByAccountKey, LockExpiryKey, LockKey, MetaValueKey, NoteIndexKey, NoteUserKey, PruneDueKey,
+    StampKey, StateKey, SumsKey, TotalsKey, TrailingName, UserNoteKey, VersionKey,
 };
 use crate::state::{lock, path, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -199,6 +199,10 @@ impl InvariantChecker<'_> {
         self.ensure(rows == (locks.len(), above), || {
             format!("{rows:?} rows for {} locks with {above} folders above", locks.len())
         });
+        let due: BTreeSet<_> =
+            locks.iter().flat_map(|(key, it)| lock::by_account(key, it)).collect();
+        let stored = self.all::<LockByAccountKey>()?.into_iter().map(|(key, ())| key);
+        self.ensure(stored.eq(due), || "the index of locks by account is wrong".to_owned());
         self.totals.locks = count(locks.len());
         Ok(())
     }

@@ -105,7 +105,7 @@ pub use inline::inline;
 pub use job::{JobByStateKey, JobKey};
 pub use join_token::JoinTokenKey;
 pub use link::{DownloadCountKey, LinkByHashKey};
-pub use lock::{LockBelowKey, LockExpiryKey, LockKey};
+pub use lock::{LockBelowKey, LockByAccountKey, LockExpiryKey, LockKey};
 pub use mail::{MailCountKey, MailKey, MailSettingsKey};
 pub use manifest::ManifestKey;
 pub use meta_value::MetaValueKey;
@@ -186,6 +186,7 @@ pub enum KeyKind {
     Recycled = 29,
     NoteUser = 31,
     LockBelow = 30,
+    LockByAccount = 130,
     Version = 32,
     VersionById = 33,
     Content = 34,

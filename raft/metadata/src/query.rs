@@ -38,8 +38,8 @@ use crate::wire::meta::v1::{Absence, Answer, ChunkQuery, EntryPath, Query, StatQ
 
 /// Answers a query.
 ///
-/// The answer's `rights_index` is the highest of all commands applied to the group, so it is at
-/// least that of the data returned.
+/// The answer's `rights_index` is the highest one among all commands applied to the group. It is
+/// therefore at least as high as that of any command that wrote the returned data.
 ///
 /// # Errors
 /// After a [`StateError`] the node must stop. A malformed query is not an error: its answer is an
@@ -131,7 +131,9 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
         shown.meta.extend(entry::own_note(state, located.entry, &query.user)?);
     }
     shown.created_at = by_id.map_or(0, |record| record.created_at);
-    Ok(Found::Entry(sight.present(shown, &sight.trail(&located)?)))
+    let mut shown = sight.present(shown, &sight.trail(&located)?);
+    shown.visible_since = sight.since_of(located.entry)?;
+    Ok(Found::Entry(shown))
 }
 
 fn chunk(state: &dyn ReadState, query: &ChunkQuery) -> Result<Found, StateError> {

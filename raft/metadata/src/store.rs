@@ -4,6 +4,7 @@
 //! The state machine depends only on [`ReadState`] and [`StateStore`]. Invariants: a [`ReadState`]
 //! never changes while it is held, and commits are atomic.
 
+pub mod abandonable;
 pub mod cached;
 pub mod memory;
 
@@ -248,6 +249,10 @@ pub enum StateError {
     /// [`ReadState::in_memory`].
     #[error("the requested data is not in memory")]
     NotInMemory,
+    /// Nobody waits for the result any more. This is harmless, and only happens on an
+    /// [`abandonable::AbandonableState`].
+    #[error("the read was abandoned")]
+    Abandoned,
 }
 
 impl StateError {

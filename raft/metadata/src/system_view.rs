@@ -3,6 +3,7 @@
 //!
 //! Invariant: all reads through one view see the same snapshot.
 
+mod account;
 mod sign_in;
 
 mod sharing;

@@ -73,3 +73,9 @@ impl meta::v1::ChunkRecord {
         u64::from(self.length.div_ceil(self.code.unwrap_or_default().data.max(1)))
     }
 }
+
+/// Returns the size that a command takes in the log.
+#[must_use]
+pub fn encoded_bytes(command: &meta::v1::Command) -> usize {
+    prost::Message::encoded_len(command)
+}

@@ -18,6 +18,8 @@ mod chat;
 mod collection;
 #[path = "state_machine/entry_limit.rs"]
 mod entry_limit;
+#[path = "state_machine/fairness.rs"]
+mod fairness;
 #[path = "state_machine/feed.rs"]
 mod feed;
 #[path = "state_machine/fuzz.rs"]

@@ -22,6 +22,7 @@ use super::replica::Replica;
 use super::requests::forward::Forwards;
 use super::requests::sessions::Sessions;
 use super::transport::line::Lines;
+use crate::fair_share::FairShares;
 use crate::log::{GroupKey, Log};
 use crate::options::{MetadataOptions, Peers};
 use crate::wire::raft::v1::Envelope;
@@ -42,7 +43,8 @@ pub(crate) struct Context {
     pub(crate) options: MetadataOptions,
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) log: Log,
-    /// The lowest Raft id that a new replica may have, if this node has ever abandoned its log.
+    /// The lowest Raft id that a new replica may have. It is set only if this node has ever
+    /// abandoned its log.
     pub(crate) raft_id_floor: Option<RaftId>,
     pub(crate) damaged: DamagedReplicas,
     /// Held by the task that is starting, stopping or removing replicas. Requests never take it.
@@ -51,6 +53,7 @@ pub(crate) struct Context {
     pub(crate) replicas_changed: tokio::sync::Notify,
     pub(crate) sessions: Sessions,
     pub(crate) workers: Workers,
+    pub(crate) shares: FairShares,
     pub(crate) space: SpaceGauge,
     pub(crate) clocks: Arc<Clocks>,
     /// The queue of commands for leaders on other nodes.
@@ -112,6 +115,7 @@ impl Context {
             replicas_changed: tokio::sync::Notify::new(),
             sessions: Sessions::default(),
             workers: Workers::default(),
+            shares: FairShares::default(),
             space,
             clocks,
             forwards: Forwards::default(),
@@ -160,7 +164,7 @@ impl Context {
         self.replicas.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
     }
 
-    /// Returns the replica of a placement, if it is running.
+    /// Returns the replica with this group and Raft id, if it is running.
     pub(crate) fn running(&self, key: GroupKey) -> Option<Arc<Replica>> {
         self.replica(key.group).filter(|replica| replica.id == key.raft)
     }

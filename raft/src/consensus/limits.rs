@@ -5,6 +5,37 @@ use std::time::Duration;
 /// The maximum size of a request or reply between nodes.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// The maximum number of requests that one account has in flight on a node.
+pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
+
+/// The number of blocking threads that one account may use at once, unless the node has more
+/// processors.
+pub const ACCOUNT_THREADS_MIN: usize = 4;
+
+/// The eighths of the processors that an account may keep busy while no other is active.
+pub const ACCOUNT_EIGHTHS_ALONE: u64 = 7;
+
+/// The eighths of the processors that an account may keep busy while others are active.
+pub const ACCOUNT_EIGHTHS_CONTENDED: u64 = 3;
+
+/// The time for which an account counts as active after its last work.
+pub const ACCOUNT_ACTIVE: Duration = Duration::from_secs(1);
+
+/// The time by which an account may be ahead of its share without a pause.
+pub const ACCOUNT_BURST: Duration = Duration::from_millis(250);
+
+/// The maximum time that an account needs to pay off its work.
+pub const ACCOUNT_DEBT_MAX: Duration = Duration::from_secs(2);
+
+/// The shortest pause of a request, in which other tasks run.
+pub const ACCOUNT_PAUSE_MIN: Duration = Duration::from_millis(1);
+
+/// The longest pause of a request at one point.
+pub const ACCOUNT_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// The part of a request's deadline that pauses leave to it.
+pub const ACCOUNT_DEADLINE_KEPT: Duration = Duration::from_secs(3);
+
 /// The maximum number of commands in one entry.
 pub const ENTRY_COMMANDS_MAX: usize = 512;
 
@@ -26,12 +57,13 @@ pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 /// The maximum number of forwarding calls in flight to one leader.
 pub const FORWARDS_IN_FLIGHT_MAX: usize = 4;
 
-/// The number of commands that justifies another entry or call while one is in flight. The fixed
-/// cost of each is several times that of its commands, so smaller batches finish sooner if they
-/// wait and are combined.
+/// The number of waiting commands that justifies sending another entry or call while one is in
+/// flight. An entry or call has a fixed cost several times that of its commands, so smaller batches
+/// finish sooner if they wait and are combined.
 pub const FURTHER_COMMANDS_MIN: usize = 128;
 
-/// The size of commands that has the same effect as [`FURTHER_COMMANDS_MIN`].
+/// The total size of waiting commands that justifies another entry or call, like
+/// [`FURTHER_COMMANDS_MIN`].
 pub const FURTHER_BYTES_MIN: usize = 1024 * 1024;
 
 /// The time after which an entry in flight no longer holds back the next one. A leader learns that
@@ -101,7 +133,8 @@ pub const PROPOSAL_ATTEMPT: Duration = Duration::from_millis(2_000);
 /// The interval at which an unanswered proposal checks whether a new leader has been elected.
 pub const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The margin before a reader's deadline at which fetching stops, so that it learns the reason.
+/// The margin before a reader's deadline at which fetching stops, so that the reader is told why
+/// the fetch failed.
 pub const ANSWER_MARGIN: Duration = Duration::from_millis(50);
 
 /// The number of leader redirects that are followed between pauses.
@@ -166,8 +199,8 @@ pub const CLOCK_READING_KEPT: Duration = Duration::from_secs(15);
 /// The interval between clock readings until the cluster time is first known.
 pub const FIRST_CLOCK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The time after process start until which a leader delays commands to learn the cluster time.
-/// This is slightly longer than [`CLOCK_DEADLINE`].
+/// The period after process start during which a leader holds commands back until it knows the
+/// cluster time. This is slightly longer than [`CLOCK_DEADLINE`].
 pub const FIRST_CLOCK_DEADLINE: Duration = Duration::from_millis(1_500);
 
 /// The number of polling intervals for which a clock step must persist before it is followed.
@@ -222,7 +255,7 @@ pub const FIRST_DATASOURCE_LOOK: Duration = Duration::from_millis(20);
 
 /// The pause after the first attempt to rebuild a damaged replica. It doubles with each attempt.
 pub const REBUILD_PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The limit of that doubling.
+/// The longest pause between attempts to rebuild a damaged replica.
 pub const REBUILD_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The time for which a starting node with a damaged log or system replica asks its peers for help.
 pub const DAMAGED_START_DEADLINE: Duration = Duration::from_secs(60);

@@ -16,9 +16,9 @@ pub(super) fn by_token_hash(
     hash: [u8; 32],
     now_micros: u64,
 ) -> Result<SignedIn, Failure> {
-    let record = view.token_by_hash(&hash)?.ok_or_else(bad_token)?;
-    if !record.kind().signs_in() || (record.expires_at != 0 && record.expires_at <= now_micros) {
-        return Err(bad_token());
+    let record = unexpired(view, &hash, now_micros)?;
+    if let Ok(issuer) = record.issuer_hash.as_ref().try_into() {
+        unexpired(view, issuer, now_micros)?;
     }
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
     let user = view.user(id)?.ok_or_else(bad_token)?;
@@ -46,9 +46,17 @@ pub(super) fn by_token_hash(
     })
 }
 
+/// Returns the record of a token that signs its user in, and that is neither revoked nor expired.
+fn unexpired(view: &SystemView, hash: &[u8; 32], now_micros: u64) -> Result<TokenRecord, Failure> {
+    let is_valid = |record: &TokenRecord| {
+        record.kind().signs_in() && (record.expires_at == 0 || now_micros < record.expires_at)
+    };
+    view.token_by_hash(hash)?.filter(is_valid).ok_or_else(bad_token)
+}
+
 /// Returns true if the password has a token's form: two parts of 43 characters. People do not
 /// choose such passwords.
-pub(super) fn looks_like_token(password: &Secret) -> bool {
+pub(crate) fn looks_like_token(password: &Secret) -> bool {
     password.expose().split_once('.').is_some_and(|(first, second)| {
         [first, second].iter().all(|part| {
             part.len() == 43

@@ -23,7 +23,7 @@ use crate::service::listing::{FolderReader, ListRequest};
 use crate::service::metadata::VisibleNotes;
 use crate::service::people::malformed;
 use crate::service::recent_changes::RecentChanges;
-use crate::service::scan_turns::{ScanKind, run_to_end};
+use crate::service::scan_turns::ScanKind;
 use crate::service::tree::{entry_id, is_folder};
 
 /// The query parameters of a listing.
@@ -39,9 +39,10 @@ pub(crate) struct ListingQuery {
 
 /// Streams a folder's members as lines of JSON.
 ///
-/// The first line is `{Folder: row, CanEdit, Root, Total}`. Each further line is an array of rows,
-/// and the last is `{End: true}` or a restError. A row is `[uuid, name, is folder, bytes, mtime,
-/// etag, notes]`. Rows are in byte order of their names.
+/// The first line is `{Folder: row, CanEdit, Root, Total, BinLimits}`. Each further line is an
+/// array of rows, and the last is `{End: true}` or a restError. A row is `[uuid, name, is folder,
+/// bytes, mtime, etag, notes]`. Rows are in byte order of their names. In a recycle bin,
+/// `BinLimits` is `{Seconds, Bytes}`, where 0 means unlimited.
 #[utoipa::path(
     get, path = "/a/skep/list/{path}", tag = "page", operation_id = "list_compactly",
     params(
@@ -69,16 +70,21 @@ pub(crate) async fn list(
     let kind = query.folders.map(|_| EntryKind::Folder);
     let (skip, limit, count_total) = (query.skip, query.limit, query.count.is_some());
     let wanted = ListRequest { skip, limit, kind, with_meta: kind.is_none(), count_total };
-    let slot = caller.app().open_feed(caller.user())?;
+    let slot = caller.app().open_feed()?;
     let mut reader =
         caller.service().open_folder(proof, wanted, caller.context()).await?.charged()?;
     let mut notes = caller.visible_notes();
     notes.only(&mut reader.folder)?;
+    let datasource = caller.view().datasource(place.datasource()).map_err(Failure::from)?;
+    let bin_limits = datasource
+        .filter(|_| place.is_in_recycle_bin())
+        .map(|record| json!({"Seconds": record.recycle_seconds, "Bytes": record.recycle_bytes}));
     let head = line(&json!({
         "Folder": row(&reader.folder, place.path().last().unwrap_or_default()),
         "CanEdit": !place.is_top_level() && is_writable(&caller, &place),
         "Root": (!place.is_top_level()).then(|| place.root_path().to_string()),
         "Total": count_total.then_some(reader.total),
+        "BinLimits": bin_limits,
     }));
     let pages = stream::unfold(Some((reader, notes, slot)), |open| async move {
         let (mut reader, mut notes, slot) = open?;
@@ -128,8 +134,7 @@ fn line(value: &impl Serialize) -> Vec<u8> {
     responses((status = 200, body = RecentChanges), (status = 404, body = RestError))
 )]
 pub(crate) async fn recent(Path(path): Path<String>, request: RestRequest) -> RestResult {
-    let (caller, turn) = request.caller().await?.in_turn(ScanKind::RecentChanges).await?;
+    let (caller, _turn) = request.caller().await?.in_turn(ScanKind::RecentChanges).await?;
     let proof = caller.at::<ReadTree>(&path.parse()?)?;
-    let scan = async move { caller.service().recent_changes(proof, caller.context()).await };
-    Ok(answer(run_to_end(turn, Box::pin(scan)).await??))
+    Ok(answer(Box::pin(caller.service().recent_changes(proof, caller.context())).await?))
 }

@@ -1,5 +1,6 @@
 //! Uploads over REST, in one request or in resumable parts. Both create missing parent folders,
-//! and obey `If-Match`, `If-None-Match` and `X-OC-Mtime`.
+//! and obey `If-Match`, `If-None-Match` and `X-OC-Mtime`. `X-Skep-Within` lists the ids of folders
+//! that must still be above the file, so that a folder that was moved away is not created again.
 
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -17,7 +18,9 @@ use crate::rest::body::{Leftover, streamed};
 use crate::rest::messages::RestError;
 use crate::rest::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::service::content::PutRequest;
+use crate::service::id_bytes;
 use crate::service::resumable::{PartRequest, ResumableId, UploadProgress};
+use crate::service::tree::parse_entry_id;
 
 /// The file for which to open an upload.
 #[derive(Debug, Default, Deserialize, ToSchema)]
@@ -163,7 +166,14 @@ pub(crate) async fn abort(
 }
 
 fn put_request(headers: &HeaderMap) -> Result<PutRequest, Failure> {
-    Ok(PutRequest { recursive: true, ..crate::dav::put::request_of(headers)? })
+    let mut request = PutRequest { recursive: true, ..crate::dav::put::request_of(headers)? };
+    for value in headers.get_all("x-skep-within") {
+        for id in String::from_utf8_lossy(value.as_bytes()).split(',') {
+            let id = parse_entry_id(id.trim()).map_err(|failure| failure.at("X-Skep-Within"))?;
+            request.condition.get_or_insert_default().within.push(id_bytes(id.0));
+        }
+    }
+    Ok(request)
 }
 
 fn part_request(id: ResumableId, headers: &HeaderMap) -> Option<PartRequest> {

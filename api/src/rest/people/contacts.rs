@@ -14,7 +14,7 @@ use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
 use super::messages::{RoleMessage, UserMessage};
-use super::search::scan;
+use crate::account::run_blocking;
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::limits;
@@ -129,7 +129,7 @@ pub(crate) async fn list_contacts(
     let caller = request.caller().await?;
     let Query(query) = query.map_err(|rejection| malformed(rejection.body_text()))?;
     let (viewer, cells) = (Viewer::calling(&caller)?, cells_of(&caller)?);
-    Ok(answer(scan(&caller, move || page(&viewer, &cells, &query)).await?))
+    Ok(answer(run_blocking(move || page(&viewer, &cells, &query)).await?))
 }
 
 /// Returns the cells and teams that connect the caller to another user.

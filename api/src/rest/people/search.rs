@@ -11,8 +11,9 @@ use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
 use super::messages::{RoleMessage, UserMessage};
+use crate::account::run_blocking;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::Failure;
 use crate::limits;
 use crate::rest::messages::RestError;
 use crate::rest::wire::{RestRequest, RestResult, answer, number};
@@ -161,7 +162,7 @@ pub(crate) async fn search_users(request: RestRequest) -> RestResult {
     let Some(viewer) = options.viewer(&caller, queries.len())? else {
         return Ok(answer(UsersCollection::default()));
     };
-    Ok(answer(scan(&caller, move || find_users(&viewer, &queries, &options)).await?))
+    Ok(answer(run_blocking(move || find_users(&viewer, &queries, &options)).await?))
 }
 
 /// Lists the roles and teams that the caller may see.
@@ -177,23 +178,7 @@ pub(crate) async fn search_roles(request: RestRequest) -> RestResult {
     let Some(viewer) = options.viewer(&caller, count)? else {
         return Ok(answer(RolesCollection::default()));
     };
-    Ok(answer(scan(&caller, move || find_roles(&viewer, &queries, &options)).await?))
-}
-
-/// Runs a scan over all people on another thread, within the caller's share of a few slots.
-pub(super) async fn scan<T: Send + 'static>(
-    caller: &Caller,
-    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
-) -> Result<T, Failure> {
-    let slots = caller.service().people_scans();
-    let slot = slots.take(&caller.user(), 1, limits::METADATA_WAIT).await.ok_or_else(|| {
-        Failure::new(ErrorCode::TooBusy, "too many searches for people are running; try again")
-    })?;
-    let task = tokio::task::spawn_blocking(move || {
-        let _slot = slot;
-        work()
-    });
-    task.await.map_err(|_panic| Failure::new(ErrorCode::Internal, "the search has failed"))?
+    Ok(answer(run_blocking(move || find_roles(&viewer, &queries, &options)).await?))
 }
 
 fn find_users(
@@ -234,7 +219,7 @@ fn find_users(
     Ok(page)
 }
 
-/// Returns those of the roles `asked` that a user has.
+/// Returns the roles in `asked` that a user has.
 fn held(viewer: &Viewer, user: &UserRecord, asked: &[RecordId]) -> Result<Vec<RecordId>, Failure> {
     if asked.is_empty() {
         return Ok(Vec::new());
@@ -333,7 +318,7 @@ impl UserQuery {
         let (kind, name) =
             if shown.is_group { ("GROUP", &shown.group_label) } else { ("USER", &shown.login) };
         let attribute = shown.attributes.get(&self.attribute_name).filter(|text| !text.is_empty());
-        // Colleagues are not told who of them is an administrator.
+        // Ordinary users are not told which of their colleagues are administrators.
         let profile = shown.attributes.get(attributes::PROFILE).map_or("standard", String::as_str);
         let depth = if self.recursive { names(&self.group_path).count() } else { usize::MAX };
         let path = || names(&shown.group_path);

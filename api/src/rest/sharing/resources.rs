@@ -1,4 +1,5 @@
-//! The calls for both kinds of share: listing them, and changing who sees their cards.
+//! The calls for both kinds of share: listing them, and changing who sees their cards (name,
+//! description and members).
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -58,7 +59,7 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
     }
     found.sort_unstable();
     let mut resources = Vec::new();
-    let mut memory = caller.service().collected_size(caller.context());
+    let mut memory = caller.service().collected_size();
     for (_, id) in found.iter().skip(offset).take(limit) {
         let share = Share::read(caller.view(), *id)?.ok_or_else(no_share)?;
         memory.add((share.members.len() + share.record.roots.len()) * limits::CARD_ROW_BYTES)?;

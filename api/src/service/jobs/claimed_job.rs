@@ -1,4 +1,5 @@
-//! A job that this node has claimed: its progress and its lease.
+//! The progress and the lease of a job that this node has claimed, which means that it took the
+//! lease in order to run the job.
 //!
 //! Invariant: work continues only while the lease is held. If the lease is lost or cannot be
 //! renewed in time, the work is abandoned immediately. This is safe because every step is
@@ -15,6 +16,7 @@ use skep_raft::errors::ProposeError;
 use tokio::time::Instant;
 
 use super::position::JobPosition;
+use super::record::JobKind;
 use super::submitted::StoredConditions;
 use super::work::ItemProgress;
 use super::{Service, job_id};
@@ -130,16 +132,20 @@ impl ClaimedJob {
         let remote = remote_or_unspecified(self.job.from.parse().ok());
         RequestContext::with_facts(id.into(), remote, self.job.facts.clone().unwrap_or_default())
             .with_conditions(self.submitted.tokens_only())
+            .waiting(limits::JOB_READ_WAIT)
     }
 
     /// Returns the context for the command that makes the result visible. It carries all conditions
     /// of the original request.
     pub(crate) fn commit_context(&self) -> RequestContext {
-        self.context().with_conditions(self.submitted.whole())
+        let context = self.context().with_conditions(self.submitted.whole());
+        // A second restore would undo what was written after the first.
+        let is_restore = JobKind::of(&self.job) == Some(JobKind::Restore);
+        if is_restore { context.at_most_once(self.id()) } else { context }
     }
 
-    /// Persists the position now. Call this before a step that the next owner must know about.
-    /// It fails if the job was stopped or has another owner.
+    /// Persists the position now. Call this before a step that must be known to any node that
+    /// resumes the job. It fails if the job was stopped or has another owner.
     pub(crate) async fn save(&self) -> Result<(), Failure> {
         self.report_with_retries(self.report_of(JobState::Running, None))
             .await

@@ -1,7 +1,7 @@
-//! Chooses the job that a node starts next, so that one user's jobs do not delay another's.
+//! Chooses the job that a node starts next, so that one account's jobs do not delay another's.
 //!
-//! Most of a node's slots are kept for users who have no job running there. If those are taken
-//! too, the users take turns. Each user's jobs start in order.
+//! Most of a node's slots are kept for accounts that have no job running there. If those are taken
+//! too, the accounts take turns. Each account's jobs start in order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,22 +11,22 @@ use skep_placement::ids::RecordId;
 use super::{JobKind, job_id};
 use crate::limits;
 
-/// A queue of one user's jobs. Jobs that only need to be marked as done have a separate queue, so
-/// that they do not wait for copies.
+/// A queue of one account's jobs. Jobs that only need to be marked as done have a separate queue,
+/// so that they do not wait for copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct JobLane {
-    user: RecordId,
+    account: RecordId,
     has_work: bool,
 }
 
 impl JobLane {
     fn of(job: &JobRecord) -> Self {
-        let user = RecordId::try_from(job.user.as_ref()).unwrap_or_default();
-        Self { user, has_work: JobKind::of(job).is_some_and(JobKind::has_work) }
+        let account = RecordId::try_from(job.account.as_ref()).unwrap_or_default();
+        Self { account, has_work: JobKind::of(job).is_some_and(JobKind::has_work) }
     }
 }
 
-/// The jobs that run on this node, and the order of the users' turns.
+/// The jobs that run on this node, and the order of the accounts' turns.
 #[derive(Debug, Default)]
 pub(super) struct JobSchedule {
     running: BTreeMap<RecordId, JobLane>,

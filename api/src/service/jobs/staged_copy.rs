@@ -29,6 +29,7 @@ use super::steps::{step, transfer_step};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::id_bytes;
+use crate::service::past_copy::is_of_bin;
 use crate::service::place::RECYCLE_BIN;
 use crate::service::tree::{entry_id, is_folder};
 
@@ -49,8 +50,9 @@ pub(super) fn staged_path(job: RecordId, item: usize) -> EntryPath {
     EntryPath { base: id_bytes(derived_id(job, item, "hidden", b"")), names: vec![ITEM.to_owned()] }
 }
 
-/// Returns the id of an entry that is staged for `source`. A move or a restore keeps the lineage,
-/// and with it all restrictions. A copy is a new entry.
+/// Returns the id of an entry that is staged for `source`. For a move or a restore, the id keeps
+/// the source's lineage (it stays recognisable as the same entry), so all access restrictions still
+/// apply. A copy is a new entry.
 fn staged_id(running: &ClaimedJob, source: &[u8], derived: [u8; 16]) -> [u8; 16] {
     if JobKind::of(&running.job) == Some(JobKind::Copy) {
         return derived;
@@ -135,11 +137,12 @@ impl<'a> StagedCopy<'a> {
             self.notes([(&[][..], self.source)]).await?;
         }
         self.renew().await?;
-        // The target is read before the source, so a copy that another move has put there cannot be
-        // newer than this one.
+        // Read the target before the source. If another move has put its copy at the target, that
+        // copy then cannot be newer than ours.
         let seen = self.target_as_seen().await?;
         if self.endpoints.removal.is_some() {
-            // Linking may replace the target, so a move that cannot finish must fail before it.
+            // Linking may replace the target, so a move that cannot remove its source must fail
+            // before linking.
             self.endpoints.check_removable(self.running).await?;
             self.catch_up(position).await?;
             if is_folder(self.source) {
@@ -186,13 +189,18 @@ impl<'a> StagedCopy<'a> {
                 &context,
             )
             .await?;
-        // Subfolders are walked only to catch up, and may have been counted under another name.
+        // Count only the walk from the top. A subfolder is walked separately only while catching
+        // up, and may already have been counted under its old name.
         if folder.is_empty() {
             self.planned.count_page(&page.entries);
             self.check_room().await?;
         }
         if let Some(last) = page.entries.last() {
             after.clone_from(&last.names);
+        }
+        let more = page.more && !page.entries.is_empty();
+        if JobKind::of(&self.running.job) == Some(JobKind::Copy) {
+            page.entries.retain(|walked| !is_of_bin(walked));
         }
         for walked in &mut page.entries {
             walked.names.splice(0..0, folder.iter().cloned());
@@ -211,7 +219,7 @@ impl<'a> StagedCopy<'a> {
                 .filter_map(|walked| Some((walked.names.as_slice(), walked.entry.as_ref()?))),
         )
         .await?;
-        Ok((u64::try_from(page.entries.len()).unwrap_or(0), page.more && !page.entries.is_empty()))
+        Ok((u64::try_from(page.entries.len()).unwrap_or(0), more))
     }
 
     async fn files(&self, entries: &[WalkEntry]) -> Result<(), Failure> {
@@ -231,15 +239,11 @@ impl<'a> StagedCopy<'a> {
     }
 
     /// Copies the sources' notes to the staged entries. A single file that shares its content
-    /// already has its notes. Notes have no history, so a copy from the past gets none, except that
-    /// a restore keeps the current notes of the entries it replaces.
+    /// already has its notes. Notes have no history, so a copy from the past gets the current ones.
     async fn notes<'e>(
         &self,
         entries: impl IntoIterator<Item = (&'e [String], &'e Entry)>,
     ) -> Result<(), Failure> {
-        if self.is_past() && self.replacing.is_none() {
-            return Ok(());
-        }
         let wanted =
             entries.into_iter().filter(|_| self.source_instant != 0 || !self.same_datasource);
         let wanted =
@@ -247,9 +251,9 @@ impl<'a> StagedCopy<'a> {
         carried_notes::carry(self.running, self.endpoints, wanted).await
     }
 
-    /// Refuses to stage a member of a recycle bin if it would lose the protection of the folder
-    /// that it was deleted from. The Raft group restores that protection only in a folder named
-    /// like a bin.
+    /// Refuses to stage an entry that is in a recycle bin, if it would lose the access restrictions
+    /// of the folder that it was deleted from. The Raft group applies those restrictions only
+    /// inside a folder that has the name of a recycle bin.
     fn refuse_recycled(&self, names: &[String]) -> Result<(), Failure> {
         let is_move = self.endpoints.removal.is_some();
         let folder = match names {
@@ -355,7 +359,7 @@ impl<'a> StagedCopy<'a> {
         if self.endpoints.source.reach().is_none() {
             return Ok(());
         }
-        // Only the group knows whether the reach still covers the source.
+        // Only the source's Raft group can tell whether the user's rights still cover the source.
         let (path, at) = (Some(self.source_root.clone()), self.source_instant);
         let stat = query::What::Stat(StatQuery { path, at, ..StatQuery::default() });
         service.ask(&mut self.endpoints.source, stat, &self.running.context()).await?;

@@ -122,6 +122,9 @@ impl From<Precondition> for StoredPrecondition {
             etags_none,
             unmodified_since,
             fence,
+            // Only WebDAV stores conditions, and it cannot express these.
+            entry: _,
+            within: _,
         } = condition;
         Self { must_exist, must_not_exist, etags_any, etags_none, unmodified_since, fence }
     }
@@ -137,7 +140,8 @@ impl From<StoredPrecondition> for Precondition {
             unmodified_since,
             fence,
         } = condition;
-        Self { must_exist, must_not_exist, etags_any, etags_none, unmodified_since, fence }
+        let rest = Self::default();
+        Self { must_exist, must_not_exist, etags_any, etags_none, unmodified_since, fence, ..rest }
     }
 }
 

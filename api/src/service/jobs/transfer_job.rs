@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use skep_metadata::wire::meta::v1::{
-    CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, tree_command,
+    CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, Precondition, tree_command,
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::EntryId;
@@ -28,10 +28,10 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::id_bytes;
 use crate::service::place::Place;
-use crate::service::tree::{StatRequest, entry_id, is_folder};
+use crate::service::tree::{StatRequest, check_same_entry, entry_id, is_folder};
 use crate::service::user_path::UserPath;
 
-/// The maximum number of attempts to move a source that keeps changing to another datasource.
+/// The maximum number of attempts at a move to another datasource while its source keeps changing.
 const MOVE_TRIES: usize = 8;
 
 /// Processes all remaining items.
@@ -89,6 +89,7 @@ async fn item(
         .await?
         .ok_or_else(|| Failure::not_found(node))?;
     if !position.is_started() {
+        check_same_entry(&source, parameters.node_ids.get(position.item).map_or("", |id| id))?;
         let there = running
             .service()
             .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
@@ -152,12 +153,12 @@ async fn begin(
     if endpoints.is_across() {
         endpoints.check_removable(running).await?;
     }
-    // A retried single-command copy would overwrite its own result. A staged copy is linked only
-    // once.
+    // A copy that may overwrite its target is always staged. As a single command, its retry would
+    // overwrite its own result, whereas a staged copy is linked only once.
     position.stepwise = endpoints.overwrite && endpoints.removal.is_none();
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
-    // Through a share, no instant before its creation can be read.
+    // A share does not allow reading the state from before the share was created.
     let since = endpoints.source.reach().map_or(0, |reach| reach.since);
     position.at = if is_folder(source) { stamp.max(since) } else { 0 };
     position.work = ItemProgress::of(&source.sums.unwrap_or_else(|| FolderSums {
@@ -339,8 +340,8 @@ async fn move_across(
             }
             Ok(SourceRemoval::Changed) => (!is_folder(source)).then(source_changed),
             Ok(SourceRemoval::Elsewhere) => {
-                // The copy may be all that is left: it may have replaced the copy of a second move,
-                // which then removed the source.
+                // Keep the copy, because it may be the only one left. A second move of the same
+                // source may have removed the source after our copy replaced that move's copy.
                 let why = "somebody else moved or deleted it during the move; the copy was kept";
                 return Err(Failure::new(ErrorCode::Conflict, why));
             }
@@ -377,7 +378,10 @@ async fn copy_at_once(
         from: Some(endpoints.source.subject().entry()),
         to: Some(endpoints.target.subject().entry()),
         seed: id_bytes(derived_id(running.id(), item, "copy", b"")),
-        condition: endpoints.condition.clone(),
+        condition: Some(Precondition {
+            entry: id_bytes(source.0),
+            ..endpoints.condition.clone().unwrap_or_default()
+        }),
         target_condition: endpoints.target_condition.clone(),
         ..CopyEntry::default()
     };
@@ -402,7 +406,11 @@ async fn step_and_verify(
     let Err(failure) = taken else { return Ok(()) };
     if !matches!(
         failure.code,
-        ErrorCode::Unknown | ErrorCode::NotFound | ErrorCode::AlreadyExists | ErrorCode::Conflict
+        ErrorCode::Unknown
+            | ErrorCode::NotFound
+            | ErrorCode::AlreadyExists
+            | ErrorCode::Conflict
+            | ErrorCode::PreconditionFailed
     ) {
         return Err(failure);
     }

@@ -8,6 +8,7 @@ use skep_metadata::wire::meta::v1::{
     command, identity_command, job_command,
 };
 use skep_placement::ids::{GroupId, NodeId, RecordId};
+use skep_raft::fair_share::Meter;
 use skep_raft::workers::WorkerName;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
@@ -165,7 +166,7 @@ impl Worker {
             }),
         ];
         for what in sweeps {
-            // Full steps are repeated for as long as the deadline allows.
+            // Repeat while each command deletes a full batch, until the deadline.
             let context = cluster_context("sweep");
             while Instant::now() < context.deadline() {
                 let command = command_of(Actor::default(), 0, what.clone(), &context);
@@ -212,11 +213,14 @@ async fn work(service: Service, node: NodeId, job: JobRecord, stop: Cancellation
     let _counted = metrics::RunningJob::new();
     let worker = service.metadata().worker(WorkerName::Jobs);
     let _busy = worker.busy();
+    let shares = service.metadata().shares();
+    let meter = RecordId::try_from(job.account.as_ref())
+        .map_or_else(|_no_account| Meter::new(shares), |id| Meter::of_account(shares, id));
     let position = JobPosition::parse(&job.position_json);
     let running =
         ClaimedJob::new(service, node, job, position.as_ref().cloned().unwrap_or_default());
     let result = tokio::select! {
-        result = steps(&running, position.is_ok()) => result,
+        result = meter.run(Box::pin(steps(&running, position.is_ok()))) => result,
         dropped = running.keep_lease() => {
             let why = match dropped {
                 AbandonReason::LeaseLost => "cancelled or claimed by another node",
@@ -270,7 +274,7 @@ mod tests {
     use super::is_free;
 
     #[test]
-    fn a_job_is_free_when_queued_or_when_its_lease_ran_out() {
+    fn a_job_can_be_claimed_when_queued_or_when_its_lease_has_expired() {
         let job = |state: JobState, lease_until| JobRecord {
             state: state.into(),
             lease_until,

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use skep_metadata::state::people::is_internal;
+use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
     CreateFolder, EntryPath, HandOver, HeirHome, MoveEntry, TreeCommand, UserRecord,
     WorkspaceCommand, WorkspaceRoot, command, tree_command, workspace_command,
@@ -55,6 +56,8 @@ pub(crate) async fn run(
     };
     if let Some(heir) = &heir {
         step.heir.clone_from(&heir.id);
+        let kept = rights::cells_that_keep_their_limits(caller.view(), &user, heir)?;
+        step.kept_cells = kept.into_iter().map(|cell| id_bytes(cell.0)).collect();
         for workspace in caller.view().admin_workspaces()? {
             for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
                 step.homes.push(HeirHome {
@@ -75,7 +78,8 @@ pub(crate) async fn run(
     }
 }
 
-/// Moves a user's own folder, if there is one, into the heir's. Returns the id of the heir's.
+/// Moves a user's home folder, if there is one, into the heir's home folder. Returns the id of the
+/// heir's home folder.
 async fn move_home(
     caller: &Caller,
     root: &WorkspaceRoot,

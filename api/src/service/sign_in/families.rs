@@ -1,5 +1,6 @@
 //! Lists and ends sessions, and derives short-lived tokens from them. A session is a *family* of
-//! tokens and tickets that go back to one sign-in.
+//! tokens and tickets (secrets that are exchanged for tokens), all of which descend from one
+//! sign-in.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -79,7 +80,8 @@ impl Service {
         self.store_token(&proof, access, context).await
     }
 
-    /// Issues a sliding token with one scope, for an editor. It ends with the caller's session.
+    /// Issues a sliding token with one scope, for an editor. It ends with the caller's session or
+    /// personal token.
     pub(crate) async fn create_document_token(
         &self,
         proof: AccountProof,
@@ -88,13 +90,19 @@ impl Service {
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
         let user = steps::account(view, proof.subject().0)?;
+        let used = match proof.who().token_hash() {
+            Some(_) => proof.who().token(view)?.ok_or_else(ticket::ended)?,
+            None => TokenRecord::default(),
+        };
+        let is_personal = used.kind() == TokenKind::Personal;
         let parent = TokenRecord {
+            issuer_hash: if is_personal { used.hash.clone() } else { Bytes::new() },
             user: user.id,
             user_revision: user.revision,
             label: scope.clone(),
             scopes: vec![scope],
             auto_refresh_seconds: limits::DOCUMENT_LIFETIME.as_secs(),
-            ..proof.who().token(view)?.unwrap_or_default()
+            ..used
         };
         let token = self.draw_in(&parent, TokenKind::Document, limits::DOCUMENT_LIFETIME, context);
         self.store_token(&proof, token, context).await

@@ -1,8 +1,11 @@
 //! Tests rules on calls and sign-ins, and that administrators cannot lock themselves out.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use axum::body::Body;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use futures_util::{SinkExt, StreamExt, stream};
 use http::Request;
 use serde_json::{Value, json};
@@ -90,7 +93,7 @@ async fn a_rule_on_addresses_closes_every_protocol_despite_a_forged_header() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_rule_on_signing_in_also_stops_sessions_that_are_carried_outside() {
+async fn a_sign_in_rule_also_stops_existing_sessions_at_a_forbidden_address() {
     let office = Office::start().await;
     office.store(&deny("*", "oidc", "login", from_outside())).await;
     let sign_in =
@@ -105,6 +108,35 @@ async fn a_rule_on_signing_in_also_stops_sessions_that_are_carried_outside() {
     }
     let refused = office.logs("+MsgId:3 +Rule:test/rule").await;
     assert_eq!(column(&refused, "/UserName"), ["bob", "admin"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn passwords_cannot_be_tried_from_where_signing_in_is_closed() {
+    let office = Office::start().await;
+    let basic = async |address: &str, credentials: &str| {
+        let request = Request::get("/a/tree/stat/common-files")
+            .header("authorization", format!("Basic {}", STANDARD.encode(credentials)))
+            .extension(SocketAddr::new(address.parse().unwrap(), 1));
+        office.node.send(request.body(Body::empty()).unwrap()).await.status
+    };
+    let right = format!("admin:{PASSWORD}");
+    for group in [
+        deny("profile:anon", "rest:/frontend/session", "POST", from_outside()),
+        deny("*", "rest:/tree<.*>", "GET", from_outside()),
+    ] {
+        office.store(&group).await;
+        assert_eq!([basic(OFFICE, &right).await, basic(OFFICE, "admin:wrong").await], [200, 401]);
+        for credentials in [right.as_str(), "admin:wrong", "nobody:wrong"] {
+            assert_eq!(basic(OUTSIDE, credentials).await, 403, "{credentials}: {group}");
+        }
+        office.call("DELETE /a/policy/test", &Value::Null).await;
+    }
+    office.store(&deny("user:admin", "oidc", "login", from_outside())).await;
+    assert_eq!(basic(OUTSIDE, "admin:wrong").await, 403);
+    let wrong = json!({"AuthInfo": {"type": "credentials", "login": "admin", "password": "wrong"}});
+    let line = "POST /a/frontend/session";
+    assert_eq!(office.send(OUTSIDE, &office.bob, line, &wrong.to_string()).await.status, 403);
     office.node.stop().await;
 }
 
@@ -195,7 +227,7 @@ async fn no_rule_applies_to_the_operator() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_rule_stays_with_its_user_and_an_outdated_form_is_refused() {
+async fn a_reused_login_inherits_no_rule_and_a_stale_policy_update_is_refused() {
     let office = Office::start().await;
     let stored = office.store(&deny("user:bob", "dav:<.*>", "GET", always())).await;
     assert_eq!(stored["Policies"][0]["subjects"], json!(["user:bob"]));

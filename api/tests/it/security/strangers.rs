@@ -1,4 +1,4 @@
-//! Tests that strangers can neither get around a check nor use up a node's resources.
+//! Tests that untrusted clients can neither get around a check nor use up a node's resources.
 
 use std::io::{Cursor, Write};
 use std::net::SocketAddr;
@@ -9,6 +9,8 @@ use futures_util::{StreamExt, stream};
 use http::Request;
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
+use skep_api::auth::secret::Secret;
+use skep_api::auth::token::form_proof;
 use skep_api::limits;
 use zip::write::SimpleFileOptions;
 
@@ -179,5 +181,53 @@ async fn a_long_if_header_below_many_locks_does_not_stall_the_datasource() {
     let token = "<opaquelocktoken:07070707-0707-0707-0707-070707070707>";
     let lists = format!("({}{token})", format!("Not{token}").repeat(63)).repeat(64);
     assert_eq!(node.dav("HEAD", &folders[3], &[("if", lists.as_str())], "").await.status, 412);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_promotion_ends_the_password_that_the_creator_chose() {
+    let Office { node, admin, bob } = Office::start().await;
+    node.call_as(&bob, "PUT", "/a/user/eve", json!({"Password": "chosen by bob"})).await;
+    node.call_as(&admin, "PUT", "/a/user/eve", json!({"Attributes": {"profile": "admin"}})).await;
+    let info = json!({"type": "credentials", "login": "eve", "password": "chosen by bob"});
+    let body = json!({"AuthInfo": info}).to_string();
+    assert_eq!(node.visit("POST", "/a/frontend/session", &[], &body).await.status, 401);
+    node.stop().await;
+}
+
+/// Returns the token of a new session of a link.
+async fn visitor_token(node: &Node, link: &TestShare) -> String {
+    let site = [("x-pydio-minisite", link.card["LinkHash"].as_str().expect("a hash"))];
+    let session = node.visit("POST", "/a/frontend/session", &site, "{}").await.json();
+    session["JWT"].as_str().expect("a token").to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_against_uploads_through_links_also_holds_for_their_sessions() {
+    let office = Office::start().await;
+    let (node, link) = (&office.node, link(&office.node, "0").await);
+    let token = visitor_token(node, &link).await;
+    let form = format!(
+        "--B\r\nContent-Disposition: form-data; name=\"proof\"\r\n\r\n{}\r\n--B\r\n\
+         Content-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\ntext\r\n--B--\r\n",
+        form_proof(&Secret::new(token.clone()))
+    );
+    let (cookie, path) = (format!("skep_session={token}"), format!("/web/upload/{}", link.slug));
+    let headers = [("cookie", &*cookie), ("content-type", "multipart/form-data; boundary=B")];
+    assert_eq!(node.visit("POST", &path, &headers, &form).await.status, 303);
+    office.store(&deny("profile:anon", "public:<.*>", "POST", always())).await;
+    let form = form.replace("\"a\"", "\"b\"");
+    assert_eq!(node.visit("POST", &path, &headers, &form).await.status, 403);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_visitor_does_not_learn_the_author_of_a_version() {
+    let node = Node::start().await;
+    let link = link(&node, "0").await;
+    node.write("common-files/box/a", "text").await;
+    let body = json!({"NodePaths": [format!("{}/a", link.slug)], "Versions": true});
+    let shown = node.rest(&visitor_token(&node, &link).await, "POST", "/a/tree/stats", &body).await;
+    assert_eq!(shown.json()["Nodes"][0]["MetaStore"]["versionDescription"], "\"version 1\"");
     node.stop().await;
 }

@@ -89,3 +89,18 @@ async fn links_end_at_a_hand_over_until_the_heir_opens_them() {
     assert_eq!(office.stranger("GET", &link, "/download").await.text(), "the plan");
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cell_that_would_show_more_ends_until_the_heir_opens_it() {
+    let office = Office::open().await;
+    let guest = office.node.external(&office.ana, "guest").await;
+    let cell = office.cell(&[(&guest.id, "r")]).await;
+    office.deny(&office.ana, PLAN).await;
+    office.administer("DELETE", "/a/user/ana?heir=bob", Value::Null).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 404);
+    let mut card = office.send(&office.bob, "GET", &card_path(&cell)).await.json();
+    card["AccessEnd"] = json!("0");
+    office.node.call_as(&office.bob, "PUT", "/a/share/cell", json!({"Room": card})).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
+    office.close().await;
+}

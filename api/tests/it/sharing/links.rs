@@ -113,7 +113,7 @@ async fn sharing_rules_bind_new_links_and_mark_old_ones() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_label_follows_the_name_until_it_is_edited() {
+async fn a_links_label_follows_its_targets_name_until_the_label_is_edited() {
     let office = Office::open().await;
     let following = office.link(PLAN, json!({})).await;
     let edited = office.link(PLAN, json!({"Label": "For the council"})).await;
@@ -140,5 +140,21 @@ async fn the_audit_has_each_download_and_no_hash() {
         assert_eq!(lines.iter().filter(|line| line.action == action).count(), 1, "{action}");
     }
     assert!(!format!("{lines:?}").contains(&text_of(&link.card["LinkHash"])), "{lines:?}");
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_address_of_a_deleted_link_is_reserved_for_its_owner() {
+    let office = Office::open().await;
+    let link = office.link(PLAN, json!({})).await;
+    office.call("DELETE", &format!("/a/share/link/{}", link.uuid), json!(null)).await;
+    office.node.mkdir("common-files/box").await;
+    let mut request = link_request("common-files/box", &["Upload"]);
+    request["UpdateCustomHash"] = link.card["LinkHash"].clone();
+    for (who, status) in [(&office.bob, 409), (&office.ana, 200)] {
+        assert_eq!(office.stranger("GET", &link, "").await.status, 404);
+        let answer = office.node.status_as(who, "PUT", "/a/share/link", request.clone()).await;
+        assert_eq!(answer, status);
+    }
     office.close().await;
 }

@@ -117,6 +117,20 @@ async fn ten_wrong_codes_close_the_second_step_for_ten_minutes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sign_in_of_the_owner_makes_up_for_only_one_wrong_code() {
+    let node = Node::start().await;
+    let recovery = enrol(&node, &node.admin().await).await;
+    let guesser = submit(&node, "/login", ADMIN).await;
+    let guess = async || answer_step(&node, &guesser, ("code", "wrong")).await.status;
+    for _ in 0..9 {
+        assert_eq!(guess().await, 403);
+    }
+    assert_eq!(sign_in_with(&node, &recovery[0]).await, 303);
+    assert_eq!([guess().await, guess().await, guess().await], [403, 403, 429]);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_required_factor_is_set_up_before_the_session_begins() {
     let node = Node::start().await;
     let (admin, old) = (node.admin().await, cookie_of(&submit(&node, "/login", ADMIN).await));
@@ -178,7 +192,7 @@ async fn the_stored_factor_shows_no_secret_and_is_deleted_with_its_user() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pauses_grow_although_the_user_signs_in_between_them() {
+async fn lockouts_get_longer_even_if_the_user_signs_in_between_them() {
     let node = Node::start().await;
     let recovery = enrol(&node, &node.admin().await).await;
     for (minutes, code) in [10, 20, 40].into_iter().zip(&recovery) {

@@ -74,3 +74,27 @@ async fn users_revoke_only_their_own_tokens() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_document_token_ends_with_the_personal_token_that_made_it() {
+    let node = Node::start().await;
+    create_files(&node).await;
+    let admin = node.admin().await;
+    let derive = async |personal: &Value| {
+        let (token, file) =
+            (text_of(&personal["AccessToken"]), json!({"Path": "personal-files/out"}));
+        node.rest(&token, "POST", "/a/auth/token/document", &file).await.json()
+    };
+    let create =
+        async |wanted| node.call_as(&admin, "POST", "/a/auth/token/personal", wanted).await;
+    let (revoked, expiring) = (create(json!({})).await, create(json!({"AutoRefresh": 100})).await);
+    let documents = [derive(&revoked).await, derive(&expiring).await];
+    expect(&node, &documents[0], &[("GET", "~/out", 200)]).await;
+    let revoke = format!("/a/auth/tokens/{}", text_of(&revoked["TokenUuid"]));
+    node.call_as(&admin, "DELETE", &revoke, Value::Null).await;
+    expect(&node, &documents[0], &[("GET", "~/out", 401)]).await;
+    expect(&node, &documents[1], &[("GET", "~/out", 200)]).await;
+    node.skip_seconds(101).await;
+    expect(&node, &documents[1], &[("GET", "~/out", 401)]).await;
+    node.stop().await;
+}

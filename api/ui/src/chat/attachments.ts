@@ -7,6 +7,7 @@ import { itemUrl } from '../core/router.svelte';
 import { workspaceOf } from '../core/session.svelte';
 import { nameOf } from '../files/item';
 import { t } from '../language/language';
+import { Destination } from '../upload/destination';
 import { uploads } from '../upload/queue.svelte';
 import { isTooLong, Room } from './room.svelte';
 
@@ -19,7 +20,9 @@ export function attach(files: Iterable<File>, { cell, folder }: { cell: string; 
     const title = t`${nameOf(path)} was uploaded, but isn’t shown in the chat`;
     announcing = announcing.then(() => report(title, () => announce(cell, path)));
   }
-  for (const file of files) uploads.add(file, folder, file.name, { needsFreeName: true, onDone });
+  const destination = new Destination(folder);
+  for (const file of files)
+    uploads.add(file, destination, file.name, { needsFreeName: true, onDone });
 }
 
 /** Opens the room again, because an upload can outlast the chat's panel. */

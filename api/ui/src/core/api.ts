@@ -23,6 +23,7 @@ export interface RequestOptions {
 
 const RETRIES = 5;
 const RETRIES_WHILE_UNKNOWN = 30;
+const RETRY_AFTER_MS_MAX = 60_000;
 const SILENCE_MS = 2000;
 const DOT_SEGMENT = /^[^?]*\/(\.|%2e){1,2}([/?]|$)/i;
 
@@ -84,7 +85,7 @@ export async function retrying<T>(
         if (retry >= (isUnknown ? RETRIES_WHILE_UNKNOWN : RETRIES)) {
           throw isUnknown ? new Error(t`It isn't known whether the change was saved`) : error;
         }
-        await pause(backoffMs(retry));
+        await pauseAfter(error, retry, options.signal);
       }
     }
   } finally {
@@ -148,7 +149,12 @@ function fetchWithProgress(
     call.upload.onprogress = (event) => onProgress(event.loaded);
     call.onloadend = () => {
       sent.signal.onabort = null;
-      if (call.status) resolve(new Response(call.responseText || null, { status: call.status }));
+      const headers = ['retry-after', 'x-request-id'].map((name): [string, string] => [
+        name,
+        call.getResponseHeader(name) ?? '',
+      ]);
+      if (call.status)
+        resolve(new Response(call.responseText || null, { status: call.status, headers }));
       else reject(new TypeError('the connection failed'));
     };
     sent.signal.onabort = () => call.abort();
@@ -160,6 +166,17 @@ export const backoffMs = (retry: number) =>
   Math.min(250 * 2 ** retry, 4000) * (0.75 + Math.random() / 2);
 
 export const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Waits before a retry, at least as long as the server has asked. An abort ends the wait. */
+export async function pauseAfter(error: unknown, retry: number, signal?: AbortSignal) {
+  const askedMs = error instanceof ApiError ? Math.min(error.retryAfterMs, RETRY_AFTER_MS_MAX) : 0;
+  signal?.throwIfAborted();
+  await new Promise((resolve) => {
+    signal?.addEventListener('abort', resolve, { once: true });
+    setTimeout(resolve, Math.max(askedMs, backoffMs(retry)));
+  });
+  signal?.throwIfAborted();
+}
 
 /** Draws 128 bits. `crypto.randomUUID` is missing on plain HTTP. */
 export const randomId = () => crypto.getRandomValues(new Uint32Array(4)).join('-');

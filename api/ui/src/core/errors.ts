@@ -12,17 +12,20 @@ export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
   readonly requestId: string;
+  /** The time that the server asks to wait before the next attempt, or 0. */
+  readonly retryAfterMs: number;
 
-  constructor(status: number, body: RestError, requestId = '') {
+  constructor(status: number, body: RestError, headers = new Headers()) {
     super(body.Detail || t`The server couldn't handle the request (status ${status})`);
     this.status = status;
     this.code = body.Meta?.code ?? '';
-    this.requestId = requestId;
+    this.requestId = headers.get('x-request-id') ?? '';
+    this.retryAfterMs = Number(headers.get('retry-after')) * 1000 || 0;
   }
 
   static async of(response: Response) {
     const body = await response.json().catch(() => ({}));
-    return new ApiError(response.status, body, response.headers.get('x-request-id') ?? '');
+    return new ApiError(response.status, body, response.headers);
   }
 }
 

@@ -177,7 +177,7 @@
   {@render footer?.()}
 </main>
 
-{#if panel.tab && detailed && !isPast}
+{#if panel.tab && detailed}
   <Panel item={detailed} onclose={() => runFromBar(panel.toggle)} />
 {:else}
   {@render aside?.()}
@@ -185,6 +185,7 @@
 
 {#if previewed}<Preview
     item={previewed}
+    neighbours={items}
     onstep={previewNext}
     onclose={() => (previewed = undefined)}
   />{/if}

@@ -7,7 +7,7 @@
 <script lang="ts">
   import CellChat from '../chat/CellChat.svelte';
   import { hasCode } from '../core/api';
-  import { formatNumber, formatTime } from '../core/format';
+  import { formatBytes, formatDuration, formatNumber, formatTime } from '../core/format';
   import { isTyping } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
   import { folderUrl, itemUrl, navigate, route } from '../core/router.svelte';
@@ -136,6 +136,14 @@
   {/if}
   {#if !isMissing}<Problem error={folder.error} retry={() => folder.refresh()} />{/if}
 
+  {#if listing?.binLimits && !at}
+    {const { Seconds, Bytes } = $derived(listing.binLimits)}
+    <p class="group">
+      {#if Seconds}{t`Items are deleted permanently after ${formatDuration(Seconds)} here.`}{/if}
+      {#if Bytes}{t`Above ${formatBytes(Bytes)}, the oldest items are deleted permanently.`}{/if}
+      {#if !Seconds && !Bytes}{t`Items stay here until somebody deletes them permanently.`}{/if}
+    </p>
+  {/if}
   {#if paging}<p class="group">
       {t`With ${formatNumber(paging.total)} items, this folder is sorted only by name, capitals first. You can select only the items near those on the screen.`}
     </p>{/if}

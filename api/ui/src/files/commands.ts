@@ -45,7 +45,7 @@ export function commandsFor(items: Item[], context: CommandContext): Command[][]
   if (items.length === 0) return [];
   const { listing } = context;
   const groups = items[0].at
-    ? [pastCommands(items)]
+    ? [pastCommands(items), panelCommands(items, context)]
     : isInBin(listing)
       ? [binCommands(items, listing!)]
       : [
@@ -160,7 +160,7 @@ function panelCommands(items: Item[], { showPanel }: CommandContext): Command[] 
     {
       label: t`Versions`,
       icon: 'versions',
-      when: isOne && !items[0].isFolder,
+      when: isOne && !items[0].isFolder && !items[0].at,
       run: () => showPanel('versions'),
     },
     {

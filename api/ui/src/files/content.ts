@@ -33,6 +33,9 @@ export async function readBytes(item: Item, bytesMax: number, signal: AbortSigna
   return (await request('GET', await sign(item), { headers, signal })).arrayBuffer();
 }
 
+export const readStream = async (item: Item, signal: AbortSignal) =>
+  (await request('GET', await sign(item), { signal })).body!;
+
 /** Returns the beginning of a file, or `null` if it is not text. */
 export async function readText(item: Item, signal: AbortSignal) {
   const text = new TextDecoder().decode(await readBytes(item, TEXT_BYTES_MAX, signal));

@@ -22,6 +22,8 @@ export interface Listing {
   root: string | null;
   /** This is set if `items` are only a part of the folder. */
   stretch?: Stretch;
+  /** The age and the total size above which a recycle bin loses items. 0 means unlimited. */
+  binLimits?: { Seconds: number; Bytes: number } | null;
   requestedAtMs: number;
 }
 
@@ -74,6 +76,7 @@ export function list(path: string, options: ListOptions = {}) {
           items: [],
           canEdit: line.CanEdit,
           root: line.Root,
+          binLimits: line.BinLimits,
           requestedAtMs,
         };
         if (range || line.Total > WHOLE_ITEMS_MAX)

@@ -44,23 +44,23 @@ async function change(
 const batch = (Operations: object[]) => post('/a/tree/batch', { Operations });
 
 /** Applies a step to each item, unless one has been replaced since the person saw it. */
-async function batchIfSame(items: Item[], stepOf: (item: Item, index: number) => object) {
-  // A folder's ETag changes with everything below it, so folders are compared by id.
-  const folders = items.filter(({ isFolder }) => isFolder);
-  for (const [parent, seen] of Map.groupBy(folders, ({ path }) => parentOf(path))) {
-    const present = await list(parent, { onlyFolders: true });
-    const paths = new Map(present.items.map(({ id, path }) => [id, path]));
-    if (seen.some(({ id, path }) => paths.get(id) !== path))
-      throw new Error(t`It may have been moved or deleted.`);
-  }
+function batchIfSame(items: Item[], stepOf: (item: Item, index: number) => object) {
   return batch(
     items.map((item, index) => ({
       Path: item.path,
+      Uuid: item.id,
+      // A folder's ETag changes with everything below it.
       IfMatch: item.isFolder ? '' : item.etag,
       ...stepOf(item, index),
     })),
   );
 }
+
+/** Names the sources of a job, so that it takes no other items that have their paths by then. */
+const sources = (items: Item[]) => ({
+  nodes: items.map(pathInTime),
+  nodeIds: items.map(({ id }) => id),
+});
 
 async function runJob(name: string, parameters: object) {
   const { JobUuid } = await put<{ JobUuid: string }>(`/a/jobs/user/${name}`, {
@@ -114,8 +114,7 @@ export async function move(chosen: Item[], target: string) {
               action: t`Move without older versions`,
             });
           canUndo = false;
-          if (isWanted)
-            await runJob('move', { nodes: some.map(pathInTime), target, targetParent: true });
+          if (isWanted) await runJob('move', { ...sources(some), target, targetParent: true });
         },
       ),
     // A move to another workspace may need a question and a long job.
@@ -135,7 +134,7 @@ export async function move(chosen: Item[], target: string) {
 
 export async function copy(items: Item[], target: string) {
   await change(items, t`Copying…`, (some) =>
-    runJob('copy', { nodes: some.map(pathInTime), target, targetParent: true }),
+    runJob('copy', { ...sources(some), target, targetParent: true }),
   );
   changed(target);
   toast(t`${describe(items)} copied to ${labelOf(target)}`);
@@ -167,7 +166,7 @@ export async function deletePermanently(items: Item[]) {
 
 export async function restoreRecycled(items: Item[]) {
   await change(items, t`Restoring…`, (some) =>
-    post('/a/tree/restore', { Nodes: some.map(({ path }) => ({ Path: path })) }),
+    post('/a/tree/restore', { Nodes: some.map(({ id, path }) => ({ Path: path, Uuid: id })) }),
   );
   toast(t`${describe(items)} restored`);
 }

@@ -7,24 +7,13 @@
   import { t } from '../language/language';
   import Loaded from '../ui/Loaded.svelte';
   import Table from '../ui/Table.svelte';
-
-  // Browsers also name the ones that they descend from, so the order matters.
-  const BROWSERS = { 'Edg/': 'Edge', Firefox: 'Firefox', Chrome: 'Chrome', Safari: 'Safari' };
-  const SYSTEMS = ['Android', 'iPhone', 'iPad', 'Windows', 'Mac', 'Linux'];
+  import { deviceOf } from './device';
 
   const sessions = liveResource((signal) =>
     get<Schema<'SessionList'>>('/a/skep/sessions', { signal }),
   );
   const signOut = (path: string) =>
     report(t`The session wasn’t signed out`, () => del(path).then(sessions.refresh));
-
-  function deviceOf({ UserAgent, Client }: { UserAgent: string; Client: string }) {
-    const browser = Object.entries(BROWSERS).find(([mark]) => UserAgent.includes(mark))?.[1];
-    const system = SYSTEMS.find((name) => UserAgent.includes(name));
-    return browser && system
-      ? t`${browser} on ${system}`
-      : UserAgent || Client || t`Unknown device`;
-  }
 </script>
 
 <div class="line">

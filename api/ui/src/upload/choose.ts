@@ -2,6 +2,7 @@
 
 import { createFolder } from '../files/operations';
 import { t } from '../language/language';
+import { Destination } from './destination';
 import { uploads } from './queue.svelte';
 
 export function chooseFiles(take: (files: FileList) => void, what: 'files' | 'folder' = 'files') {
@@ -13,11 +14,13 @@ export function chooseFiles(take: (files: FileList) => void, what: 'files' | 'fo
 
 export const chooseUploads = (folder: string, what: 'files' | 'folder') =>
   chooseFiles((files) => {
-    for (const file of files) uploads.add(file, folder, file.webkitRelativePath || file.name);
+    const destination = new Destination(folder);
+    for (const file of files) uploads.add(file, destination, file.webkitRelativePath || file.name);
   }, what);
 
 export async function uploadDropped({ items }: DataTransfer, folder: string) {
   const failed: string[] = [];
+  const destination = new Destination(folder);
 
   async function walk(entry: FileSystemEntry) {
     try {
@@ -25,7 +28,7 @@ export async function uploadDropped({ items }: DataTransfer, folder: string) {
         const file = await new Promise<File>((...settle) =>
           (entry as FileSystemFileEntry).file(...settle),
         );
-        return uploads.add(file, folder, entry.fullPath.slice(1));
+        return uploads.add(file, destination, entry.fullPath.slice(1));
       }
       const members = await membersOf(entry as FileSystemDirectoryEntry);
       if (members.length === 0) await createFolder(folder + entry.fullPath, true);
@@ -38,7 +41,7 @@ export async function uploadDropped({ items }: DataTransfer, folder: string) {
   // The browser empties `items` at the first await.
   const dropped = [...items].map((item) => item.webkitGetAsEntry() ?? item.getAsFile());
   for (const found of dropped) {
-    if (found instanceof File) uploads.add(found, folder, found.name);
+    if (found instanceof File) uploads.add(found, destination, found.name);
     else if (found) await walk(found);
   }
   if (failed.length > 0) throw new Error(t`These items were left out: ${failed.join(', ')}`);

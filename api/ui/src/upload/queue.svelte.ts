@@ -4,6 +4,7 @@
 import { changed } from '../files/changes';
 import type { Item } from '../files/item';
 import { freePath } from '../files/operations';
+import type { Destination } from './destination';
 import { Transfer } from './transfer';
 
 const RUNNING_MAX = 3;
@@ -32,11 +33,12 @@ class UploadQueue {
 
   add(
     file: File,
-    folder: string,
+    destination: Destination,
     below: string,
     options?: Pick<Upload, 'needsFreeName' | 'onDone'>,
   ) {
-    const transfer = new Transfer(file, `${folder}/${below}`);
+    const { folder } = destination;
+    const transfer = new Transfer(file, `${folder}/${below}`, destination);
     this.#all.push({
       transfer,
       group: `${folder}/${below.split('/')[0]}`,

@@ -9,11 +9,10 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex, concatBytes } from '@noble/hashes/utils.js';
 import {
   ApiError,
-  backoffMs,
   encodePath,
   get,
   hasCode,
-  pause,
+  pauseAfter,
   post,
   put,
   type RequestOptions,
@@ -21,6 +20,7 @@ import {
 import type { Schema } from '../core/schema';
 import { noteOf, type Item } from '../files/item';
 import { ifMissing, stat } from '../files/listing';
+import type { Destination } from './destination';
 import { discard, forget, note, unfinished, uploadUrl } from './unfinished';
 
 type Progress = Schema<'skepUpload'>;
@@ -41,6 +41,7 @@ export class Transfer {
   constructor(
     readonly file: File,
     public path: string,
+    readonly destination: Destination,
   ) {}
 
   /** Sends the file, and waits out failures. Returns the item that is in its way, if any. */
@@ -53,7 +54,7 @@ export class Transfer {
         if (!isPassing(error)) throw error;
         if (!this.obstacle) retry = 0;
         this.obstacle = error;
-        await pause(backoffMs(retry));
+        await pauseAfter(error, retry, signal);
       }
     }
   }
@@ -70,6 +71,8 @@ export class Transfer {
       [this.replaces ? 'if-match' : 'if-none-match']: this.replaces ? `"${this.replaces}"` : '*',
       'x-oc-mtime': String(Math.max(0, Math.floor(this.file.lastModified / 1000))),
     };
+    const within = await this.destination.idsAbove(this.path);
+    if (within.length > 0) headers['x-skep-within'] = within.join();
     try {
       if (this.file.size <= WHOLE_BYTES_MAX) await this.#sendWhole({ ...options, headers });
       else await this.#sendParts({ ...options, headers });

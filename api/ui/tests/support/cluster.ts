@@ -1,7 +1,7 @@
 // Kills and restarts the nodes of the test cluster. Its `cluster.json` always has the current
 // process ids, because Playwright replaces the worker process after a failed test.
 import { spawn } from 'node:child_process';
-import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 
@@ -20,6 +20,10 @@ export class Cluster {
   readonly admin = this.#file.admin;
   /** Additional variables for the nodes that `start` starts. */
   environment: Record<string, string> = {};
+
+  get isRemoved() {
+    return !existsSync(this.#path);
+  }
 
   /** Kills a node with SIGKILL and waits until its port is closed. */
   async kill(index: number) {

@@ -19,7 +19,8 @@ export const test = base.extend<Fixtures>({
   cluster: async ({}, use) => {
     const cluster = new Cluster();
     await use(cluster);
-    await cluster.start(...cluster.nodes.keys());
+    // Hooks get this fixture too, including the one that removes a file's own cluster.
+    if (!cluster.isRemoved) await cluster.start(...cluster.nodes.keys());
   },
   baseURL: ({ cluster }, use) => use(cluster.nodes[0]!.api),
   admin: ({ cluster }, use) => use(new Client(cluster.admin.login, cluster.admin.password)),

@@ -74,3 +74,27 @@ async fn a_pass_resumes_after_a_restart_and_repeats_by_itself() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_device_that_has_lost_a_segment_requests_a_scrub() {
+    let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
+    store(&cluster, 0, &mut oracle, COUNT, LENGTH).await;
+    cluster.wait_repaired(0, LIMIT).await;
+    cluster.stop(2).await;
+    for segment in find(&node_folder(&cluster, 2), &["/segments/"]) {
+        fs::remove_file(segment).unwrap();
+    }
+    run(&cluster, &["worker", "pause", "scrub"]).await;
+    cluster.start_again(2).await;
+    wait_for_status(&cluster, 0, "a warning that nobody asked for", |status| {
+        status["warnings"].to_string().contains("has lost records")
+            && status["full_redundancy"] == false
+    })
+    .await;
+    run(&cluster, &["worker", "resume", "scrub"]).await;
+    let found = findings(&scrubbed(&cluster).await);
+    assert!(matches!(found, [0, (1..), 0]), "{found:?}");
+    cluster.wait_repaired(0, LIMIT).await;
+    cluster.kill(0);
+    oracle.check(&cluster.client(1)).await;
+}

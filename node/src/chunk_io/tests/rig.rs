@@ -449,6 +449,7 @@ pub(super) fn request() -> ContentWriteRequest {
         from: String::new(),
         datasource: DATASOURCE,
         actor: meta::Actor::default(),
+        account: Bytes::new(),
         expected_length: None,
         want_md5: false,
         is_part: false,

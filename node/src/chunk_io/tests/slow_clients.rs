@@ -18,6 +18,7 @@ const SOON: Duration = Duration::from_secs(5);
 fn by(user: &'static str) -> ContentWriteRequest {
     ContentWriteRequest {
         actor: meta::Actor { user: Bytes::from_static(user.as_bytes()), login: user.to_owned() },
+        account: Bytes::from_static(user.as_bytes()),
         ..request()
     }
 }

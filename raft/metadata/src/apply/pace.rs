@@ -1,54 +1,58 @@
-//! Makes a user pause after a batch or a copy that kept the whole group waiting.
+//! Makes an account pause after its commands have kept the group busy while others were waiting.
 //!
-//! The pause is part of the state, so parallel requests, other gateways and abandoned requests do
-//! not escape it. A rejected command counts too.
-
-use skep_placement::ids::RecordId;
+//! Each account has a leaky bucket of reads. The bucket is part of the state, so parallel requests,
+//! other gateways and abandoned requests do not escape it. A rejected command counts too. An
+//! account that has the group to itself pays only for very large commands.
 
 use crate::keys::PauseKey;
 use crate::state::limits;
-use crate::state::rejection::Stop;
+use crate::state::rejection::{Stop, refuse_with};
 use crate::state::transaction::Transaction;
+use crate::store::StateError;
 use crate::wire::meta::v1::tree_command::What;
-use crate::wire::meta::v1::{Command, Rejection, RejectionCode, command};
+use crate::wire::meta::v1::{Command, RejectionCode, command};
 
 const SECOND: u64 = 1_000_000;
+/// The time in which a full bucket drains.
+const BURST: u64 = (limits::READS_WITHOUT_PAUSE / limits::READS_PER_SECOND) as u64 * SECOND;
 
-/// Rejects a batch or a copy during its user's pause. The rejection's value is the seconds left.
+/// Rejects a tree command during its account's pause. The rejection's value is the seconds left.
 pub(super) fn check(transaction: &mut Transaction<'_>, command: &Command) -> Result<(), Stop> {
-    let Some(key) = key_of(transaction, command) else { return Ok(()) };
-    let Some(ends_at) = transaction.get(&key)? else { return Ok(()) };
-    let seconds = ends_at.saturating_sub(transaction.clock()).div_ceil(SECOND);
-    // A longer pause means that the clock has been set back.
-    if seconds == 0 || seconds > limits::PAUSE_SECONDS_MAX {
-        transaction.delete(&key);
+    let Some(command::What::Tree(tree)) = &command.what else { return Ok(()) };
+    let is_large = matches!(tree.what, Some(What::Batch(_) | What::CopyEntry(_)));
+    // Rejecting the commit of a file would throw away its whole upload.
+    if matches!(tree.what, Some(What::PutFile(_))) || !(is_large || transaction.is_contended()) {
         return Ok(());
     }
-    Err(Stop::Refused(Rejection {
-        code: RejectionCode::TooFrequent.into(),
-        detail: format!("your last batch or copy was very large; try again in {seconds} s"),
-        value: seconds,
-        ..Rejection::default()
-    }))
-}
-
-/// Starts a pause if the command that has just run was expensive.
-pub(super) fn count(transaction: &mut Transaction<'_>, command: &Command) {
-    let excess = transaction.reads().saturating_sub(limits::READS_WITHOUT_PAUSE);
-    let seconds = u64::try_from(excess / limits::READS_PER_PAUSE_SECOND).unwrap_or(u64::MAX);
-    if seconds > 0
-        && let Some(key) = key_of(transaction, command)
-    {
-        let pause = seconds.min(limits::PAUSE_SECONDS_MAX) * SECOND;
-        let ends_at = transaction.clock().saturating_add(pause);
-        transaction.put(&key, &ends_at);
+    let Some(key) = key_of(transaction) else { return Ok(()) };
+    let Some(empty_at) = transaction.get(&key)? else { return Ok(()) };
+    let left = empty_at.saturating_sub(transaction.clock());
+    let seconds = left.saturating_sub(BURST).div_ceil(SECOND);
+    // A longer pause means that the clock has been set back.
+    if left == 0 || seconds > limits::PAUSE_SECONDS_MAX {
+        transaction.delete(&key);
+    } else if seconds > 0 {
+        let detail = format!("your last changes were very large; try again in {seconds} s");
+        return Err(refuse_with(RejectionCode::TooFrequent, detail, seconds));
     }
+    Ok(())
 }
 
-/// Returns `None` if the command is not paced, or the time is unknown.
-fn key_of(transaction: &Transaction<'_>, command: &Command) -> Option<PauseKey> {
-    let Some(command::What::Tree(tree)) = &command.what else { return None };
-    let user = RecordId::try_from(&*transaction.actor().user).ok()?;
-    let is_paced = matches!(tree.what, Some(What::Batch(_) | What::CopyEntry(_)));
-    (is_paced && transaction.clock() != 0).then_some(PauseKey { user })
+/// Adds the reads of the command that has just run to its account's bucket.
+pub(super) fn count(transaction: &mut Transaction<'_>) -> Result<(), StateError> {
+    let reads = transaction.reads();
+    let free =
+        if transaction.is_contended() { limits::READS_FREE } else { limits::READS_WITHOUT_PAUSE };
+    let Some(key) = key_of(transaction).filter(|_| reads > free) else { return Ok(()) };
+    let cost = (reads as u64).saturating_mul(SECOND) / limits::READS_PER_SECOND as u64;
+    let now = transaction.clock();
+    let empty_at = transaction.get(&key)?.unwrap_or(0).max(now).saturating_add(cost);
+    transaction.put(&key, &empty_at.min(now + BURST + limits::PAUSE_SECONDS_MAX * SECOND));
+    Ok(())
+}
+
+/// Returns `None` for the cluster's own commands, and if the time is unknown.
+fn key_of(transaction: &Transaction<'_>) -> Option<PauseKey> {
+    let account = transaction.account().filter(|_| transaction.clock() != 0)?;
+    Some(PauseKey { account })
 }

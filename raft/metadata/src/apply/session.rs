@@ -51,7 +51,7 @@ pub(super) fn apply(
     } else {
         execute(transaction, command)?
     };
-    // The command may have closed its own session. No retry can read the outcome then.
+    // If the command has closed its own session, no retry can read the outcome, so do not store it.
     if transaction.get(&key)?.is_some() {
         transaction.put(&kept, &answer);
     }
@@ -92,7 +92,7 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
         }
         Err(Stop::Failed(error)) => return Err(error),
     };
-    pace::count(transaction, command);
+    pace::count(transaction)?;
     audit::record_outcome(transaction, command, &what, before)?;
     transaction.keep();
     Ok(outcome(transaction, what))

@@ -10,6 +10,7 @@ use skep_placement::ids::{ContentId, EntryId};
 
 use super::move_entry::{check_not_nested, replace};
 use super::recycle::Bin;
+use super::replacement::{self, Replacement};
 use super::{note, put_file};
 use crate::keys::{CurrentKey, Descending, VersionKey};
 use crate::state::path::Located;
@@ -19,7 +20,9 @@ use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
 use crate::state::{content, entry, limits, lock, precondition, reach, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{CopyEntry, CurrentRecord, Done, RejectionCode, VersionRecord};
+use crate::wire::meta::v1::{
+    CopyEntry, CurrentRecord, Done, EntryKind, RejectionCode, VersionRecord,
+};
 
 /// Copies an entry and, unless the copy is shallow, its descendants.
 pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> Result<Done, Stop> {
@@ -60,6 +63,11 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
         }
         lock::check_removal(transaction, existing)?;
         reach::check(transaction, &target.folder, bits::ADD)?;
+        if Replacement::Copy(source.entry).lifts_restriction(transaction, existing)? {
+            let saved = replacement::add_as_version(transaction, &source, &target, existing)?;
+            let shown = entry::show(transaction.state(), &saved, false)?;
+            return Ok(Done { entry: Some(shown), count: 1, ..Done::default() });
+        }
         let bin =
             command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin });
         final_path = replace(transaction, existing, bin, &command.recycle_note_json)?;
@@ -76,7 +84,8 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
 }
 
 /// Copies those descendants of `folder` that the caller may download into `copy`. Returns the
-/// number of entries copied.
+/// number of entries copied. Recycle bins are left out, because a copy would not record when and
+/// where their entries were deleted.
 fn copy_below(
     transaction: &mut Transaction<'_>,
     seed: &[u8],
@@ -89,7 +98,9 @@ fn copy_below(
         let members = read::rows::<CurrentKey>(transaction.state(), &[&folder], Direction::Forward);
         for (key, current) in members.collect::<Result<Vec<_>, StateError>>()? {
             let trail = transaction.source_sight().member(&trail, &key.name.0, &current)?;
-            if !trail.allows(bits::READING) {
+            if !trail.allows(bits::READING)
+                || (key.name.0 == reach::BIN && current.kind() == EntryKind::Folder)
+            {
                 continue;
             }
             let target = Target { folder: Rc::clone(&copy), name: key.name.0, existing: None };
@@ -134,7 +145,7 @@ fn copy_one(
 }
 
 /// Derives a unique id by hashing the seed, the source id and the purpose `what`.
-fn derive(seed: &[u8], what: &[u8], source: EntryId) -> [u8; 16] {
+pub(super) fn derive(seed: &[u8], what: &[u8], source: EntryId) -> [u8; 16] {
     let mut hasher = FileHasher::new();
     hasher.update(seed);
     hasher.update(&source.0);

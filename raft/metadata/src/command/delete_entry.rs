@@ -3,6 +3,7 @@
 use skep_placement::ids::EntryId;
 
 use super::recycle::{self, Bin, Recycled};
+use super::replacement::{self, Replacement};
 use crate::keys::CurrentKey;
 use crate::state::rejection::{Stop, refuse, text};
 use crate::state::transaction::Transaction;
@@ -32,10 +33,16 @@ pub(super) fn apply(
             return Err(refuse(RejectionCode::NotEmpty, "the folder is not empty"));
         }
     }
+    let by = EntryId::try_from(command.replaced_by.as_ref())
+        .map_or(Replacement::Unrelated, Replacement::Successor);
+    if command.replaced && by.lifts_restriction(transaction, &located)? {
+        return Err(replacement::refusal());
+    }
     let as_it_was =
         Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() };
     if command.permanently {
-        tree::discard(transaction, &located, Change::Deleted)?;
+        let why = if command.replaced { Change::Replaced } else { Change::Deleted };
+        tree::discard(transaction, &located, why)?;
         return Ok(as_it_was);
     }
     let bin = Bin { root: command.recycle_root.as_ref(), id: &command.bin };

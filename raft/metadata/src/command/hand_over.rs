@@ -80,10 +80,16 @@ fn give(
     let was = read::expect(transaction.state(), &WorkspaceKey { workspace })?;
     let mut share = was.clone();
     share.owner.clone_from(&command.heir);
-    // End a public link by default: the former owner knows its URL, and it would now use the heir's
-    // rights, which may reveal more files.
+    // End a public link by default: the former owner knows its URL, and the link would now use the
+    // heir's rights, which may reveal more files.
+    // The same holds for a cell, unless the gateway has found that its members gain nothing.
+    let is_kept = if share.link.is_some() {
+        command.keeps_links
+    } else {
+        command.kept_cells.contains(&share.id)
+    };
     let now = transaction.stamp();
-    if share.link.is_some() && !command.keeps_links && !(1..now).contains(&share.access_end) {
+    if !is_kept && !(1..now).contains(&share.access_end) {
         (share.access_start, share.access_end) = (0, now);
     }
     for root in &mut share.roots {

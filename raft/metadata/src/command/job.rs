@@ -53,6 +53,7 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
         scopes: given.scopes.clone(),
         facts: given.facts.clone(),
         token: given.token.clone(),
+        account: transaction.account_bytes(),
         ..JobRecord::default()
     };
     write(transaction, &key, None, &job);
@@ -156,19 +157,20 @@ fn give_up(job: &mut JobRecord, next: JobState) {
     }
 }
 
-/// Deletes terminated jobs after the retention period, oldest first within each state.
+/// Deletes terminated jobs after the retention period, or earlier if there are too many. The oldest
+/// of each state come first.
 pub(super) fn prune(transaction: &mut Transaction<'_>, command: &PruneJobs) -> Result<Done, Stop> {
     let most = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
     let until =
         transaction.clock().saturating_sub(command.retention_seconds.saturating_mul(1_000_000));
     let mut old = Vec::new();
     for state in ENDED {
-        let rows = read::rows::<JobByStateKey>(
-            transaction.state(),
-            &[&JobByStateKey::number(state)],
-            Direction::Forward,
-        );
-        let rows = rows
+        let number = JobByStateKey::number(state);
+        let rows =
+            |direction| read::rows::<JobByStateKey>(transaction.state(), &[&number], direction);
+        let surplus = rows(Direction::Backward).nth(limits::ENDED_JOBS_KEPT_MAX).transpose()?;
+        let until = surplus.map_or(until, |(key, ())| key.since.0.max(until));
+        let rows = rows(Direction::Forward)
             .take_while(|row| row.as_ref().map_or(true, |(key, ())| key.since.0 <= until))
             .take(most - old.len());
         old.extend(rows.collect::<Result<Vec<_>, StateError>>()?);

@@ -1,7 +1,11 @@
-//! The parts of a public link that a cell lacks: its hash, its revision and its download count.
+//! The state that only public links have, unlike other shares: the hash in the URL, a revision and
+//! a download count.
 //!
 //! Invariants:
-//! - Hashes are unique, and no rejection quotes one, because rejections are audited.
+//! - Hashes are unique, and no rejection quotes one, because hashes are secret and rejections are
+//!   audited.
+//! - A hash that is no longer in use stays reserved for its last owner, because people may still
+//!   send files to that address.
 //! - A link keeps its single root, so one group counts all its downloads.
 //! - A download is counted only while the count is below the limit.
 
@@ -63,11 +67,11 @@ pub(super) fn index(
     let key_of = |workspace: &WorkspaceRecord| {
         workspace.link.as_ref().map(|link| LinkByHashKey { hash: TrailingName(link.hash.clone()) })
     };
-    if let Some(key) = was.and_then(key_of) {
-        transaction.delete(&key);
+    if let Some((workspace, key)) = was.zip(was.and_then(key_of)) {
+        transaction.put(&key, &is.unwrap_or(workspace).owner);
     }
     if let Some((workspace, key)) = is.zip(is.and_then(key_of)) {
-        if transaction.get(&key)?.is_some() {
+        if transaction.get(&key)?.is_some_and(|holder| holder != workspace.owner) {
             return Err(refuse(RejectionCode::AlreadyExists, "another link has this address"));
         }
         transaction.put(&key, &workspace.id);

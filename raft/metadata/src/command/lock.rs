@@ -10,7 +10,7 @@ use skep_placement::chunk::FileHasher;
 use skep_placement::ids::EntryId;
 
 use super::put_file;
-use crate::keys::{Counter, LockExpiryKey, LockKey};
+use crate::keys::{Counter, LockByAccountKey, LockExpiryKey, LockKey};
 use crate::state::lock::{self, StoredLock, is_live, is_owner};
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
@@ -61,13 +61,9 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
         let detail = format!("this entry already has the maximum of {} locks", here.len());
         return Err(refuse(RejectionCode::LimitReached, detail));
     }
-    if transaction.totals().locks >= limit() {
+    if refusal_for_count(transaction)?.is_some() {
         sweep(transaction, limits::PAGE_MAX)?;
-        let locks = transaction.totals().locks;
-        if locks >= limit() {
-            let detail = format!(
-                "the datasource already has the maximum of {locks} locks; release unused locks"
-            );
+        if let Some(detail) = refusal_for_count(transaction)? {
             return Err(refuse(RejectionCode::LimitReached, detail));
         }
     }
@@ -83,6 +79,7 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
         kind: command.kind,
         lifetime_seconds: command.lifetime_seconds,
         chain: located.chain.iter().map(|folder| bytes_of(*folder)).collect(),
+        account: transaction.account_bytes(),
     };
     lock::put(transaction, &key, &lock)?;
     lock::record_change(transaction, &located, &lock);
@@ -128,8 +125,19 @@ fn check_lifetime(seconds: u64) -> Result<(), Stop> {
     )))
 }
 
-fn limit() -> u64 {
-    u64::try_from(limits::LOCKS_MAX).unwrap_or(u64::MAX)
+/// Explains why there is no room for another lock, if so. An account always leaves room for others.
+fn refusal_for_count(transaction: &Transaction<'_>) -> Result<Option<String>, StateError> {
+    let locks = transaction.totals().locks;
+    let free = u64::try_from(limits::LOCKS_MAX).unwrap_or(u64::MAX).saturating_sub(locks);
+    if free == 0 {
+        return Ok(Some(format!(
+            "the datasource already has the maximum of {locks} locks; release unused locks"
+        )));
+    }
+    let own_max = free * limits::LOCKS_HELD_PER_FREE_MAX;
+    let Some(account) = transaction.account().filter(|_| locks >= own_max) else { return Ok(None) };
+    let own = read::count::<LockByAccountKey>(transaction.state(), &[&account])?;
+    Ok((own >= own_max).then(|| format!("you already hold {own} locks; release unused locks")))
 }
 
 /// Creates the empty file for a lock on a nonexistent path.
@@ -168,8 +176,8 @@ fn live_on(
     Ok(live)
 }
 
-/// Finds the live lock that the command acquires again: the one with the same token, or the
-/// caller's content lock.
+/// Finds the live lock that the command is re-acquiring, if any: the one with the same token, or
+/// the caller's content lock.
 fn same_lock(
     transaction: &Transaction<'_>,
     here: &[StoredLock],

@@ -6,6 +6,8 @@ use skep_placement::ids::EntryId;
 
 use super::note;
 use super::recycle::{self, Bin};
+use super::replacement::{self, Replacement};
+use crate::keys::{EntryMetaKey, TrailingName};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::reach::origin::{self, BinOrigin};
@@ -55,16 +57,17 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         }
         lock::check_removal(transaction, existing)?;
         reach::check(transaction, &target.folder, bits::ADD)?;
-        let bin =
-            command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin });
-        final_path = replace(transaction, existing, bin, &command.recycle_note_json)?;
+        if Replacement::Successor(source.entry).lifts_restriction(transaction, existing)? {
+            return save_into(transaction, command, &source, &target, existing);
+        }
+        final_path = replace(transaction, existing, bin_of(command), &command.recycle_note_json)?;
     } else {
         lock::check_new_member(transaction, &target.folder)?;
     }
     // Recycling may have created a bin, but the locations of `source` and `target` are still valid.
     let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
-    if command.restore {
+    if command.restore || has_left_bin(transaction, &target, &moved)? {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;
         feed::record_note_change(
             transaction,
@@ -79,6 +82,43 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         final_path,
         ..Done::default()
     })
+}
+
+fn bin_of(command: &MoveEntry) -> Option<Bin<'_>> {
+    command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin })
+}
+
+/// Returns true if an entry still has the note of its original location, but is in no bin. The note
+/// could show a private path to those who see the entry at its new place.
+fn has_left_bin(
+    transaction: &Transaction<'_>,
+    target: &Target,
+    moved: &Located,
+) -> Result<bool, Stop> {
+    let key = EntryMetaKey { entry: moved.entry, namespace: TrailingName(recycle::NOTE.into()) };
+    Ok(!origin::may_be_bin(&target.folder) && transaction.get(&key)?.is_some())
+}
+
+/// Makes the source a new version of the restricted file `existing`, and deletes the source.
+fn save_into(
+    transaction: &mut Transaction<'_>,
+    command: &MoveEntry,
+    source: &Located,
+    target: &Target,
+    existing: &Located,
+) -> Result<Done, Stop> {
+    let saved = replacement::add_as_version(transaction, source, target, existing)?;
+    if Replacement::Successor(saved.entry).lifts_restriction(transaction, source)? {
+        return Err(replacement::refusal());
+    }
+    // The deleted source has the same content, so it needs the same protection.
+    replacement::carry_notes(transaction, saved.entry, source.entry)?;
+    transaction.as_source(|transaction| {
+        replace(transaction, source, bin_of(command), &command.recycle_note_json)
+    })?;
+    origin::add(transaction, source, &saved)?;
+    let shown = entry::show(transaction.state(), &saved, false)?;
+    Ok(Done { entry: Some(shown), ..Done::default() })
 }
 
 /// Moves the source to the target's name, which is free, and records where it came from.

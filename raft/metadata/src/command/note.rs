@@ -131,7 +131,8 @@ fn of_entry(
     read::rows::<EntryMetaKey>(transaction.state(), &[&entry], Direction::Forward).collect()
 }
 
-/// Copies an entry's shared notes and their index rows to `copy`. Private notes are not copied.
+/// Copies an entry's shared notes and their index rows to `copy`, which keeps the notes that it
+/// has. Private notes are not copied.
 pub(super) fn copy(
     transaction: &mut Transaction<'_>,
     source: EntryId,
@@ -139,7 +140,8 @@ pub(super) fn copy(
 ) -> Result<(), StateError> {
     for (key, mut note) in of_entry(transaction, source)? {
         // The restore location of a recycled entry does not apply to its copy.
-        if key.namespace.0 == recycle::NOTE {
+        let own = EntryMetaKey { entry: copy, namespace: key.namespace.clone() };
+        if key.namespace.0 == recycle::NOTE || transaction.get(&own)?.is_some() {
             continue;
         }
         let is_found = transaction.get(&by_value(source, &key.namespace.0, &note.json))?.is_some();
@@ -147,7 +149,7 @@ pub(super) fn copy(
             transaction.put(&by_value(copy, &key.namespace.0, &note.json), &());
         }
         note.changed_at = transaction.stamp();
-        transaction.put(&EntryMetaKey { entry: copy, namespace: key.namespace }, &note);
+        transaction.put(&own, &note);
         mark_has_notes(transaction, copy)?;
     }
     Ok(())
@@ -235,7 +237,7 @@ pub(super) fn set_times(
     };
     lock::check_change(transaction, &located)?;
     let superseded =
-        tree::save_history(transaction, parent, &name, &located.current, Change::Times);
+        tree::save_history(transaction, parent, &name, &located.current, Change::Times)?;
     let current =
         CurrentRecord { mtime: command.mtime, changed_at: transaction.stamp(), ..located.current };
     transaction.put(&CurrentKey::new(parent, &name), &current);

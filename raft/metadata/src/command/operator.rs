@@ -65,7 +65,7 @@ pub(super) fn apply(
         What::AvoidVoter(command) => {
             change_group(transaction, command, |group| group.avoided_voter = command.node)
         }
-        What::Scrub(_) => scrub::request(transaction),
+        What::Scrub(request) => scrub::request(transaction, *request),
         What::PauseWorker(command) => {
             change_worker(transaction, &command.worker, |worker| worker.paused = command.paused)
         }

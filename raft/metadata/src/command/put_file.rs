@@ -127,7 +127,7 @@ pub(super) fn add_version(
         &target.name,
         &existing.current,
         Change::NewVersion,
-    );
+    )?;
     let current = current_of(transaction, existing.entry, version);
     transaction.put(&CurrentKey::new(parent, &target.name), &current);
     tree::subtract(

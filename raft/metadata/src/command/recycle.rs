@@ -70,8 +70,7 @@ pub(super) fn recycle(
     };
     let wanted = located.place.as_ref().map_or("", |(_, name)| name);
     let name = free_name(transaction, bin.entry, wanted, located.is_folder())?;
-    let mut origin = BinOrigin::of(transaction, located.entry, &bin)?;
-    origin.recycled_at = transaction.stamp();
+    let origin = BinOrigin::of(transaction, located.entry, &bin)?.deleted_at(transaction.stamp());
     let moved = tree::relink(transaction, located, &bin, &name, why)?;
     origin.store(transaction, &moved)?;
     super::note::write(

@@ -7,12 +7,18 @@ use crate::keys::ScrubKey;
 use crate::state::rejection::{Stop, refuse, required};
 use crate::state::transaction::Transaction;
 use crate::wire::meta::v1::scrub_command::What;
-use crate::wire::meta::v1::{Done, RejectionCode, ScrubCommand};
+use crate::wire::meta::v1::{Done, RejectionCode, RequestScrub, ScrubCommand};
 
 /// Records a request, which the leaders of all groups then find in the system group.
-pub(super) fn request(transaction: &mut Transaction<'_>) -> Result<(), Stop> {
+pub(super) fn request(
+    transaction: &mut Transaction<'_>,
+    command: RequestScrub,
+) -> Result<(), Stop> {
     let mut record = transaction.get(&ScrubKey {})?.unwrap_or_default();
     record.requested_at = transaction.stamp();
+    if command.after_loss {
+        record.loss_at = record.requested_at;
+    }
     transaction.put(&ScrubKey {}, &record);
     Ok(())
 }

@@ -40,6 +40,7 @@ pub(super) fn open(transaction: &mut Transaction<'_>, command: &OpenUpload) -> R
         parts: 0,
         progress: command.progress.clone(),
         claim: command.claim.as_ref().map(|asked| claim::by_id(transaction, asked)).transpose()?,
+        account: transaction.account_bytes(),
     };
     claim::check(transaction, content, &upload)?;
     transaction.put(
@@ -169,21 +170,25 @@ pub(super) fn expire(
     Ok(Done { count, ..Done::default() })
 }
 
-/// Limits resumable uploads, because they outlive their requests and hold storage meanwhile.
+/// Limits resumable uploads, because they outlive their requests and hold storage meanwhile. Other
+/// uploads do not count: the limit on an account's requests bounds them.
 fn check_resumable_count(transaction: &Transaction<'_>) -> Result<(), Stop> {
-    let too_many =
-        || refuse(RejectionCode::LimitReached, "too many uploads are open; finish or abort some");
-    if transaction.totals().uploads_open >= limits::UPLOADS_OPEN_MAX {
-        return Err(too_many());
-    }
-    let mut own = 0;
+    let (mut all, mut of_account, mut of_user) = (0, 0, 0);
+    let account = transaction.account_bytes();
     for row in read::rows::<UploadExpiryKey>(transaction.state(), &[], Direction::Forward) {
         let record = read::expect(transaction.state(), &ContentKey { content: row?.0.content })?;
-        let resumable = record.upload.filter(|upload| !upload.progress.is_empty());
-        let owner = resumable.and_then(|upload| upload.owner);
-        own += u64::from(owner.is_some_and(|owner| owner.user == transaction.actor().user));
+        let Some(upload) = record.upload.filter(|it| !it.progress.is_empty()) else { continue };
+        all += 1;
+        of_account += u64::from(upload.account == account);
+        of_user += u64::from(upload.owner.is_some_and(|it| it.user == transaction.actor().user));
     }
-    if own >= limits::RESUMABLE_UPLOADS_PER_USER_MAX { Err(too_many()) } else { Ok(()) }
+    if all < limits::RESUMABLE_UPLOADS_MAX
+        && of_account < limits::RESUMABLE_UPLOADS_PER_ACCOUNT_MAX
+        && of_user < limits::RESUMABLE_UPLOADS_PER_USER_MAX
+    {
+        return Ok(());
+    }
+    Err(refuse(RejectionCode::LimitReached, "too many uploads are open; finish or abort some"))
 }
 
 fn check_progress(progress: &[u8]) -> Result<(), Stop> {

@@ -11,7 +11,7 @@ use skep_placement::ids::RecordId;
 
 use super::{compare_and_set, grant, membership, rights_revision, token};
 use crate::keys::{Counter, CounterKey, TrailingName, UserByLoginKey, UserKey};
-use crate::state::people::profile_of;
+use crate::state::people::{is_internal, profile_of};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{cluster, limits};
@@ -38,9 +38,15 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         add(transaction, given.clone())?;
         return Ok(Done { created: true, ..Done::default() });
     };
-    let stronger = was.admin != given.admin || was.disabled != given.disabled;
+    // Until an external user has signed in, its creator knows the password or has the invitation.
+    let is_taken_from_creator = !is_internal(&was)
+        && is_internal(given)
+        && was.first_sign_in == 0
+        && (was.must_change_password || !was.owner.is_empty());
+    let stronger =
+        was.admin != given.admin || was.disabled != given.disabled || is_taken_from_creator;
     let user = UserRecord {
-        password_phc: was.password_phc.clone(),
+        password_phc: if is_taken_from_creator { String::new() } else { was.password_phc.clone() },
         revision: was.revision + u64::from(stronger),
         created_at: was.created_at,
         first_sign_in: was.first_sign_in,
@@ -117,7 +123,8 @@ fn check(transaction: &Transaction<'_>, user: &UserRecord, user_id: RecordId) ->
 }
 
 fn write(transaction: &mut Transaction<'_>, mut user: UserRecord, user_id: RecordId) {
-    // HTTP Basic leaves no trace, so an owner's control ends as soon as it would work.
+    // The owner of an external user controls the account until its first sign-in. HTTP Basic is not
+    // recorded as a sign-in, so having a password that works with it counts as one.
     let has_own_password = !user.password_phc.is_empty() && !user.must_change_password;
     if has_own_password && !user.owner.is_empty() && user.first_sign_in == 0 {
         user.first_sign_in = transaction.stamp();

@@ -5,7 +5,7 @@
 
 use skep_placement::ids::{ContentId, EntryId, VersionId};
 
-use super::put_file;
+use super::{note, put_file, replacement};
 use crate::keys::{ByIdKey, Descending, VersionByIdKey, VersionKey};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
@@ -14,7 +14,7 @@ use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take};
 use crate::state::tree::{self, Parents};
-use crate::state::{content, entry, history, limits, lock, precondition, read};
+use crate::state::{content, entry, history, limits, lineage, lock, precondition, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, UseVersion,
@@ -69,6 +69,14 @@ pub(super) fn use_again(
             put_file::new_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
         }
     };
+    // Policies can test notes, so a content that enters another file brings its notes along.
+    if let Ok(source) = EntryId::try_from(command.of_entry.as_ref()) {
+        if created {
+            note::copy(transaction, source, located.entry)?;
+        } else if !lineage::are_related(&source.0, &located.entry.0) {
+            replacement::carry_notes(transaction, source, located.entry)?;
+        }
+    }
     let shown = entry::show(transaction.state(), &located, false)?;
     Ok(Done { entry: Some(shown), created, version: Some(version), ..Done::default() })
 }

@@ -29,8 +29,12 @@ pub fn share_violations(state: &dyn ReadState) -> Result<Vec<String>, StateError
             found.push(format!("link {} is not found by its hash", key.workspace));
         }
     }
-    if !indexed.is_empty() {
-        found.push(format!("{} hashes belong to no link", indexed.len()));
+    // The other hashes are reserved for their last owners.
+    for (_, holder) in indexed {
+        let workspace = read::stored_id(&holder, "a workspace id")?;
+        if read::get(state, &WorkspaceKey { workspace })?.is_some() {
+            found.push(format!("workspace {workspace} is found by a hash that it does not have"));
+        }
     }
     Ok(found)
 }

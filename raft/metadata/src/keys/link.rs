@@ -6,7 +6,8 @@ use skep_placement::ids::RecordId;
 use super::{TrailingName, state_key};
 
 state_key!(
-    /// Maps the hash of a public link to the id of its workspace.
+    /// Maps the hash of a public link to the id of its workspace. If no link has the hash any
+    /// more, the value is the id of its last owner.
     LinkByHashKey {
         /// The secret part of the link's URL.
         hash: TrailingName,

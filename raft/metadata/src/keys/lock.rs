@@ -1,6 +1,6 @@
-//! `lock/entry/token`: locks, with indexes by expiry and by ancestor folder.
+//! `lock/entry/token`: locks, with indexes by expiry, by ancestor folder and by account.
 
-use skep_placement::ids::{EntryId, Stamp};
+use skep_placement::ids::{EntryId, RecordId, Stamp};
 
 use super::state_key;
 use crate::wire::meta::v1::LockRecord;
@@ -37,4 +37,16 @@ state_key!(
         /// The lock token.
         token: [u8; 16],
     } in Tree, LockBelow holds ()
+);
+
+state_key!(
+    /// Indexes a lock under the account that it counts towards. The value is empty.
+    LockByAccountKey {
+        /// The id of the account.
+        account: RecordId,
+        /// The id of the locked entry.
+        entry: EntryId,
+        /// The lock token.
+        token: [u8; 16],
+    } in Tree, LockByAccount holds ()
 );

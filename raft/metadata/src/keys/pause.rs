@@ -1,13 +1,13 @@
-//! `pause/user`: users who must wait after an expensive change.
+//! `pause/account`: accounts that have made expensive changes recently.
 
 use skep_placement::ids::RecordId;
 
 use super::state_key;
 
 state_key!(
-    /// The key of the time at which a user may send batches and copies again.
+    /// The key of the time at which an account has paid off its expensive changes.
     PauseKey {
-        /// The id of the user.
-        user: RecordId,
+        /// The id of the account.
+        account: RecordId,
     } in Meta, Pause holds u64
 );

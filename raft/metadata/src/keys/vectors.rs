@@ -109,6 +109,10 @@ fn keys_of_feeds_locks_and_indexes_are_frozen() {
             hex(&LockBelowKey { folder: EntryId([0xcd; 16]), entry: ENTRY, token: [1; 16] }),
             format!("1e{}{ab}{}", "cd".repeat(16), "01".repeat(16)),
         ),
+        (
+            hex(&LockByAccountKey { account: RecordId([0xcd; 16]), entry: ENTRY, token: [1; 16] }),
+            format!("82{}{ab}{}", "cd".repeat(16), "01".repeat(16)),
+        ),
         (hex(&CounterKey { which: Counter::Fence }), "0604".to_owned()),
         (hex(&ReapKey { since: Stamp(9), entry: ENTRY }), format!("190000000000000009{ab}")),
         (

@@ -10,7 +10,7 @@ use crate::state::reach::Sight;
 use crate::state::{chunk, content, entry, history, limits, manifest, read};
 use crate::store::{Family, ReadState, StateError};
 use crate::wire::meta::v1::{
-    Absence, ContentAnswer, ContentQuery, ContentRecord, PlacedChunk, VersionRecord,
+    Absence, ContentAnswer, ContentQuery, ContentRecord, CurrentRecord, PlacedChunk, VersionRecord,
 };
 
 pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, StateError> {
@@ -39,6 +39,16 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
                 ..Absence::default()
             }));
         };
+        // A rule on sizes or times must hold for the version that is sent, too.
+        if let Some((_, name)) = &located.place {
+            let (size, mtime) = (version.size, version.mtime);
+            let sent = CurrentRecord { size, mtime, ..located.current.clone() };
+            if version.version != located.current.version
+                && !sight.with_record(trail, name, &sent)?.allows(sight.content_needs())
+            {
+                return Ok(Found::Absence(Absence { forbidden: true, ..absence(depth) }));
+            }
+        }
         answer.entry = Some(if query.at == 0 {
             entry::show(state, &located, false)?
         } else {

@@ -14,7 +14,7 @@ use super::past::{self, NameState};
 use super::{Found, absent, not_a_folder, path_bytes};
 use crate::keys::{ByIdKey, CurrentKey, SumsKey, VersionByIdKey};
 use crate::state::path::{self, Located, Lookup};
-use crate::state::reach::Sight;
+use crate::state::reach::{Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::tree::bytes_of;
 use crate::state::{entry, limits, lineage, read};
@@ -27,8 +27,8 @@ const LISTED_MAX: usize = 10_000;
 
 pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateError> {
     let state = sight.state;
-    let was = match past::look_up(sight, query.path.as_ref(), query.at)? {
-        Ok((was, _)) => was,
+    let (was, former_trail) = match past::look_up(sight, query.path.as_ref(), query.at)? {
+        Ok(found) => found,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
     let names = query.path.as_ref().map_or(&[][..], |path| &path.names);
@@ -65,6 +65,7 @@ pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateE
         },
         page: DiffPage::default(),
         names: Vec::new(),
+        former_trail,
         paths_bytes: 0,
         is_truncated: false,
     };
@@ -103,6 +104,8 @@ struct DiffWalk<'a> {
     page: DiffPage,
     /// The path from the root to the current position.
     names: Vec<String>,
+    /// The caller's rights on the entry that was at the current position at the instant.
+    former_trail: Trail,
     /// The memory that the listed paths take.
     paths_bytes: usize,
     /// True if a part of the tree was skipped, because it is too deep or its paths are too long.
@@ -110,7 +113,8 @@ struct DiffWalk<'a> {
 }
 
 impl DiffWalk<'_> {
-    /// Completes the page. `former_parents` starts with the base of a path that is missing now.
+    /// Completes the page. If the path is missing now, `former_parents` holds the folders that led
+    /// to it, starting with its base.
     fn finish(mut self, former_parents: &[EntryId]) -> DiffPage {
         if let Some(first) = self.page.differences.first_mut() {
             first.former_parents = former_parents.iter().skip(1).copied().map(bytes_of).collect();
@@ -121,7 +125,7 @@ impl DiffWalk<'_> {
                 self.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
         }
         if self.sight.reach.is_some() {
-            // The count includes hidden names.
+            // Withhold this count, because it includes names that are hidden from the caller.
             self.page.looked_at = 0;
         }
         self.page
@@ -144,8 +148,8 @@ impl DiffWalk<'_> {
         Ok(())
     }
 
-    /// Lists `was` as replaced if `is` has another lineage, and so does not inherit its
-    /// restrictions.
+    /// Lists `was` as replaced if `is` has another lineage. In that case, the access restrictions
+    /// on `was` do not carry over to `is`.
     fn note_if_replaced(&mut self, was: &Bytes, is: &CurrentRecord) {
         if lineage::are_related(was, &is.entry) {
             return;
@@ -180,13 +184,13 @@ impl DiffWalk<'_> {
             let unchanged = is.as_ref().is_some_and(|is| is.changed_at <= self.at);
             let was =
                 if unchanged { is.clone() } else { past::member(state, folder, &name, self.at)? };
-            self.member(name, (folder, was), (folder, is))?;
+            self.member(name, was, (folder, is))?;
         }
         Ok(())
     }
 
     fn compare_two(&mut self, then: EntryId, now: EntryId) -> Result<(), StateError> {
-        let folders = (then, now);
+        let folder = now;
         let mut then = past::members(self.sight.state, then, "", self.at).peekable();
         let mut now = past::members(self.sight.state, now, "", self.until).peekable();
         loop {
@@ -202,14 +206,14 @@ impl DiffWalk<'_> {
             let name =
                 was.as_ref().or(is.as_ref()).map(|(name, _)| name.clone()).unwrap_or_default();
             let (was, is) = (was.map(|(_, was)| was), is.map(|(_, is)| is));
-            self.member(name, (folders.0, was), (folders.1, is))?;
+            self.member(name, was, (folder, is))?;
         }
     }
 
     fn member(
         &mut self,
         name: String,
-        was: FolderMember,
+        was: Option<CurrentRecord>,
         is: FolderMember,
     ) -> Result<(), StateError> {
         if self.names.len() >= limits::DIFF_DEPTH_MAX
@@ -218,13 +222,19 @@ impl DiffWalk<'_> {
             self.is_truncated = true;
             return Ok(());
         }
-        if was.1 == is.1 && !is.1.as_ref().is_some_and(is_folder) {
+        if was == is.1 && !is.1.as_ref().is_some_and(is_folder) {
             return Ok(());
         }
-        let (was, is) = (self.visible(&name, was, self.at)?, self.visible(&name, is, self.until)?);
+        let above = self.former_trail.clone();
+        if let Some(record) = &was {
+            self.former_trail = self.sight.member_at(&above, &name, record, self.at)?;
+        }
+        let was = was.filter(|_| self.former_trail.allows(self.sight.listing_needs()));
+        let is = self.visible(&name, is, self.until)?;
         self.names.push(name);
         self.pair(was, is)?;
         self.names.pop();
+        self.former_trail = above;
         Ok(())
     }
 
@@ -353,7 +363,7 @@ impl DiffWalk<'_> {
         for row in past::members(state, folder, "", self.at) {
             let (name, was) = row?;
             self.page.looked_at += 1;
-            self.member(name, (folder, Some(was)), (folder, None))?;
+            self.member(name, Some(was), (folder, None))?;
         }
         Ok(())
     }

@@ -57,8 +57,9 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
     Ok(Found::Changes(answer))
 }
 
-/// Removes the locations of a change that the caller may not read, so that a move across the edge
-/// of the reach looks like a creation or deletion. Returns `None` if nothing remains.
+/// Removes the locations of a change that the caller may not read, so that a move into or out of
+/// the readable part of the tree looks like a creation or deletion. Returns `None` if nothing
+/// remains.
 fn visible_part(
     sight: &Sight<'_>,
     mut change: ChangeRecord,
@@ -79,13 +80,14 @@ fn visible_part(
         mtime: change.mtime,
         ..CurrentRecord::default()
     };
-    for side in [&mut change.to, &mut change.from] {
+    let before = change.stamp.saturating_sub(1);
+    for (side, at) in [(&mut change.to, change.stamp), (&mut change.from, before)] {
         let Some(place) = side.as_ref() else { continue };
         let chain = place.chain.iter().map(|folder| read::stored_id(folder, "an entry id"));
         let chain = chain.collect::<Result<Vec<EntryId>, StateError>>()?;
-        let mut trail = sight.member(&sight.along(&chain)?, &place.name, &record)?;
+        let mut trail = sight.former_member(&sight.along(&chain)?, &place.name, &record, at)?;
         if trail.is_recycled() {
-            // An entry that has been restored no longer records where it was deleted from.
+            // The history lacks the origin of an entry that entered and left a bin in one command.
             let entry = read::stored_id(&record.entry, "an entry id")?;
             trail.rights &= sight.last_trail(entry)?.rights;
         }

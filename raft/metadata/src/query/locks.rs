@@ -1,5 +1,5 @@
-//! Lists the locks that cover an entry, and optionally those on its descendants. The list ends
-//! early if it grows too large.
+//! Lists the locks that cover an entry, and optionally those on its descendants. A list that
+//! grows too large ends early, and says so.
 //!
 //! Invariant: locks that had expired at the group's last stamp are never listed.
 
@@ -28,14 +28,17 @@ pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, Stat
     }
     let (mut locks, mut bytes) = (Vec::new(), 0);
     for (key, lock) in held {
-        if bytes <= limits::PAGE_PATHS_BYTES && sight.shows_id(key.entry)? {
+        if sight.shows_id(key.entry)? {
+            if bytes > limits::PAGE_PATHS_BYTES {
+                return Ok(Found::Locks(LocksPage { locks, truncated: true }));
+            }
             bytes += lock.owner_xml.len();
             let lock = shown(state, &key, lock)?;
             bytes += path_bytes(&lock.names);
             locks.push(lock);
         }
     }
-    Ok(Found::Locks(LocksPage { locks }))
+    Ok(Found::Locks(LocksPage { locks, truncated: false }))
 }
 
 fn shown(state: &dyn ReadState, key: &LockKey, lock: LockRecord) -> Result<HeldLock, StateError> {

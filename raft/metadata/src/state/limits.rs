@@ -14,17 +14,20 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
 /// The maximum number of reads of a batch or a copy. The whole group waits for them.
 pub(crate) const READS_MAX: usize = 3_000_000;
-/// The number of reads up to which a batch or a copy can be followed by another at once.
+/// The number of reads that an account can make at once before it must pause.
 pub(crate) const READS_WITHOUT_PAUSE: usize = 1_000_000;
-/// The number of further reads for which the user must pause for a second.
-pub(crate) const READS_PER_PAUSE_SECOND: usize = 50_000;
+/// The number of reads up to which a command never counts towards a pause.
+pub(crate) const READS_FREE: usize = 256;
+/// The number of further reads for which the account must pause for a second.
+pub(crate) const READS_PER_SECOND: usize = 100_000;
 /// The longest such pause. Jobs retry for longer than this.
 pub(crate) const PAUSE_SECONDS_MAX: u64 = 45;
 /// The number of bytes of a record that count as one more read.
 pub(crate) const BYTES_PER_READ: usize = 256;
 /// The number of reads that starting a scan counts as.
 pub(crate) const READS_PER_SCAN: usize = 4;
-/// The maximum number of present and former ancestors by which a recycled entry is judged.
+/// The maximum number of present and former ancestors that are checked to find the rights on a
+/// recycled entry.
 pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;
 /// The memory that the paths in one answer may take.
 pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
@@ -41,8 +44,10 @@ pub(crate) const INLINE_BYTES_MAX: usize = 4 << 10;
 pub(crate) const SEAL_BYTES: usize = 12 + 16;
 /// The maximum size of a content that is committed in one command, without an upload.
 pub(crate) const CHUNK_LIST_BYTES_MAX: u64 = 64 << 20;
-/// The number of open uploads in a group at which new resumable ones are refused.
-pub(crate) const UPLOADS_OPEN_MAX: u64 = 4_096;
+/// The maximum number of resumable uploads in a group.
+pub(crate) const RESUMABLE_UPLOADS_MAX: u64 = 4_096;
+/// The maximum number of resumable uploads that one account has open in a group.
+pub(crate) const RESUMABLE_UPLOADS_PER_ACCOUNT_MAX: u64 = 128;
 /// The maximum number of resumable uploads that one user has open in a group.
 pub(crate) const RESUMABLE_UPLOADS_PER_USER_MAX: u64 = 16;
 /// The maximum length of a resumable upload's progress.
@@ -73,8 +78,8 @@ pub(crate) const TEXT_BYTES_MAX: usize = 4 << 10;
 pub(crate) const JOB_TEXT_BYTES_MAX: usize = 1 << 20;
 /// The number of sequence numbers that a session accepts, starting at its lowest unanswered one.
 pub(crate) const SESSION_WINDOW: u64 = 4_096;
-/// The number of deleted rows after which a cleanup command stops, once it has finished the current
-/// item.
+/// The number of rows that a cleanup command may delete. It still finishes the item that it is
+/// working on.
 pub(crate) const ROWS_DELETED_MAX: u64 = 8_192;
 /// The maximum number of groups in a cluster.
 pub(crate) const GROUPS_MAX: u64 = 64;
@@ -110,6 +115,10 @@ pub(crate) const KEEP_ALL_SECONDS: u64 = 24 * 3_600;
 pub(crate) const PRUNED_ROWS_MAX: u32 = 1_000;
 /// The maximum number of locks in a datasource.
 pub(crate) const LOCKS_MAX: usize = 10_000;
+/// The maximum ratio of one account's locks to the locks that can still be taken.
+pub(crate) const LOCKS_HELD_PER_FREE_MAX: u64 = 3;
+/// The number of ended jobs of each state beyond which the oldest are deleted early.
+pub(crate) const ENDED_JOBS_KEPT_MAX: usize = 20_000;
 /// The maximum number of (shared) locks on one entry.
 pub(crate) const LOCKS_PER_ENTRY_MAX: usize = 64;
 /// The maximum number of `If` header lists per command, and of tests per list.
@@ -231,7 +240,7 @@ pub(crate) const INBOX_ROWS_MAX: u64 = 1_000;
 pub(crate) const WATCHES_PER_USER_MAX: u64 = 10_000;
 /// The maximum number of watches on one entry.
 pub(crate) const WATCHES_PER_ENTRY_MAX: u64 = 1_000;
-/// The number of a datasource's latest changes in which the activity of an entry is searched.
+/// The number of a datasource's latest changes that are searched for an entry's activity.
 pub(crate) const RECENT_CHANGES_SEARCHED: usize = 20_000;
 /// The maximum number of commands with which users change rights in one second.
 pub(crate) const RIGHTS_CHANGES_PER_SECOND_MAX: u32 = 50;
@@ -241,7 +250,7 @@ pub const GRANTS_CHANGED_MAX: usize = 1_000;
 pub(crate) const GRANTS_PER_CELL_MAX: u64 = 1_000;
 /// The maximum number of grants in an admin workspace. One command can delete them all.
 pub(crate) const GRANTS_PER_WORKSPACE_MAX: u64 = ENTRIES_TOUCHED_MAX;
-/// The maximum number of inner entries with other rights in one grant.
+/// The maximum number of entries for which one grant sets other rights than at the roots.
 pub(crate) const GRANT_ROWS_MAX: usize = 256;
 /// The maximum number of entries that are denied to one role.
 pub(crate) const DENIALS_PER_ROLE_MAX: usize = 1_024;
@@ -252,7 +261,7 @@ pub(crate) const HOLDERS_EXAMINED_MAX: usize = 10_000;
 /// The maximum number of entries that one command inspects for rules on the properties of files.
 pub(crate) const ENTRIES_INSPECTED_MAX: u64 = 50_000;
 
-/// The number of pools beyond which a change of profile creates no further one.
+/// The number of pools at which a change of profile is refused if it needs a new pool.
 pub const POOLS_MAX: u64 = 64;
 
 /// The maximum number of workers with settings.

@@ -2,12 +2,12 @@
 //!
 //! Invariants:
 //! - A lock that expires at or before the current stamp has no effect, even if it is still stored.
-//! - Only a live lock's owner can change what it covers, and must submit its token unless it is a
-//!   content lock. A lock covers its entry, and a deep lock also covers all descendants. A folder's
-//!   locks cover the names of its members too. A recycle bin accepts deleted entries even if it is
-//!   locked.
-//! - A fence (fencing token) is never reused. A command that relies on one is rejected once that
-//!   lock is no longer live, even if no other lock has been acquired.
+//! - Only the owner of a live lock can change what the lock covers. The owner must submit the
+//!   lock's token, unless it is a content lock. A lock covers its entry, and a deep lock also
+//!   covers all descendants. A folder's locks cover the names of its members too. A recycle bin
+//!   accepts deleted entries even if it is locked.
+//! - A fence (fencing token) is never reused. A command that relies on a fence is rejected once the
+//!   fence's lock is no longer live, even if no other lock has been acquired.
 //! - Moving or deleting a locked entry or one of its ancestors removes the lock, so the ancestor
 //!   chain stored in a lock never changes.
 //!
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use skep_placement::ids::{EntryId, Stamp};
 
-use crate::keys::{ByIdKey, LockBelowKey, LockExpiryKey, LockKey};
+use crate::keys::{ByIdKey, LockBelowKey, LockByAccountKey, LockExpiryKey, LockKey};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::reach::{self, Sight};
@@ -155,6 +155,9 @@ pub(crate) fn put(
 ) -> Result<(), StateError> {
     transaction.put(key, lock);
     transaction.put(&expiry(key, lock), &());
+    if let Some(row) = by_account(key, lock) {
+        transaction.put(&row, &());
+    }
     for folder in chain(lock)? {
         transaction.put(&LockBelowKey { folder, entry: key.entry, token: key.token }, &());
     }
@@ -172,6 +175,9 @@ pub(crate) fn delete(
 ) -> Result<(), StateError> {
     transaction.delete(key);
     transaction.delete(&expiry(key, lock));
+    if let Some(row) = by_account(key, lock) {
+        transaction.delete(&row);
+    }
     for folder in chain(lock)? {
         transaction.delete(&LockBelowKey { folder, entry: key.entry, token: key.token });
     }
@@ -203,6 +209,11 @@ pub(crate) fn record_change(
     if lock.kind() == LockKind::Content {
         feed::record_change(transaction, TreeChange::in_place(ChangeKind::Lock, located, false));
     }
+}
+
+pub(crate) fn by_account(key: &LockKey, lock: &LockRecord) -> Option<LockByAccountKey> {
+    let account = lock.account.as_ref().try_into().ok()?;
+    Some(LockByAccountKey { account, entry: key.entry, token: key.token })
 }
 
 pub(crate) fn expiry(key: &LockKey, lock: &LockRecord) -> LockExpiryKey {

@@ -38,6 +38,8 @@ pub(crate) struct Overlay<'a> {
     /// The size of the rows written before that, including those that were rolled back.
     pub(crate) earlier_bytes: usize,
     reads: AtomicUsize,
+    /// The number of reads before the last savepoint.
+    pub(crate) earlier_reads: usize,
     pub(crate) sums: Decoded<EntryId, FolderSums>,
     pub(crate) counters: Decoded<Counter, u64>,
     pub(crate) totals: Decoded<(), GroupTotals>,
@@ -52,6 +54,7 @@ impl<'a> Overlay<'a> {
             written_bytes: 0,
             earlier_bytes: 0,
             reads: AtomicUsize::new(0),
+            earlier_reads: 0,
             sums: Decoded::default(),
             counters: Decoded::default(),
             totals: Decoded::default(),
@@ -73,7 +76,7 @@ impl<'a> Overlay<'a> {
     /// Sets a savepoint: the changes so far can no longer be rolled back.
     pub(crate) fn mark(&mut self) {
         self.undo.clear();
-        self.reads.store(0, Relaxed);
+        self.earlier_reads += self.reads.swap(0, Relaxed);
         self.earlier_bytes += std::mem::take(&mut self.written_bytes);
         self.sums.mark();
         self.counters.mark();

@@ -1,7 +1,7 @@
 //! Preconditions such as ETags and fences, evaluated atomically with the change that they guard.
 
 use crate::state::path::Located;
-use crate::state::rejection::{Stop, refuse};
+use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{entry, lock};
 use crate::wire::meta::v1::{Precondition, RejectionCode};
@@ -18,14 +18,25 @@ pub(crate) fn check(
     if condition.fence != 0 {
         lock::check_fence(transaction, condition.fence, existing, folder)?;
     }
+    for above in &condition.within {
+        let above = id(above, "folder id")?;
+        if !folder.or(existing).is_some_and(|place| place.is_within(above)) {
+            let detail = "a folder on the path has been moved or deleted";
+            return Err(refuse(RejectionCode::ParentNotFound, detail));
+        }
+    }
     let Some(existing) = existing else {
         let wants_one = condition.must_exist
+            || !condition.entry.is_empty()
             || !condition.etags_any.is_empty()
             || condition.unmodified_since != 0;
         return if wants_one { Err(failed("there is no such entry")) } else { Ok(()) };
     };
     if condition.must_not_exist {
         return Err(failed("the entry already exists"));
+    }
+    if !condition.entry.is_empty() && condition.entry != existing.current.entry {
+        return Err(failed("another entry has that name now"));
     }
     if !condition.etags_any.is_empty() || !condition.etags_none.is_empty() {
         let etag = entry::etag(transaction.state(), existing)?;

@@ -4,8 +4,8 @@
 //! Invariants:
 //! - A disabled or deleted user has no access.
 //! - Being an administrator does not grant access to files.
-//! - Rights on files are an intersection of layers, so a token, a cell or a link never gives more
-//!   than its creator has.
+//! - Rights on files are the intersection of several sets of rights (*layers*), so a token, a cell
+//!   or a link never gives more than its creator has.
 //! - A denial applies through every workspace.
 
 pub mod bits;
@@ -14,6 +14,7 @@ pub mod entry_rules;
 mod explain;
 mod files;
 pub mod gate;
+mod heir;
 mod layers;
 mod objects;
 mod own_layer;
@@ -27,8 +28,10 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 pub use explain::{Cause, Explanation, Finding, LayerKind, Question, explain};
 pub use files::{
-    Target, is_denied, member_rights, restricts_any, rights_in, rights_on, workspaces_of,
+    Target, is_denied, member_rights, restrictions, restricts_any, rights_in, rights_on,
+    workspaces_of,
 };
+pub use heir::cells_that_keep_their_limits;
 pub use who_may::{Holder, HolderLine, Holders, who_may};
 
 pub use crate::state::people::ROOT_GROUP;

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use bytes::{Bytes, BytesMut};
 use prost::Message;
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, RecordId};
 
 use crate::keys::{Counter, CounterKey, RightsIndexKey, StampKey, StateKey, SumsKey, TotalsKey};
 use crate::state::overlay::Overlay;
@@ -16,7 +16,9 @@ use crate::state::reach::{Reaches, Sight};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::{ApplyPosition, GroupKind, limits, read};
 use crate::store::{Changes, Family, ReadState, StateError};
-use crate::wire::meta::v1::{Actor, Batch, Command, FolderSums, GroupTotals, RejectionCode};
+use crate::wire::meta::v1::{
+    Actor, Batch, Command, FolderSums, GroupTotals, RejectionCode, Restrictions,
+};
 
 /// The size of the buffers that keys and records are encoded into. Dozens of rows share one
 /// allocation.
@@ -29,6 +31,8 @@ pub(crate) struct Transaction<'a> {
     position: ApplyPosition,
     stamp: u64,
     clock: u64,
+    /// True if the leader has seen that others are waiting for the group.
+    contended: bool,
     /// The buffer that keys and records are encoded into.
     buffer: BytesMut,
     context: CommandContext,
@@ -61,6 +65,7 @@ enum FolderCache {
 #[derive(Clone, Debug, Default)]
 struct CommandContext {
     actor: Actor,
+    account: Option<RecordId>,
     rights_index: u64,
     request_id: String,
     from: String,
@@ -68,7 +73,9 @@ struct CommandContext {
     /// The number of entries inspected for rules on the properties of files.
     inspected: Cell<u64>,
     fence: u64,
-    /// The reaches of the command, or of the batch step that is running.
+    restrictions: Restrictions,
+    /// The caller's reaches (rights by entry) for the command, or for the batch step that is
+    /// running.
     reaches: Reaches,
     /// The reaches of those batch steps that have their own, by index.
     step_reaches: BTreeMap<u32, Reaches>,
@@ -93,6 +100,7 @@ impl<'a> Transaction<'a> {
             position,
             stamp,
             clock: 0,
+            contended: false,
             buffer: BytesMut::with_capacity(BUFFER_BYTES),
             context: CommandContext::default(),
             sub: 0,
@@ -106,6 +114,7 @@ impl<'a> Transaction<'a> {
     pub(crate) fn advance(&mut self, entry: &Batch) {
         self.keep();
         self.clock = entry.clock.min(limits::CLOCK_MAX);
+        self.contended = entry.contended;
         let stamp = (self.stamp + 1).max(self.clock).max(entry.stamp_min.min(limits::CLOCK_MAX));
         assert!(stamp > self.stamp, "stamps must increase, or history rows would be overwritten");
         self.stamp = stamp;
@@ -121,13 +130,16 @@ impl<'a> Transaction<'a> {
             let reaches = reaches_of((&own.reach, &own.source_reach))?;
             step_reaches.extend(own.steps.iter().map(|step| (*step, reaches.clone())));
         }
+        let user = command.actor.as_ref().map_or(&[][..], |actor| &actor.user);
         self.context = CommandContext {
+            account: [&command.account[..], user].into_iter().find_map(|id| id.try_into().ok()),
             actor: command.actor.clone().unwrap_or_default(),
             rights_index: command.rights_index,
             request_id: command.request_id.clone(),
             from: command.from.clone(),
             lock_tokens: command.lock_tokens.clone(),
             fence: command.fence,
+            restrictions: command.restrictions.clone().unwrap_or_default(),
             inspected: Cell::new(0),
             reaches: reaches_of((&command.reach, &command.source_reach))?,
             step_reaches,
@@ -152,8 +164,8 @@ impl<'a> Transaction<'a> {
         self.overlay.reads()
     }
 
-    /// Rejects the command if it has read or written too much. A command that can touch far more
-    /// than its own size calls this as it proceeds.
+    /// Rejects the command if it has read or written too much. Commands that can do far more work
+    /// than their size suggests call this as they proceed.
     pub(crate) fn check_size(&self) -> Result<(), Stop> {
         if self.overlay.reads() > limits::READS_MAX {
             let detail = "this change reads too much metadata; split it into smaller ones";
@@ -230,6 +242,11 @@ impl<'a> Transaction<'a> {
         result
     }
 
+    /// Returns the restrictions that must survive if the command replaces an entry.
+    pub(crate) fn restrictions(&self) -> &Restrictions {
+        &self.context.restrictions
+    }
+
     /// Records that the command has changed access rights.
     pub(crate) fn note_change_of_rights(&mut self) {
         self.context.changed_rights = true;
@@ -268,6 +285,21 @@ impl<'a> Transaction<'a> {
 
     pub(crate) fn actor(&self) -> &Actor {
         &self.context.actor
+    }
+
+    /// Returns the account that is charged, or `None` for the cluster's own commands.
+    pub(crate) fn account(&self) -> Option<RecordId> {
+        self.context.account
+    }
+
+    /// Returns [`Transaction::account`] in the form that records store.
+    pub(crate) fn account_bytes(&self) -> Bytes {
+        self.account().map(|id| Bytes::copy_from_slice(&id.0)).unwrap_or_default()
+    }
+
+    /// Returns true if others are waiting for the group, or this log entry has already taken long.
+    pub(crate) fn is_contended(&self) -> bool {
+        self.contended || self.overlay.earlier_reads > limits::READS_WITHOUT_PAUSE
     }
 
     pub(crate) fn rights_index(&self) -> u64 {

@@ -78,8 +78,9 @@ pub(crate) fn weight(
     })
 }
 
-/// Rejects a new member of `parent` whose folders could end up too deep. Every lookup by id and
-/// every change visits all ancestors. Recycling adds at most one level and is not checked.
+/// Rejects a new member of `parent` whose folders could end up too deep. Depth is limited because
+/// every lookup by id and every change visits all ancestors. Recycling adds at most one level and
+/// is not checked.
 pub(crate) fn check_depth(parent: &Located, weight: Weight) -> Result<(), Stop> {
     if weight.levels > 0 && levels_of(&parent.chain, weight) > limits::FOLDER_DEPTH_MAX {
         let detail = format!("folders can be nested at most {} deep", limits::FOLDER_DEPTH_MAX);
@@ -274,17 +275,21 @@ pub(crate) fn save_history(
     name: &str,
     was: &CurrentRecord,
     why: Change,
-) -> bool {
+) -> Result<bool, StateError> {
     if was.changed_at == transaction.stamp() {
-        return false;
+        return Ok(false);
     }
     let key = HistoryKey {
         parent,
         name: TerminatedName(name.to_owned()),
         until: Descending(transaction.stamp()),
     };
-    transaction.put(&key, &HistoryRecord { was: Some(was.clone()), why: why.into() });
-    true
+    // An entry forgets its origin when it leaves a bin, but the past of the bin still needs it.
+    let (_, ByIdRecord { recycled_from, recycled_as, .. }) =
+        by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
+    let (was, why) = (Some(was.clone()), why.into());
+    transaction.put(&key, &HistoryRecord { was, why, recycled_from, recycled_as });
+    Ok(true)
 }
 
 /// Unlinks an entry from its name. The caller must update the folder sums. Returns true if a
@@ -297,7 +302,7 @@ fn unlink(
     assert!(!transaction.is_folder_cache_enabled(), "unlinking would leave a stale folder cached");
     let Some((parent, name)) = &located.place else { return Ok(false) };
     transaction.delete(&CurrentKey::new(*parent, name));
-    let remembered = save_history(transaction, *parent, name, &located.current, why);
+    let remembered = save_history(transaction, *parent, name, &located.current, why)?;
     transaction.put(&GoneKey::new(*parent, name), &GoneRecord { since: transaction.stamp() });
     if let Some(sums) = transaction.sums(*parent)?.filter(|sums| sums.no_name_gone) {
         transaction.set_sums(*parent, FolderSums { no_name_gone: false, ..sums });
@@ -368,6 +373,8 @@ pub(crate) fn relink(
     record.parent = bytes_of(folder.entry);
     name.clone_into(&mut record.name);
     record.recycled_from.clear();
+    record.recycled_as.clear();
+    record.deleted_at = 0;
     leave_bin(transaction, located.entry, &mut record);
     record.rights_index = transaction.rights_index();
     transaction.put(&key, &record);

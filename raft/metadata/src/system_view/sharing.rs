@@ -15,7 +15,10 @@ impl SystemView {
     /// The store failed or is corrupt.
     pub fn link_by_hash(&self, hash: &str) -> Result<Option<WorkspaceRecord>, StateError> {
         match self.one(&LinkByHashKey { hash: TrailingName(hash.to_owned()) })? {
-            Some(id) => self.workspace(read::stored_id(&id, "a workspace id")?),
+            Some(id) => {
+                let found = self.workspace(read::stored_id(&id, "a workspace id")?)?;
+                Ok(found.filter(|found| found.link.as_ref().is_some_and(|link| link.hash == hash)))
+            }
             None => Ok(None),
         }
     }

@@ -51,10 +51,15 @@ impl Group {
 
     /// Applies one entry.
     pub(crate) fn batch(&mut self, proposals: Vec<Proposal>) -> Vec<Outcome> {
+        self.entry(Batch { proposals, ..Batch::default() })
+    }
+
+    /// Like [`Group::batch`], with the other fields of `batch`.
+    pub(crate) fn entry(&mut self, batch: Batch) -> Vec<Outcome> {
         self.index += 1;
         let snapshot = self.store.snapshot();
         let position = ApplyPosition { index: self.index, term: 1 };
-        let batch = Batch { clock: self.clock, proposals, ..Batch::default() };
+        let batch = Batch { clock: self.clock, ..batch };
         let (changes, outcomes) = apply_batch(&*snapshot, self.kind, position, &batch).unwrap();
         drop(snapshot);
         self.store.commit(changes).unwrap();

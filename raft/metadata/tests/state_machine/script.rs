@@ -110,6 +110,7 @@ impl<'a> Words<'a> {
             etags_none: list("unless"),
             unmodified_since: self.valued("unmodified"),
             fence: self.valued("fence"),
+            ..Precondition::default()
         })
     }
 }
@@ -187,6 +188,7 @@ pub(crate) fn change(group: &mut Group, line: &str) -> tree_command::What {
             recycle_note_json: format!("{{\"from\":\"{first}\"}}"),
             condition: words.condition(),
             recursive_forbidden: words.has("empty"),
+            ..Default::default()
         }),
         "note" => tree_command::What::SetMeta(SetMeta {
             path: path(first),

@@ -16,7 +16,7 @@ use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
 use prost::Message;
 use skep_metadata::wire::meta::v1::{Batch, Outcome, Outcomes, Proposal};
-use skep_placement::ids::NodeId;
+use skep_placement::ids::{NodeId, RecordId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use super::replica_state::ReplicaState;
@@ -24,6 +24,7 @@ use super::state_machine::StateMachine;
 use crate::consensus::leadership::clocks::Clocks;
 use crate::consensus::leadership::cluster_time;
 use crate::consensus::limits;
+use crate::fair_share::FairShares;
 use crate::metrics as names;
 use crate::types::{Proposal as EntryData, Raft, TypeConfig};
 
@@ -63,6 +64,7 @@ pub(crate) struct Packer {
     queue: mpsc::Receiver<QueuedCommand>,
     raft: Raft<StateMachine>,
     stamps: Stamps,
+    shares: FairShares,
     label: Arc<str>,
 }
 
@@ -78,7 +80,7 @@ impl Stamps {
         let time = self.clocks.now();
         let (last, applied_at) = self.state.last_stamp();
         let stamp_min = cluster_time::next_stamp(last, applied_at.elapsed(), time.is_some());
-        Batch { clock: time.unwrap_or(0), stamp_min, proposals: Vec::new() }
+        Batch { clock: time.unwrap_or(0), stamp_min, ..Batch::default() }
     }
 }
 
@@ -86,11 +88,12 @@ impl Stamps {
 pub(crate) fn batcher(
     raft: Raft<StateMachine>,
     stamps: Stamps,
+    shares: &FairShares,
     label: Arc<str>,
 ) -> (Batcher, Packer) {
     let (sender, queue) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
     let room = Arc::new(Semaphore::new(limits::WAITING_BYTES_MAX));
-    (Batcher { queue: sender, room }, Packer { queue, raft, stamps, label })
+    (Batcher { queue: sender, room }, Packer { queue, raft, stamps, shares: shares.clone(), label })
 }
 
 impl Batcher {
@@ -130,7 +133,9 @@ impl Packer {
                 self.stamps.clocks.wait_until_known().await;
                 // Yield once, so that commands that are about to arrive join this entry.
                 tokio::task::yield_now().await;
-                let (batch, callers) = self.pack(&mut pending);
+                let (mut batch, callers) = self.pack(&mut pending);
+                // A slow entry means that the group is behind, even if only one account uses it.
+                batch.contended = self.shares.is_contended() || !slow.is_empty();
                 in_flight.push(propose_entry(self.raft.clone(), batch, callers));
                 continue;
             }
@@ -167,6 +172,10 @@ impl Packer {
                 break;
             }
             bytes += framed;
+            let account = next.proposal.command.as_ref().map(|command| command.account.as_ref());
+            if let Some(Ok(account)) = account.map(RecordId::try_from) {
+                self.shares.note_active(account);
+            }
             batch.proposals.push(next.proposal);
             callers.push((next.answer, next.room));
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1::Proposal;
-use skep_placement::ids::{Generation, GroupId, NodeId, RaftId};
+use skep_placement::ids::{Generation, GroupId, NodeId, RaftId, RecordId};
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
@@ -28,6 +28,7 @@ use crate::consensus::replica::batcher::NoOutcome;
 use crate::consensus::replica::{leader_of, status};
 use crate::consensus::transport::admission::{AdmittedPeer, admit, identity_of};
 use crate::errors::QueryError;
+use crate::fair_share::Meter;
 use crate::format::raft_types::decode_log_id;
 use crate::options::PeerIdentity;
 use crate::recovery::SurveyPosition;
@@ -186,11 +187,12 @@ impl MetadataCalls for MetadataService {
         let query = request
             .query
             .ok_or_else(|| tonic::Status::invalid_argument("the request has no query"))?;
-        let reply = match self
-            .context
-            .query_local(&replica, Arc::new(query), deadline(request.timeout_ms))
-            .await
-        {
+        let shares = &self.context.shares;
+        let meter = RecordId::try_from(&request.account[..])
+            .map_or_else(|_no_account| Meter::new(shares), |id| Meter::of_account(shares, id));
+        let until = deadline(request.timeout_ms);
+        let answering = Box::pin(self.context.query_local(&replica, Arc::new(query), until));
+        let reply = match meter.run(answering).await {
             Ok(answer) => QueryReply { answer: Some(answer), ..reply(Status::Ok) },
             Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
             Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),

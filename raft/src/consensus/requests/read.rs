@@ -10,6 +10,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use skep_metadata::query;
 use skep_metadata::state::GroupKind;
+use skep_metadata::store::abandonable::AbandonableState;
 use skep_metadata::store::cached::CachedState;
 use skep_metadata::store::{ReadState, StateError};
 use skep_metadata::system_view::SystemView;
@@ -24,6 +25,7 @@ use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
 use crate::errors::QueryError;
+use crate::fair_share;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{QueryRequest, Status};
 
@@ -33,7 +35,10 @@ impl Context {
         loop {
             if let Some(replica) = self.replica(GroupId::SYSTEM) {
                 match wait_until_fresh(&replica, deadline).await {
-                    Ok(()) => return Ok(self.system_now(&replica)),
+                    Ok(()) => {
+                        fair_share::pause_within(Some(deadline)).await;
+                        return Ok(self.system_now(&replica));
+                    }
                     Err(error) if self.is_in_service(&replica) => return Err(error),
                     Err(_being_rebuilt) => {}
                 }
@@ -47,7 +52,8 @@ impl Context {
         }
     }
 
-    /// Returns false if a replica is damaged or stopped, so that a failed read is worth a retry.
+    /// Returns false if a replica is damaged or stopped. A read that failed on such a replica is
+    /// worth a retry.
     fn is_in_service(&self, replica: &Arc<Replica>) -> bool {
         replica.alarm.damage().is_none()
             && self.replica(replica.group).is_some_and(|running| Arc::ptr_eq(&running, replica))
@@ -145,6 +151,7 @@ impl Context {
     ) -> Result<Answer, QueryError> {
         let generation = self.generation(replica.group);
         wait_until_fresh(replica, deadline).await?;
+        fair_share::pause_within(Some(deadline)).await;
         let little = is_cheap_query(&query);
         let state: Arc<dyn ReadState> =
             if little { replica.state.shared() } else { Arc::from(replica.state.snapshot()) };
@@ -156,10 +163,9 @@ impl Context {
         };
         let answered = match at_once {
             Err(StateError::NotInMemory) => {
-                let reading = tokio::task::spawn_blocking(move || {
-                    query::answer(state.as_ref(), kind, &query)
-                })
-                .await;
+                let (state, _interest) = AbandonableState::over(state);
+                let reading =
+                    fair_share::run_blocking(move || query::answer(&state, kind, &query)).await;
                 reading.map_err(|panicked| QueryError::unavailable(panicked.to_string()))?
             }
             answered => answered,
@@ -180,7 +186,8 @@ impl Context {
     }
 
     /// Asks the nodes in turn, beginning with the one that answered last, and returns the first
-    /// answer. A silent node may be dead or only slow, so its call continues beside the next.
+    /// answer. A silent node may be dead or only slow, so the call to it keeps running while the
+    /// next node is asked.
     async fn query_any(
         &self,
         mut nodes: Vec<NodeId>,
@@ -224,6 +231,10 @@ impl Context {
             query: Some(query),
             timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX),
             hops: 1,
+            account: fair_share::current_account()
+                .map(|id| id.0.to_vec())
+                .unwrap_or_default()
+                .into(),
         };
         let mut client =
             MetadataClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX);
@@ -239,8 +250,8 @@ impl Context {
     }
 }
 
-/// Returns true if a query reads so few rows that, if they are cached, switching threads would cost
-/// more than answering it.
+/// Returns true if a query reads very few rows. If those rows are cached, answering the query costs
+/// less than switching threads.
 fn is_cheap_query(query: &Query) -> bool {
     matches!(
         query.what,

@@ -57,6 +57,7 @@ impl StagedCopy<'_> {
         let writing = ContentWriteRequest {
             datasource: self.endpoints.target.subject().datasource(),
             actor: self.endpoints.target.actor(),
+            account: crate::account::bytes(),
             expected_length: Some(length),
             want_md5: entry.md5.len() == 16,
             is_part: false,
@@ -129,7 +130,7 @@ impl StagedCopy<'_> {
         match answer.what {
             Some(answer::What::Content(first)) => {
                 let version = required(first.version.clone(), "version")?;
-                let reader = self.endpoints.target.actor().user;
+                let reader = crate::account::bytes();
                 Ok((
                     ReadRequest {
                         datasource: place.datasource(),

@@ -13,6 +13,11 @@
   const cluster = useCluster();
   const isAlive = (id: number) =>
     cluster.value!.status.nodes.some((node) => node.id === id && node.alive);
+  function zonesOf(voters: number[]) {
+    const nodes = cluster.value!.status.nodes.filter(({ id }) => voters.includes(id));
+    const zones = [...new Set(nodes.map(({ zone }) => zone))].sort();
+    return zones.length > 0 ? `${plural(zones.length, 'zone')}: ${zones.join(', ')}` : '';
+  }
   const spareOf = (voters: number[]) =>
     voters.filter(isAlive).length - Math.floor(voters.length / 2) - 1;
 </script>
@@ -54,7 +59,9 @@
               >
                 {t`preferred: ${nameOf(status, group.preferred_leader)}`}
               </span>{/if}
-          </td><td>{names(group.voters)}</td><td>{names(group.learners)}</td>
+          </td><td>
+            {names(group.voters)}<span class="detail">{zonesOf(group.voters)}</span>
+          </td><td>{names(group.learners)}</td>
           <td>
             {formatNumber(group.applied)}<span class="detail">
               {t`${formatNumber(group.entries_since_snapshot)} since the snapshot`}

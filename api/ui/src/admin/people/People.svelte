@@ -19,10 +19,12 @@
   import DeletePersonDialog from './DeletePersonDialog.svelte';
   import ImportDialog from './ImportDialog.svelte';
   import PersonDialog from './PersonDialog.svelte';
+  import PersonPanel from './PersonPanel.svelte';
 
   const PAGE_SIZE = 50;
   let search = $state('');
   let offset = $state(0);
+  let chosenId = $state<string>();
 
   const people = liveResource((signal) => {
     const pattern = `*${search}*`;
@@ -32,6 +34,7 @@
     ].map((filter) => ({ ...filter, NodeType: 'USER' }));
     return debounced<UserPage>('/a/user', { Queries, Offset: offset, Limit: PAGE_SIZE }, signal);
   });
+  const chosen = $derived(people.value?.Users.find(({ Uuid }) => Uuid === chosenId));
 
   function menu(user: User) {
     const name = partyOf(user).Label;
@@ -41,6 +44,7 @@
       name,
       entries: [
         editing(() => openDialog(PersonDialog, { user })),
+        { label: t`Access and sessions`, icon: 'eye', run: () => (chosenId = user.Uuid) },
         {
           label: t`Show in the audit log`,
           icon: 'audit',
@@ -121,3 +125,7 @@
     {/snippet}
   </Loaded>
 </Screen>
+{#if chosen}{#key chosenId}<PersonPanel
+      user={chosen}
+      onclose={() => (chosenId = undefined)}
+    />{/key}{/if}

@@ -3,7 +3,7 @@
 // Invariant: only the scroll position decides which stretch is loaded. A jump scrolls first, and
 // selects its row when that has arrived.
 
-import { untrack } from 'svelte';
+import { tick, untrack } from 'svelte';
 import { report } from '../../core/overlays.svelte';
 import { t } from '../../language/language';
 import type { Item } from '../item';
@@ -35,7 +35,7 @@ export function pagedList(view: PagedView) {
     if (lacksEarlier || lacksLater) paging.show(Math.floor((first + end) / 2));
 
     const arrived = view.items()[awaited - paging.skip];
-    if (arrived) view.select(arrived);
+    if (arrived) void selectAt(awaited, arrived);
     if (arrived || awaited < first || awaited >= end) awaited = -1;
   });
 
@@ -43,6 +43,14 @@ export function pagedList(view: PagedView) {
     if (sought) untrack(() => seek(sought));
     return () => seeking?.abort();
   });
+
+  async function selectAt(index: number, item: Item) {
+    view.select(item);
+    // The selection bar left with the old stretch. Until it is back, the list is taller, and the
+    // browser cuts a scroll to the end short.
+    await tick();
+    view.reveal(index);
+  }
 
   function goTo(index: number) {
     seeking?.abort();

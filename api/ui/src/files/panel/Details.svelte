@@ -8,19 +8,21 @@
   import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import Problem from '../../ui/Problem.svelte';
-  import { noteOf, splitTags, tagsOf, type Item } from '../item';
+  import { noteOf, pathInTime, splitTags, tagsOf, type Item } from '../item';
   import Thumbnail from '../list/Thumbnail.svelte';
   import { stat } from '../listing';
   import { setNote } from '../operations';
 
   let { item }: { item: Item } = $props();
 
-  const full = resource((signal) => stat(item.path, signal));
-  const locks = resource((signal) =>
-    get<Schema<'skepLocks'>>(`/a/skep/locks/${encodePath(item.path)}`, { signal }),
+  const full = resource((signal) => stat(pathInTime(item), signal));
+  const locks = resource(async (signal) =>
+    item.at
+      ? undefined
+      : get<Schema<'skepLocks'>>(`/a/skep/locks/${encodePath(item.path)}`, { signal }),
   );
   const note = (namespace: string) => noteOf(full.value ?? item, namespace);
-  const canEdit = $derived(workspaceOf(item.path)?.canEdit);
+  const canEdit = $derived(!item.at && workspaceOf(item.path)?.canEdit);
   let typed = $state('');
   let saving = Promise.resolve();
 

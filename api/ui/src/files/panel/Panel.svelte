@@ -17,12 +17,17 @@
   // Every refresh of the list makes new objects. The tabs reload only if the item really changed.
   const json = $derived(JSON.stringify(listed));
   const item: Item = $derived(JSON.parse(json));
-  const tabs = $derived([
-    { id: 'details', label: t`Details` },
-    ...(item.isFolder ? [] : [{ id: 'versions', label: t`Versions` }]),
-    { id: 'sharing', label: t`Sharing` },
-    { id: 'comments', label: t`Comments` },
-  ]);
+  // Only the details have a past. The other tabs would show the present under an old date.
+  const tabs = $derived(
+    item.at
+      ? [{ id: 'details', label: t`Details at that time` }]
+      : [
+          { id: 'details', label: t`Details` },
+          ...(item.isFolder ? [] : [{ id: 'versions', label: t`Versions` }]),
+          { id: 'sharing', label: t`Sharing` },
+          { id: 'comments', label: t`Comments` },
+        ],
+  );
   const tab = $derived(tabs.find(({ id }) => id === panel.tab) ?? tabs[0]);
 </script>
 
@@ -36,14 +41,14 @@
     <IconButton small icon="close" label={t`Close details`} onclick={onclose} />
   </header>
   <Tabs {tabs} label={t`Details`} bind:value={() => tab.id, (id) => (panel.tab = id)} />
-  {#key item.id}
+  {#key item.id + item.at}
     {#if tab.id === 'comments'}
       <Comments {item} />
     {:else}
       <div class="scroll stack" role="tabpanel" aria-label={tab.label} tabindex="0">
         {#if tab.id === 'versions'}<Versions {item} />
         {:else if tab.id === 'sharing'}<SharingTab {item} />
-        {:else}<Details {item} /><ItemActivity {item} />{/if}
+        {:else}<Details {item} />{#if !item.at}<ItemActivity {item} />{/if}{/if}
       </div>
     {/if}
   {/key}

@@ -6,8 +6,9 @@
   import Loaded from '../../ui/Loaded.svelte';
   import Pager from '../../ui/Pager.svelte';
   import Table from '../../ui/Table.svelte';
-  import { readBytes } from '../content';
-  import type { Item } from '../item';
+  import { readBytes, readStream } from '../content';
+  import { extensionOf, type Item } from '../item';
+  import { tarMembers } from './tar';
   import { zipMembers } from './zip';
 
   let { item }: { item: Item } = $props();
@@ -16,17 +17,26 @@
   const PAGE_SIZE = 100;
 
   let offset = $state(0);
-  const members = resource(async (signal) =>
-    zipMembers(
-      await readBytes(item, TAIL_BYTES, signal, Math.max(0, item.size - TAIL_BYTES)),
-      item.size,
-    ),
-  );
+  const members = resource((signal) => (extensionOf(item) === 'zip' ? ofZip : ofTar)(signal));
+
+  async function ofZip(signal: AbortSignal) {
+    const tail = await readBytes(item, TAIL_BYTES, signal, Math.max(0, item.size - TAIL_BYTES));
+    return { rows: zipMembers(tail, item.size), isComplete: true };
+  }
+
+  async function ofTar(signal: AbortSignal) {
+    const stored = await readStream(item, signal);
+    const isPlain = extensionOf(item) === 'tar';
+    return tarMembers(isPlain ? stored : stored.pipeThrough(new DecompressionStream('gzip')));
+  }
 </script>
 
 <Loaded resource={members}>
-  {#snippet children(rows)}
+  {#snippet children({ rows, isComplete })}
     {#if rows}
+      {#if !isComplete}<p class="note is-warn">
+          {t`Only the beginning of this archive was read. Download it to see everything.`}
+        </p>{/if}
       <Table
         label={t`Files`}
         columns={[t`Name`, t`Size`]}

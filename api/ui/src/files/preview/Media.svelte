@@ -5,8 +5,15 @@
   import Loaded from '../../ui/Loaded.svelte';
   import { contentUrl } from '../content';
   import { kindOf, type Item } from '../item';
+  import Subtitles from './Subtitles.svelte';
 
-  let { item, turns = 0 }: { item: Item; turns?: number } = $props();
+  interface Props {
+    item: Item;
+    /** The other items of the list, among which a video finds its subtitles. */
+    neighbours?: Item[];
+    turns?: number;
+  }
+  let { item, neighbours = [], turns = 0 }: Props = $props();
 
   const url = resource(() => contentUrl(item));
   const kind = $derived(kindOf(item));
@@ -60,7 +67,9 @@
         autoplay
         {onerror}
         {onloadedmetadata}
-      />
+      >
+        {#if kind === 'video'}<Subtitles video={item} {neighbours} />{/if}
+      </svelte:element>
     {/if}
   {/snippet}
 </Loaded>

@@ -16,10 +16,11 @@
 
   interface Props {
     item: Item;
+    neighbours?: Item[];
     onstep?: (step: number) => void;
     onclose: () => void;
   }
-  let { item, onstep, onclose }: Props = $props();
+  let { item, neighbours, onstep, onclose }: Props = $props();
 
   const kind = $derived(kindOf(item));
   let stage: HTMLElement;
@@ -68,9 +69,9 @@
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (it scrolls) -->
   <div class="stage" tabindex="0" bind:this={stage}>
     {#key item}
-      {#if ['image', 'video', 'audio'].includes(kind)}<Media {item} {turns} />
+      {#if ['image', 'video', 'audio'].includes(kind)}<Media {item} {neighbours} {turns} />
       {:else if kind === 'pdf'}<Pdf {item} />
-      {:else if extensionOf(item) === 'zip'}<Archive {item} />
+      {:else if /\.(zip|tar|tar\.gz|tgz)$/i.test(item.name)}<Archive {item} />
       {:else}<Text {item} extension={extensionOf(item)} />{/if}
       {#if ['jpg', 'jpeg'].includes(extensionOf(item))}<CameraFacts {item} />{/if}
     {/key}
@@ -81,7 +82,8 @@
   dialog {
     block-size: 100dvh;
   }
-  .dialog > header { gap: var(--s2);
+  .dialog > header {
+    gap: var(--s2);
     padding-block: var(--s3);
     border-block-end: 1px solid var(--line-edge);
   }

@@ -1,7 +1,7 @@
 //! Second factors. Gateways compare the codes, and the group records each attempt.
 //!
-//! Invariants: a time step and a recovery code each work once. Right and wrong attempts are applied
-//! in one order, so guesses at several nodes share one limit.
+//! Invariants: the one-time code of each time step works only once, and so does each recovery code.
+//! Right and wrong attempts are applied in one order, so guesses at several nodes share one limit.
 
 use skep_placement::ids::RecordId;
 
@@ -68,7 +68,9 @@ pub(super) fn attempt(
         }
     } else {
         use_up(&mut record, command).ok_or_else(|| refuse(RejectionCode::TokenUsed, ""))?;
-        (record.wrong_codes, record.closed_until) = (0, 0);
+        // A right code makes up for one typing error. If it cleared the count, each sign-in of the
+        // owner would give a new round of guesses to someone who knows the password.
+        (record.wrong_codes, record.closed_until) = (record.wrong_codes.saturating_sub(1), 0);
         // Reset the back-off only after both a password change and a correct code. A password
         // change alone is not enough, because an attacker may be able to reset the password.
         if revision != record.paused_revision {

@@ -1,4 +1,4 @@
-//! The checks that commands make against their reach.
+//! The checks that commands make against their *reach*: the caller's rights on every entry.
 //!
 //! Invariants: a rejection never names an entry that the caller may not read. Nothing is deleted
 //! permanently through a share.
@@ -153,7 +153,7 @@ fn check_bins_below(transaction: &Transaction<'_>, located: &Located) -> Result<
     Ok(())
 }
 
-/// Rejects a move to the name `name` in `folder` that would reveal more of `source` to the caller.
+/// Rejects moving `source` to `name` in `folder` if that would reveal more of it to the caller.
 pub(crate) fn check_move(
     transaction: &mut Transaction<'_>,
     source: &Located,
@@ -175,8 +175,9 @@ pub(crate) fn check_move(
     }
     let sight = transaction.sight();
     let leaves_workspace = sight.reach != Some(reach) || is_detached(folder);
+    let there = sight.member(&sight.trail(folder)?, name, &source.current)?;
     let may_download =
-        sight.member(&sight.trail(folder)?, name, &source.current)?.allows(bits::DOWNLOAD);
+        there.allows(bits::DOWNLOAD) || sight.lifts_download_ban(&sight.trail(source)?, &there);
     transaction.as_source(|transaction| {
         if may_download || leaves_workspace {
             check(transaction, source, bits::DOWNLOAD)?;

@@ -1,7 +1,8 @@
 //! Remembers where entries were before they were moved.
 //!
 //! Invariant: a share shows no history from a time when its root was in a location that its members
-//! may not access. Locations that no longer fit into the record count as inaccessible.
+//! may not access. It shows no history of an entry from a time when that was outside the share.
+//! Locations that no longer fit into the record count as inaccessible.
 
 use skep_placement::ids::EntryId;
 
@@ -13,7 +14,8 @@ use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{FormerPlace, Reach};
 
-/// Returns the stamp at which a share's root last came back into the reach, if it has left it.
+/// Returns the stamp at which a share's root last returned to a location that the caller may
+/// access, if it was ever outside one.
 pub(super) fn returned_at(state: &dyn ReadState, reach: &Reach) -> Result<Option<u64>, StateError> {
     let root = EntryId::try_from(reach.share_root.as_ref()).ok();
     let Some(root) = root.filter(|_| reach.since != PRESENT_ONLY) else { return Ok(None) };
@@ -22,9 +24,23 @@ pub(super) fn returned_at(state: &dyn ReadState, reach: &Reach) -> Result<Option
         let ancestors = place.ancestors.as_chunks().0.iter().copied().map(EntryId);
         rights_at(reach, &ancestors.chain([root]).collect::<Vec<_>>()) & bits::READ == 0
     };
-    let places = collect(state, &located)?.into_iter();
+    let places = collect(state, root, &located.chain)?.into_iter();
     let mut later = places.filter(|place| place.left_at > reach.since);
     Ok(later.rfind(is_out_of_reach).map(|place| place.left_at))
+}
+
+/// Returns the stamp at which an entry last came into the shared folder `root`, or 0 if it was
+/// never outside it. `chain` leads from the root of the tree to the entry's parent.
+pub(super) fn entered_at(
+    state: &dyn ReadState,
+    root: EntryId,
+    (entry, chain): (EntryId, &[EntryId]),
+) -> Result<u64, StateError> {
+    if !chain.contains(&root) {
+        return Ok(0);
+    }
+    let is_outside = |place: &FormerPlace| !place.ancestors.as_chunks().0.contains(&root.0);
+    Ok(collect(state, entry, chain)?.into_iter().rfind(is_outside).map_or(0, |place| place.left_at))
 }
 
 /// Returns the places to store for an entry that moves into another folder at `stamp`.
@@ -33,7 +49,7 @@ pub(crate) fn after_move(
     located: &Located,
     stamp: u64,
 ) -> Result<Vec<FormerPlace>, StateError> {
-    let mut places = collect(state, located)?;
+    let mut places = collect(state, located.entry, &located.chain)?;
     let left = FormerPlace { ancestors: concatenated(&located.chain).collect(), left_at: stamp };
     places.retain(|place| place.ancestors != left.ancestors);
     places.push(left);
@@ -52,15 +68,20 @@ pub(crate) fn after_move(
 
 /// Returns an entry's former places, oldest first. They include those that it left because an
 /// ancestor was moved.
-fn collect(state: &dyn ReadState, located: &Located) -> Result<Vec<FormerPlace>, StateError> {
-    let own = read::get(state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
+fn collect(
+    state: &dyn ReadState,
+    entry: EntryId,
+    chain: &[EntryId],
+) -> Result<Vec<FormerPlace>, StateError> {
+    let own = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
     let mut places = own.former_places;
-    for (depth, folder) in located.chain.iter().enumerate().skip(1).rev() {
+    for (depth, folder) in chain.iter().enumerate().skip(1).rev() {
         // Ignore the moves that this folder made before the entry was in it.
         let arrived_at = places.last().map_or(own.created_at, |place| place.left_at);
-        let moves = read::expect(state, &ByIdKey { entry: *folder })?.former_places;
+        let moves =
+            read::get(state, &ByIdKey { entry: *folder })?.unwrap_or_default().former_places;
         for place in moves.into_iter().filter(|place| place.left_at > arrived_at) {
-            let below = concatenated(located.chain.get(depth..).unwrap_or_default());
+            let below = concatenated(chain.get(depth..).unwrap_or_default());
             let ancestors = place.ancestors.into_iter().chain(below).collect();
             places.push(FormerPlace { ancestors, left_at: place.left_at });
         }

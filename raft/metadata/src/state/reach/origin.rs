@@ -9,7 +9,7 @@ use skep_placement::ids::{EntryId, Stamp};
 
 use super::BIN;
 use crate::keys::{ByIdKey, RecycledKey};
-use crate::state::path::Located;
+use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, tree};
@@ -20,8 +20,12 @@ use crate::wire::meta::v1::{FolderSums, RejectionCode};
 #[derive(Default)]
 pub(crate) struct BinOrigin {
     folders: Vec<Bytes>,
-    /// The stamp of its deletion, or 0 if it was not deleted.
-    pub(crate) recycled_at: u64,
+    /// The path that it had before it entered any bin.
+    path: String,
+    /// The stamp of its or its predecessor's deletion, or 0 if neither was deleted.
+    deleted_at: u64,
+    /// The stamp from which its time in the bin counts, or 0 if it never expires.
+    recycled_at: u64,
 }
 
 impl BinOrigin {
@@ -32,12 +36,16 @@ impl BinOrigin {
         entry: EntryId,
         bin: &Located,
     ) -> Result<Self, Stop> {
-        let (mut origin, mut next) = (Self::default(), Some(entry));
+        let mut origin = Self { path: original_path(transaction, entry)?, ..Self::default() };
+        let mut next = Some(entry);
         while let Some(here) = next.filter(|here| !bin.is_within(*here)) {
             let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();
             origin.folders.extend((here != entry).then(|| tree::bytes_of(here)));
             origin.folders.extend(record.recycled_from.into_iter().rev());
             origin.recycled_at = origin.recycled_at.max(record.recycled_at);
+            if origin.deleted_at == 0 {
+                origin.deleted_at = record.deleted_at.max(record.recycled_at);
+            }
             next = EntryId::try_from(record.parent.as_ref()).ok();
         }
         origin.folders.reverse();
@@ -47,6 +55,11 @@ impl BinOrigin {
             return Ok(origin);
         }
         Err(refuse(RejectionCode::LimitReached, "it was in too many bins; delete it permanently"))
+    }
+
+    /// Records that the entry is deleted at `stamp`.
+    pub(crate) fn deleted_at(self, stamp: u64) -> Self {
+        Self { deleted_at: stamp, recycled_at: stamp, ..self }
     }
 
     /// Stores the origin with an entry that has just entered its bin.
@@ -64,9 +77,41 @@ impl BinOrigin {
         }
         let (key, mut record) = tree::by_id(transaction, member.entry)?;
         (record.recycled_from, record.recycled_at) = (self.folders, self.recycled_at);
+        (record.recycled_as, record.deleted_at) = (self.path, self.deleted_at);
         transaction.put(&key, &record);
         Ok(())
     }
+}
+
+/// Returns an entry's path in the datasource, or the one that it had before it entered a bin.
+fn original_path(transaction: &Transaction<'_>, entry: EntryId) -> Result<String, StateError> {
+    let (mut names, mut here) = (Vec::new(), entry);
+    let start = loop {
+        let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();
+        match EntryId::try_from(record.parent.as_ref()) {
+            Ok(parent) if record.recycled_as.is_empty() => here = parent,
+            Ok(_) | Err(_) => break record.recycled_as,
+        }
+        names.push(record.name);
+    };
+    names.push(start);
+    names.reverse();
+    Ok(names.join("/"))
+}
+
+/// Extends the restrictions on `file` to `deleted`, which was at that place and has just been
+/// deleted.
+pub(crate) fn add(
+    transaction: &mut Transaction<'_>,
+    deleted: &Located,
+    file: &Located,
+) -> Result<(), StateError> {
+    let (key, mut record) = tree::by_id(transaction, deleted.entry)?;
+    let added = file.chain_with_self().into_iter().filter(|entry| !deleted.is_within(*entry));
+    record.recycled_from = added.map(tree::bytes_of).chain(record.recycled_from).collect();
+    transaction.put(&key, &record);
+    let in_bin = path::locate(transaction.state(), deleted.entry)?;
+    in_bin.map_or(Ok(()), |in_bin| mark(transaction, &in_bin.chain))
 }
 
 /// Returns true if a folder is named like a recycle bin. A bin that was itself recycled may have a
@@ -89,14 +134,16 @@ pub(crate) fn inherit(
     for row in lineage::relatives(transaction.state(), member.entry) {
         let (ByIdKey { entry }, record) = row?;
         if entry != member.entry {
-            latest = latest.max(Some((record.created_at, entry, record.recycled_from)));
+            latest = latest.max(Some((record.created_at, entry)));
         }
     }
-    let Some((_, entry, mut folders)) = latest else { return Ok(()) };
-    if folders.is_empty() {
-        folders = BinOrigin::of(transaction, entry, folder)?.folders;
+    let Some((_, entry)) = latest else { return Ok(()) };
+    let mut origin = BinOrigin { recycled_at: 0, ..BinOrigin::of(transaction, entry, folder)? };
+    let (_, predecessor) = tree::by_id(transaction, entry)?;
+    if !predecessor.recycled_from.is_empty() {
+        origin.folders = predecessor.recycled_from;
     }
-    Ok(BinOrigin { folders, recycled_at: 0 }.store(transaction, member)?)
+    Ok(origin.store(transaction, member)?)
 }
 
 /// Returns false if no entry below `folder` has an origin.

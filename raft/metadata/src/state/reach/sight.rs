@@ -1,13 +1,14 @@
-//! The tree as one caller may see it. Without a reach, nothing here reads or allocates anything
-//! beyond the plain lookup.
+//! The tree as one caller may see it. The caller's *reach* describes the caller's rights on every
+//! entry. If the caller has no reach, nothing is restricted, and nothing here reads or allocates
+//! anything beyond the plain lookup.
 //!
 //! Invariant: deleting an entry never reveals it. In a recycle bin its rights are also evaluated as
 //! if it were still below the folders that it was deleted from.
 
 use skep_placement::ids::EntryId;
 
-use super::{BIN, PRESENT_ONLY, rights_at};
-use crate::keys::{ByIdKey, CurrentKey, Descending, VersionKey};
+use super::{BIN, PRESENT_ONLY, former_places, judge, rights_at};
+use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rights::{bits, entry_rules};
 use crate::state::{limits, lineage, read};
@@ -22,7 +23,7 @@ pub(crate) struct Sight<'a> {
     pub(crate) state: &'a dyn ReadState,
     /// `None` if the caller is not restricted.
     pub(crate) reach: Option<&'a Reach>,
-    /// True if it is known that none of the entries that the reach hides is in this datasource.
+    /// True if all entries that the reach hides are known to be outside this datasource.
     pub(crate) are_rows_elsewhere: bool,
 }
 
@@ -34,6 +35,10 @@ pub(crate) struct Trail {
     chain: Vec<EntryId>,
     /// For a recycled entry, `chain` plus the folders that the entry was deleted from.
     with_origin: Option<Vec<EntryId>>,
+    /// For a recycled entry, the path that it had when it was deleted.
+    pub(super) deleted_path: Option<String>,
+    /// The instant at which the entry is viewed, or 0 for the present.
+    pub(super) at: u64,
     is_bin: bool,
     /// True if the entry was deleted before the caller's view of the past begins.
     is_too_old: bool,
@@ -44,6 +49,8 @@ impl Trail {
         rights: bits::ALL,
         chain: Vec::new(),
         with_origin: None,
+        deleted_path: None,
+        at: 0,
         is_bin: false,
         is_too_old: false,
     };
@@ -88,6 +95,36 @@ impl<'a> Sight<'a> {
     /// Returns the stamp before which the past is hidden.
     pub(crate) fn since(&self) -> u64 {
         self.reach.map_or(0, |reach| reach.since)
+    }
+
+    /// Returns the stamp before which the past of one entry is hidden. A share also hides the time
+    /// before the entry was moved into it.
+    pub(crate) fn since_of(&self, entry: EntryId) -> Result<u64, StateError> {
+        if self.since() == 0 {
+            return Ok(0);
+        }
+        let located = path::locate(self.state, entry)?;
+        self.since_along(&located.map(|located| located.chain_with_self()).unwrap_or_default())
+    }
+
+    fn since_along(&self, chain: &[EntryId]) -> Result<u64, StateError> {
+        let root = self.reach.and_then(|reach| EntryId::try_from(reach.share_root.as_ref()).ok());
+        let root = root.filter(|_| self.since() != PRESENT_ONLY);
+        let Some((root, (entry, above))) = root.zip(chain.split_last()) else {
+            return Ok(self.since());
+        };
+        Ok(self.since().max(former_places::entered_at(self.state, root, (*entry, above))?))
+    }
+
+    /// Returns true if one layer withholds the right to download at `from`, but not at `to`. Other
+    /// layers do not make up for it, because they may hold only for this request.
+    pub(super) fn lifts_download_ban(&self, from: &Trail, to: &Trail) -> bool {
+        self.reach.into_iter().flat_map(|reach| &reach.layers).any(|layer| {
+            let allows = |trail: &Trail| {
+                judge(layer, &trail.chain).0 & judge(layer, trail.judged_chain()).0 & bits::DOWNLOAD
+            };
+            allows(from) < allows(to)
+        })
     }
 
     /// Returns true if the caller may read an entry.
@@ -149,7 +186,7 @@ impl<'a> Sight<'a> {
             let record = read::get(self.state, &ByIdKey { entry: *entry })?.unwrap_or_default();
             // The bin may have been renamed since the entry was deleted from it.
             trail.is_bin |= record.unlinked_at != 0 && !record.recycled_from.is_empty();
-            self.extend(&mut trail, *entry, &record.name)?;
+            self.extend(&mut trail, *entry, &record.name, 0)?;
             trail.is_too_old |= (1..self.since()).contains(&record.unlinked_at);
         }
         Ok(self.judged(trail))
@@ -188,17 +225,29 @@ impl<'a> Sight<'a> {
         name: &str,
         current: &CurrentRecord,
     ) -> Result<Trail, StateError> {
+        self.former_member(folder, name, current, 0)
+    }
+
+    /// Computes the rights on a member by the place that it had at the instant `at`, which is 0 for
+    /// the present.
+    pub(crate) fn former_member(
+        &self,
+        folder: &Trail,
+        name: &str,
+        current: &CurrentRecord,
+        at: u64,
+    ) -> Result<Trail, StateError> {
         if folder.chain.is_empty() {
             return Ok(Trail::UNRESTRICTED);
         }
-        let mut trail = folder.clone();
-        self.extend(&mut trail, read::stored_id(&current.entry, "an entry id")?, name)?;
+        let mut trail = Trail { at, ..folder.clone() };
+        self.extend(&mut trail, read::stored_id(&current.entry, "an entry id")?, name, at)?;
         self.with_record(self.judged(trail), name, current)
     }
 
     /// Computes the rights on a member that a folder had at the instant `at`, which is 0 for the
-    /// present. Its latest location must allow it too, so moving an entry out of reach also hides
-    /// its past.
+    /// present. The caller also needs the rights at the entry's latest location, so moving an entry
+    /// to a hidden place also hides its past.
     pub(crate) fn member_at(
         &self,
         folder: &Trail,
@@ -206,7 +255,7 @@ impl<'a> Sight<'a> {
         current: &CurrentRecord,
         at: u64,
     ) -> Result<Trail, StateError> {
-        let mut trail = self.member(folder, name, current)?;
+        let mut trail = self.former_member(folder, name, current, at)?;
         // Use `changed_at`, because an entry that has since left the recycle bin no longer records
         // when it was recycled.
         if at != 0 && folder.is_bin && (1..self.since()).contains(&current.changed_at) {
@@ -243,22 +292,38 @@ impl<'a> Sight<'a> {
         let mut denied = 0;
         let paths = || self.tested_paths(trail, name);
         for rule in self.reach.into_iter().flat_map(|reach| &reach.entry_rules) {
-            if trail.is_within(&rule.within)
-                && entry_rules::record_passes(self.state, &rule.tests, name, current, paths)?
-            {
-                denied |= rule.denied;
+            for name in trail.tested_names(name) {
+                if trail.is_within(&rule.within)
+                    && entry_rules::record_passes(self.state, &rule.tests, name, current, paths)?
+                {
+                    denied |= rule.denied;
+                }
             }
         }
         Ok(denied)
     }
 
-    fn extend(&self, trail: &mut Trail, entry: EntryId, name: &str) -> Result<(), StateError> {
+    fn extend(
+        &self,
+        trail: &mut Trail,
+        entry: EntryId,
+        name: &str,
+        at: u64,
+    ) -> Result<(), StateError> {
+        if let Some(path) = &mut trail.deleted_path {
+            path.extend(["/", name]);
+        }
         if trail.is_bin {
-            let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
-            trail.is_too_old |= (1..self.since()).contains(&record.recycled_at);
+            let record = self.record_in_bin(trail, entry, name, at)?;
+            let deleted_at = record.deleted_at.max(record.recycled_at);
+            trail.is_too_old |= (1..self.since_along(&trail.chain)?).contains(&deleted_at);
+            if !record.recycled_as.is_empty() {
+                trail.deleted_path = Some(record.recycled_as);
+            }
             let with_origin = trail.with_origin.get_or_insert_with(|| trail.chain.clone());
             for folder in &record.recycled_from {
-                // Nested bins can add up to any length. What cannot be judged in full is hidden.
+                // Nested bins can make this list arbitrarily long. If it is too long to check in
+                // full, the entry is hidden.
                 if with_origin.len() >= limits::JUDGED_FOLDERS_MAX {
                     trail.is_too_old = true;
                     break;
@@ -274,6 +339,29 @@ impl<'a> Sight<'a> {
         trail.is_bin = name == BIN || (trail.is_bin && name.starts_with(BIN));
         trail.is_too_old |= trail.is_bin && self.since() == PRESENT_ONLY;
         Ok(())
+    }
+
+    /// Returns the record of a member of a bin, with the origin that it had at the instant `at`.
+    fn record_in_bin(
+        &self,
+        bin: &Trail,
+        entry: EntryId,
+        name: &str,
+        at: u64,
+    ) -> Result<ByIdRecord, StateError> {
+        let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
+        let Some(&parent) = bin.chain.last().filter(|_| at != 0) else { return Ok(record) };
+        let name = TerminatedName(name.to_owned());
+        let instant = HistoryKey { parent, name, until: Descending(at) };
+        let next = read::rows_before(self.state, &instant).next().transpose()?;
+        Ok(match next.filter(|(key, _)| key.parent == parent && key.name.0 == instant.name.0) {
+            Some((_, then)) if !then.recycled_as.is_empty() => ByIdRecord {
+                recycled_from: then.recycled_from,
+                recycled_as: then.recycled_as,
+                ..record
+            },
+            Some(_) | None => record,
+        })
     }
 
     fn judged(&self, trail: Trail) -> Trail {
@@ -314,13 +402,13 @@ impl<'a> Sight<'a> {
         Ok(if trail.rights & any_of == 0 { missing } else { Lookup::Found(here) })
     }
 
-    /// Returns the entries of all rows that lack one of these rights.
+    /// Returns the entries on which a row of the reach withholds one of these rights.
     pub(crate) fn rows_without(&self, needs: u32) -> impl Iterator<Item = EntryId> {
         self.rows(move |rights| rights & needs != needs)
     }
 
-    /// Returns the stored entries restricted by rows that lack one of these rights, including all
-    /// entries of the same lineages.
+    /// Returns the stored entries on which a row of the reach withholds one of these rights,
+    /// including all entries of the same lineages.
     pub(super) fn stored_without(
         &self,
         needs: u32,
@@ -356,19 +444,21 @@ impl<'a> Sight<'a> {
             && read::get(self.state, &CurrentKey::new(*parent, BIN))?.is_some())
     }
 
-    /// Returns true if a version of a file was still current when the caller's view of the past
-    /// begins. If its successor has been pruned, that is unknown, and the version is hidden.
+    /// Returns true if a version of a file was still current at the start of the caller's view of
+    /// the past. If the next version has been pruned, there is no way to tell, so the version is
+    /// hidden.
     pub(crate) fn shows_version(
         &self,
         entry: EntryId,
         version: &VersionRecord,
     ) -> Result<bool, StateError> {
-        if version.created_at >= self.since() {
+        let since = self.since_of(entry)?;
+        if version.created_at >= since {
             return Ok(true);
         }
         let next = VersionKey { entry, number: Descending(version.number.saturating_add(1)) };
         Ok(match read::get(self.state, &next)? {
-            Some(next) => next.created_at > self.since(),
+            Some(next) => next.created_at > since,
             None => read::get(self.state, &ByIdKey { entry })?
                 .is_some_and(|record| record.last_version == version.number),
         })

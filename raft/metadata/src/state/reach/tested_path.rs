@@ -1,36 +1,70 @@
-//! Builds the path that a rule's condition tests.
+//! Builds the names and paths that a rule's condition tests.
 //!
-//! Invariant: a recycled entry is tested with the path that it was deleted from.
+//! Invariant: no later rename lifts a rule. A recycled entry is also tested with the name and the
+//! path that it was deleted with, and an entry in the past with its path at that instant.
+
+use skep_placement::ids::EntryId;
 
 use super::{BIN, Sight, Trail};
-use crate::keys::ByIdKey;
-use crate::state::read;
-use crate::store::StateError;
+use crate::keys::{ByIdKey, ChangeKey, FolderNameKey};
+use crate::state::{limits, read};
+use crate::store::{Direction, StateError};
+
+impl Trail {
+    /// Returns `name`, and the name that the entry was deleted with if that differs.
+    pub(super) fn tested_names<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        let deleted = self.deleted_path.as_deref().and_then(|path| path.rsplit('/').next());
+        [name].into_iter().chain(deleted.filter(|deleted| *deleted != name))
+    }
+}
 
 impl Sight<'_> {
-    /// Returns the paths that the entry `name` may have in its datasource. There are none if the
-    /// folder that it was deleted from has been forgotten.
+    /// Returns the paths that the entry `name` may have in its datasource. There are none if one of
+    /// them is unknown.
     pub(super) fn tested_paths(
         &self,
         trail: &Trail,
         name: &str,
     ) -> Result<Vec<String>, StateError> {
-        let mut names = vec![String::new()];
-        if let [_root, folders @ .., _itself] = trail.judged_chain() {
-            for entry in folders {
-                let Some(record) = read::get(self.state, &ByIdKey { entry: *entry })? else {
-                    return Ok(Vec::new());
-                };
-                names.push(record.name);
+        let mut paths = Vec::from_iter(trail.deleted_path.clone());
+        for at in [0].into_iter().chain(Some(trail.at).filter(|at| *at != 0)) {
+            let mut names = vec![String::new()];
+            if let [_root, folders @ .., _itself] = trail.judged_chain() {
+                for folder in folders {
+                    let Some(name) = self.name_at(*folder, at)? else { return Ok(Vec::new()) };
+                    names.push(name);
+                }
             }
+            names.push(name.to_owned());
+            if trail.is_recycled() {
+                names.retain(|name| without_number(name) != BIN);
+                let plain: Vec<String> = names.iter().map(|name| without_number(name)).collect();
+                paths.push(plain.join("/"));
+            }
+            paths.push(names.join("/"));
         }
-        names.push(name.to_owned());
-        if !trail.is_recycled() {
-            return Ok(vec![names.join("/")]);
+        Ok(paths)
+    }
+
+    /// Returns a folder's name at the instant `at`, which is 0 for the present. Returns `None` if
+    /// the folder has been forgotten, or renamed too often since.
+    fn name_at(&self, folder: EntryId, at: u64) -> Result<Option<String>, StateError> {
+        let mut name = read::get(self.state, &ByIdKey { entry: folder })?.map(|record| record.name);
+        if at == 0 {
+            return Ok(name);
         }
-        names.retain(|name| without_number(name) != BIN);
-        let plain: Vec<String> = names.iter().map(|name| without_number(name)).collect();
-        Ok(vec![names.join("/"), plain.join("/")])
+        let renames = read::rows::<FolderNameKey>(self.state, &[&folder], Direction::Backward);
+        for (count, row) in renames.enumerate() {
+            let (FolderNameKey { index, sub, .. }, before) = row?;
+            if read::get(self.state, &ChangeKey { index, sub })?.is_none_or(|it| it.stamp <= at) {
+                break;
+            }
+            if count == limits::HISTORY_ROWS_SEARCHED {
+                return Ok(None);
+            }
+            name = Some(before);
+        }
+        Ok(name)
     }
 }
 

@@ -3,13 +3,15 @@
 //! Invariant: views share a cache only if they have the same revision of rights. Nothing that
 //! depends on the request or on a workspace's record is cached.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
+use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
-use super::{DENIALS, Principal, ROOT_GROUP};
+use super::{DENIALS, Principal, ROOT_GROUP, bits};
+use crate::keys::OwnedKind;
 use crate::state::{limits, people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
@@ -23,6 +25,8 @@ pub(crate) struct RightsCache {
     grants: BoundedMap<(RecordId, RecordId), Vec<GrantRecord>>,
     /// The ids of the frozen datasources.
     frozen: OnceLock<Vec<u64>>,
+    /// The entries on which a grant or a denial withholds a right.
+    restricted: OnceLock<Vec<Bytes>>,
 }
 
 /// The roles and denials of a user or visitor.
@@ -58,6 +62,20 @@ impl Standing {
     }
 }
 
+/// Returns the entries on which a grant or a denial withholds a right from anybody.
+pub(super) fn restricted_by_grants(view: &SystemView) -> Result<&[Bytes], StateError> {
+    if let Some(known) = view.rights_cache().restricted.get() {
+        return Ok(known);
+    }
+    let mut entries = BTreeSet::new();
+    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
+    {
+        let rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
+        entries.extend(rows.filter(|row| row.rights != bits::ALL).map(|row| row.entry));
+    }
+    Ok(view.rights_cache().restricted.get_or_init(|| entries.into_iter().collect()))
+}
+
 /// Returns the grants that count for a user in a workspace, in the order of the user's roles.
 pub(super) fn grants(
     view: &SystemView,
@@ -69,7 +87,8 @@ pub(super) fn grants(
     if let Some(known) = view.rights_cache().grants.get(&key) {
         return Ok(known);
     }
-    // Creating a cell does not raise the revision, so nothing may be cached before it exists.
+    // Creating a cell does not raise the revision, so nothing may be cached for a workspace that
+    // does not exist yet.
     if view.workspace(id)?.is_none() {
         return Ok(Arc::default());
     }

@@ -10,17 +10,18 @@ use super::cache::{self, Standing};
 use super::gate::Rules;
 use super::layers::Evaluation;
 use super::{
-    Action, DENIALS, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits,
-    own_layer, rights_at,
+    Action, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits, own_layer,
+    rights_at,
 };
 use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceByRootKey, WorkspaceKey};
 use crate::state::reach::BIN;
+use crate::state::tree::bytes_of;
 use crate::state::{lineage, read};
 use crate::store::{Direction, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
-    EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, UserRecord, WorkspaceRecord,
-    WorkspaceRoot, WorkspaceScope,
+    EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, Restrictions, UserRecord,
+    WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
 };
 
 /// An entry whose location has been looked up.
@@ -88,8 +89,9 @@ pub(super) fn decide(
         };
         let most = upper_bound(&reach.layers, root);
         if most & any_of != 0 {
-            // The reach can be omitted only if the caller has all read rights, or all rights, on
-            // every entry. An action covers several rights, so otherwise the group must check.
+            // The reach (the rights by entry) can be omitted only if the caller has all read
+            // rights, or all rights, on every entry. In any other case the datasource's group must
+            // check the exact right, because an action covers several.
             let is_uniform = matches!(most, bits::READING | bits::ALL)
                 && reach.share_root.is_empty()
                 && reach.entry_rules.is_empty()
@@ -106,7 +108,8 @@ pub(super) fn decide(
     Ok(Decision::Denied { reason })
 }
 
-/// Returns the rights of which an action needs at least one. The group checks the exact one.
+/// Returns the rights that can allow an action. One of them is enough here, and the datasource's
+/// group later checks the exact one.
 fn needs(action: Action) -> Option<(u32, ReadPurpose)> {
     const NEEDS: [(Action, u32, ReadPurpose); 6] = [
         (Action::SeeWorkspace, bits::ALL, ReadPurpose::Unspecified),
@@ -248,15 +251,19 @@ pub fn is_denied(
 /// [`StateError`] if the state cannot be read.
 pub fn restricts_any(view: &SystemView, entries: &[Bytes]) -> Result<bool, StateError> {
     let lineages: BTreeSet<&[u8]> = entries.iter().map(|entry| lineage::of(entry)).collect();
-    let is_named = |entry: &[u8]| lineages.contains(lineage::of(entry));
-    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
-    {
-        let mut rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
-        if rows.any(|row| row.rights != bits::ALL && is_named(&row.entry)) {
-            return Ok(true);
-        }
-    }
-    Ok(Rules::of(view)?.folders().any(|folder| is_named(&folder.0)))
+    Ok(restrictions(view)?.entries.iter().any(|named| lineages.contains(lineage::of(named))))
+}
+
+/// Returns the entries and notes by which grants, denials and security policies can withhold a
+/// right from anybody.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
+    let rules = Rules::of(view)?;
+    let mut entries = cache::restricted_by_grants(view)?.to_vec();
+    entries.extend(rules.folders().map(bytes_of));
+    Ok(Restrictions { entries, namespaces: rules.tested_namespaces() })
 }
 
 /// Returns the workspaces in which a caller may have any right, ordered by id. It reads no cell or

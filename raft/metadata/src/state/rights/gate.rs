@@ -4,7 +4,8 @@
 //! depend on no address, clock or time zone.
 //!
 //! Invariants: a call is refused unless a rule allows it, and one rule that denies beats all that
-//! allow. A stored rule that cannot be understood applies if it denies, and not if it allows.
+//! allow. If a stored rule cannot be understood, it applies if it denies, and is ignored if it
+//! allows.
 
 mod call;
 mod condition;
@@ -20,7 +21,7 @@ use std::sync::{Arc, LazyLock, PoisonError, RwLock};
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
-pub use call::is_open_to_strangers;
+pub use call::{is_open_to_strangers, is_sign_in_path};
 pub use files::{FileRule, GrantLimit};
 pub use json_conditions::JsonConditions;
 pub use person::Person;

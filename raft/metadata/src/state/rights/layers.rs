@@ -123,7 +123,7 @@ impl<'a> Evaluation<'a> {
 
     /// Limits a share to what its owner could do in this request. Returns false if the owner, the
     /// parent workspace or its root is gone.
-    fn add_owner_layers(
+    pub(super) fn add_owner_layers(
         &self,
         layers: &mut Layers,
         share: &WorkspaceRecord,

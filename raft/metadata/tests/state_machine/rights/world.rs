@@ -179,10 +179,13 @@ impl World {
     /// Creates or changes a share. Its members stay.
     pub(crate) fn share(&mut self, number: u64, change: impl FnOnce(&mut WorkspaceRecord)) {
         let mut record = self.record(number);
+        // The address of a deleted link stays reserved, so each new link needs another one.
+        let fresh = || format!("link-address-{number}-{}", self.system.clock);
+        let hash = record.link.as_ref().map_or_else(fresh, |link| link.hash.clone());
         change(&mut record);
         record.set_scope(if number >= LINK { WorkspaceScope::Link } else { WorkspaceScope::Room });
         if let Some(link) = &mut record.link {
-            link.hash = format!("link-address-{number}");
+            link.hash = hash;
         }
         let grants = self.system.view().grants_on(record_id(number)).unwrap();
         let put =

@@ -31,7 +31,7 @@ pub(super) struct Call<'a> {
 impl<'a> Call<'a> {
     pub(super) fn of(person: &'a Person, facts: &'a Facts) -> Self {
         let (path, method) = (facts.request.path.as_str(), facts.request.method.as_str());
-        let signs_in = || SIGN_IN_PATHS.iter().any(|start| path.starts_with(start));
+        let signs_in = || is_sign_in_path(path);
         let ignores_time = if person.is_admin() {
             signs_in() || path.starts_with("/a/policy")
         } else {
@@ -41,6 +41,12 @@ impl<'a> Call<'a> {
         let method = if method == "HEAD" { "GET" } else { method };
         Self { person, facts, resource: resource_of(path), method, ignores_time }
     }
+}
+
+/// Returns true if people sign in by this path.
+#[must_use]
+pub fn is_sign_in_path(path: &str) -> bool {
+    SIGN_IN_PATHS.iter().any(|start| path.starts_with(start))
 }
 
 /// Returns true if the path serves callers who are not signed in. The policies must then be

@@ -1,13 +1,15 @@
-//! The rules in groups of the kind `acl`. They can only take rights away: from a grant that names
-//! their group, or from the people whom they name.
+//! The rules in groups of the kind `acl`. A rule can only take rights away: either from a grant
+//! that names the rule's group, or from the people whom the rule names.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::rule::Rule;
-use super::{Asking, Rules};
+use super::{Asking, Person, Rules};
 use crate::state::rights::bits::{ADD, CHANGE, DOWNLOAD, READ, REMOVE};
-use crate::wire::meta::v1::{EntryRule, EntryTest};
+use crate::wire::meta::v1::{EntryProperty, EntryRule, EntryTest};
 
 /// The actions that rules can name, and the rights that they stand for.
 pub(super) const FILE_ACTIONS: [(&str, u32); 5] = [
@@ -34,7 +36,8 @@ pub struct FileRule {
 impl FileRule {
     fn of(rule: &Rule, folder: Option<EntryId>) -> Self {
         let mut denied = bits_of(rule);
-        // Renaming the file or editing its metadata would stop the rule from matching it.
+        // Deny changes too. Otherwise the user could escape the rule by renaming the file or
+        // editing its metadata.
         if !rule.entry_tests.is_empty() && denied & DOWNLOAD != 0 {
             denied |= CHANGE | REMOVE;
         }
@@ -67,6 +70,18 @@ impl Rules {
     /// Returns the folders that rules name.
     pub(crate) fn folders(&self) -> impl Iterator<Item = EntryId> {
         self.files.iter().flat_map(|rule| rule.folders.iter().copied())
+    }
+
+    /// Returns the namespaces of the notes that rules test.
+    pub(crate) fn tested_namespaces(&self) -> Vec<String> {
+        let tests = self.files.iter().flat_map(|rule| &rule.entry_tests);
+        let tests = tests.filter(|test| test.property() == EntryProperty::Note);
+        tests.map(|test| test.namespace.clone()).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// Returns true if a rule that can deny access to files names `one`, but not `other`.
+    pub(crate) fn restrict_only(&self, one: &Person, other: &Person) -> bool {
+        self.files.iter().any(|rule| !rule.allows && rule.names(one) && !rule.names(other))
     }
 
     /// Returns true if a rule on files has a condition on cookies.

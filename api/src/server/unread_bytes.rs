@@ -1,0 +1,140 @@
+//! Charges a peer for the read buffers that the unread bodies of its HTTP/2 requests keep alive.
+//!
+//! Flow control does not limit that memory. An unread frame keeps its whole read buffer alive, and
+//! the rest of the buffer can be filled with frames that flow control does not count. So every byte
+//! counts that has arrived since the oldest frame that may be unread, unless a request has read it.
+//! It makes no difference whether the request has authenticated.
+
+use std::future::poll_fn;
+use std::net::IpAddr;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, Weak};
+use std::task::Poll;
+
+use super::activity::Activity;
+use crate::budget::{Budget, BudgetPermit, network_of};
+use crate::limits;
+
+/// The number of received bytes that the charge for the request itself covers.
+const BYTES_FREE: usize = 16 * 1024;
+/// The memory per received byte, because a read buffer can be half empty.
+const BUFFER_FACTOR: usize = 2;
+
+/// The charge of one connection. Clones share it. A *position* is a count of the connection's
+/// unclaimed bytes.
+#[derive(Clone)]
+pub(super) struct UnreadBytes {
+    budget: Budget<IpAddr>,
+    network: IpAddr,
+    bodies: Arc<Mutex<OpenBodies>>,
+}
+
+#[derive(Default)]
+struct OpenBodies {
+    /// The position at the latest charge.
+    position: usize,
+    /// For each body, a position before its oldest unread frame.
+    starts: Vec<Weak<AtomicUsize>>,
+    permit: Option<BudgetPermit<IpAddr>>,
+}
+
+/// The guard of one body, which counts as unread until the guard is dropped.
+pub(super) struct BodyWatch {
+    start: Arc<AtomicUsize>,
+    /// An earlier position, and the number of bytes that have been read since.
+    checkpoint: (usize, usize),
+}
+
+impl BodyWatch {
+    /// Records that the body has no unread frame.
+    pub(super) fn drained(&mut self, position: usize) {
+        self.start.store(position, Relaxed);
+        self.checkpoint = (position, 0);
+    }
+
+    /// Records a frame that was read. A reader may never catch up with its client, but after a
+    /// whole window it has read everything that had arrived before.
+    pub(super) fn read(&mut self, bytes: usize, position: usize) {
+        self.checkpoint.1 += bytes;
+        if self.checkpoint.1 >= limits::STREAM_WINDOW_BYTES as usize {
+            self.start.store(self.checkpoint.0, Relaxed);
+            self.checkpoint = (position, 0);
+        }
+    }
+}
+
+impl UnreadBytes {
+    pub(super) fn new(budget: Budget<IpAddr>, peer: IpAddr) -> Self {
+        Self { budget, network: network_of(peer), bodies: Arc::default() }
+    }
+
+    /// Watches the body of a request that has just arrived.
+    pub(super) fn watch(&self) -> BodyWatch {
+        let mut bodies = self.bodies.lock().expect("no holder of this lock panics");
+        let start = Arc::new(AtomicUsize::new(bodies.position));
+        bodies.starts.push(Arc::downgrade(&start));
+        BodyWatch { start, checkpoint: (bodies.position, 0) }
+    }
+
+    /// Completes when the peer has exceeded its share. This never wakes its task, and must be
+    /// polled after each poll of the connection.
+    pub(super) async fn exceeded(&self, activity: &Activity) {
+        let fits = || self.charge(activity.unclaimed_bytes());
+        poll_fn(|_context| if fits() { Poll::Pending } else { Poll::Ready(()) }).await;
+        tracing::debug!(network = %self.network, "too much was sent that has not been read");
+    }
+
+    /// Updates the charge. Returns false if the budget refuses it.
+    fn charge(&self, position: usize) -> bool {
+        let mut bodies = self.bodies.lock().expect("no holder of this lock panics");
+        bodies.position = position;
+        let mut oldest = position;
+        bodies.starts.retain(|start| {
+            let Some(start) = start.upgrade() else { return false };
+            // Reading other bodies lowers the position, which must not make room for more.
+            oldest = oldest.min(start.fetch_min(position, Relaxed));
+            true
+        });
+        bodies.permit = None;
+        if position - oldest <= BYTES_FREE {
+            return true;
+        }
+        bodies.permit = self.budget.try_take(&self.network, BUFFER_FACTOR * (position - oldest));
+        bodies.permit.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Budget, IpAddr, UnreadBytes};
+
+    fn connection() -> UnreadBytes {
+        UnreadBytes::new(Budget::new(1_000_000, 0), IpAddr::from([192, 0, 2, 1]))
+    }
+
+    #[test]
+    fn bytes_count_only_while_a_body_is_unread() {
+        let bytes = connection();
+        let mut first = bytes.watch();
+        assert!(bytes.charge(300_000));
+        let second = bytes.watch();
+        first.drained(300_000);
+        assert!(bytes.charge(600_000));
+        assert!(!bytes.charge(900_000));
+        first.drained(900_000);
+        assert!(!bytes.charge(900_000));
+        drop(second);
+        assert!(bytes.charge(900_000));
+    }
+
+    #[test]
+    fn a_long_upload_is_not_charged_for_its_past() {
+        let bytes = connection();
+        let mut upload = bytes.watch();
+        for position in (0..10_000_000).step_by(10_000) {
+            upload.read(100_000, position);
+            assert!(bytes.charge(position));
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! Tests that a restriction lasts when its entry is replaced, recycled or viewed in the past.
+
+use serde_json::{Value, json};
+
+use super::{Office, now};
+use crate::people_fixtures::{Person, column, new_uuid};
+
+impl Office {
+    /// Denies Bob an action on the files whose property `key` matches a pattern.
+    async fn rule(&self, action: &str, key: &str, pattern: &str) {
+        self.rule_on("acl", action, matching(key, pattern)).await;
+    }
+
+    async fn rule_on(&self, resource: &str, action: &str, conditions: Value) {
+        let group = json!({"Uuid": new_uuid(), "ResourceGroup": "acl", "Policies": [{
+            "id": "rule", "effect": "deny", "subjects": ["user:bob"], "resources": [resource],
+            "actions": [action], "conditions": conditions,
+        }]});
+        self.node.call_as(&self.admin, "PUT", "/a/policy", group).await;
+    }
+
+    async fn classify(&self, path: &str, class: &str) {
+        let note =
+            json!({"Metadatas": [{"Namespace": "class", "JsonMeta": json!(class).to_string()}]});
+        self.node
+            .call_as(&self.admin, "POST", &format!("/a/meta/set/common-files/{path}"), note)
+            .await;
+    }
+
+    /// Like [`Self::expect`], with `~` for `common-files`.
+    async fn play(&self, who: &Person, script: &str) {
+        self.expect(who, &script.replace('~', "common-files")).await;
+    }
+
+    async fn destroy(&self, path: &str) {
+        let body = json!({"Nodes": [{"Path": path}], "RemovePermanently": true});
+        self.node.call_as(&self.ana, "POST", "/a/tree/delete", body).await;
+    }
+
+    /// Returns the ids of the versions that Bob sees, newest first.
+    async fn versions(&self, path: &str) -> Vec<String> {
+        let body = json!({"NodePaths": [path], "Versions": true});
+        column(&self.node.call_as(&self.bob, "POST", "/a/tree/stats", body).await["Nodes"], "/Etag")
+    }
+}
+
+fn matching(key: &str, pattern: &str) -> Value {
+    let options = json!({"matches": pattern}).to_string();
+    json!({key: {"type": "StringMatchCondition", "jsonOptions": options}})
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_on_a_note_survives_restores_copies_and_saving_by_rename() {
+    let office = Office::with(&["common-files/p/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.classify("p/pay.txt", "secret").await;
+    office.rule("read", "NodeMeta:class", "secret").await;
+    let then = now();
+    office.play(ana, &format!("DELETE ~/p 204\nCOPY ~@{then}/p ~/copy 201")).await;
+    office.restore("common-files/p", &then, "Finished").await;
+    office.play(bob, "GET ~/p/pay.txt 404\nGET ~/copy/pay.txt 404").await;
+    office.play(ana, "PUT ~/p/part new 201\nMOVE ~/p/part ~/p/pay.txt 204").await;
+    office.play(bob, "GET ~/p/pay.txt 404\nGET ~/recycle_bin/part 404").await;
+    office.play(ana, "DELETE ~/p/pay.txt 204\nPUT ~/p/pay.txt unrelated 201").await;
+    office.restore("common-files/p", &then, "Finished").await;
+    office.play(bob, "GET ~/p/pay.txt 404").await;
+    office.play(ana, "PUT ~/draft.txt text 201").await;
+    office.classify("draft.txt", "draft").await;
+    office.play(ana, "MOVE ~/draft.txt ~/p/pay.txt 403\nCOPY ~/p/pay.txt ~/draft.txt 403").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_replaces_a_denied_file_becomes_its_next_version() {
+    let office = Office::with(&["common-files/pay.txt", "common-files/other.txt"]).await;
+    let Office { ana, bob, .. } = &office;
+    office.set(&bob.id, "deny", "common-files/pay.txt").await;
+    let id = office.id("common-files/pay.txt").await;
+    office.play(ana, "COPY ~/other.txt ~/pay.txt 204\nPUT ~/part saved 201").await;
+    let then = now();
+    office.play(ana, "MOVE ~/part ~/pay.txt 204\nGET ~/part 404").await;
+    assert_eq!(office.dav(ana, "GET", "common-files/pay.txt", "").await.text(), "saved");
+    assert_eq!(office.id("common-files/pay.txt").await, id);
+    let script = format!("GET ~/pay.txt 404\nGET ~/recycle_bin/part 404\nGET ~@{then}/part 404");
+    office.play(bob, &script).await;
+    office.set(&bob.id, "read", "common-files/other.txt").await;
+    office.play(ana, "MOVE ~/other.txt ~/pay.txt 403").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_with_a_denial_is_replaced_only_by_its_own_past() {
+    let office = Office::with(&["common-files/p/hr/a.txt", "common-files/q/hr/a.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/p/hr").await;
+    let then = now();
+    let refused = format!(
+        "MOVE ~/q ~/p 403
+        COPY ~/q/hr ~/p/hr 403
+        COPY ~@{then}/q ~/p 403"
+    );
+    office.play(ana, &refused).await;
+    for script in ["COPY ~@T/p ~/p 204", "DELETE ~/p 204\nCOPY ~@T/p ~/p 201"] {
+        office.play(ana, &script.replace("@T", &format!("@{then}"))).await;
+        office.play(bob, "GET ~/p/hr/a.txt 404\nGET ~/q/hr/a.txt 200").await;
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_number_that_a_bin_adds_lifts_no_rule_on_names() {
+    let office = Office::with(&["common-files/a/.env", "common-files/b/.env"]).await;
+    office.rule("read", "NodeMetaExtension", "^env$").await;
+    let script = "DELETE ~/a/.env 204\nDELETE ~/b/.env 204\nGET ~/recycle_bin/.env%20(2) 200";
+    office.play(&office.ana, script).await;
+    office.play(&office.bob, "GET ~/recycle_bin/.env%20(2) 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn renaming_a_folder_lifts_no_rule_on_the_paths_of_its_former_files() {
+    let office = Office::with(&["common-files/pay/jan.txt", "common-files/pay/feb.txt"]).await;
+    office.rule("read", "NodeMetaPath", "/pay/").await;
+    let then = now();
+    office.play(&office.ana, "DELETE ~/pay/jan.txt 204").await;
+    office.destroy("common-files/pay/feb.txt").await;
+    let script = format!(
+        "MOVE ~/pay ~/x 201
+        GET ~/recycle_bin/jan.txt 404
+        GET ~@{then}/pay/feb.txt 404
+        PUT ~/x/new.txt text 201"
+    );
+    office.play(&office.bob, &script).await;
+    office.play(&office.bob, &format!("GET ~@{}/x/new.txt 200", now())).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_administrator_sees_the_past_of_what_has_left_a_workspace() {
+    let office = Office::with(&["common-files/pay.txt", "common-files/open.txt"]).await;
+    let (_jobs, then) = (office.node.start_worker(), now());
+    office.play(&office.ana, "MOVE ~/pay.txt personal-files/pay.txt 201").await;
+    office.play(&office.bob, &format!("GET ~@{then}/pay.txt 404\nGET ~@{then}/open.txt 200")).await;
+    office.restore("common-files", &then, "Finished").await;
+    office.play(&office.admin, &format!("GET ~/pay.txt 404\nGET ~@{then}/pay.txt 200")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_into_an_older_cell_uncovers_nothing() {
+    let paths = ["common-files/p/in/x.txt", "common-files/p/offer.txt", "common-files/p/sub/a.txt"];
+    let office = Office::with(&paths).await;
+    let old = office.share(&["common-files/p/in"], "rw").await;
+    let sub = office.share(&["common-files/p/sub"], "r").await;
+    office.play(&office.ana, &format!("PUT ~/p/offer.txt clean 204\nDELETE {sub}/a.txt 204")).await;
+    let new = office.share(&["common-files/p"], "rw").await;
+    let script = format!(
+        "MOVE {new}/offer.txt {new}/in/offer.txt 201
+        PUT {old}/offer.txt third 204
+        MOVE {new}/sub {new}/in/sub 201
+        GET {old}/sub/recycle_bin/a.txt 404"
+    );
+    office.play(&office.bob, &script).await;
+    assert_eq!(office.versions(&format!("{old}/offer.txt")).await.len(), 2);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recreated_bin_shows_nothing_that_was_deleted_before_the_sharing() {
+    let office = Office::with(&["common-files/p/sub/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    let sub = office.share(&["common-files/p/sub"], "r").await;
+    office.play(ana, &format!("DELETE {sub}/pay.txt 204")).await;
+    let (cell, then) = (office.share(&["common-files/p"], "r").await, now());
+    let script =
+        format!("COPY ~/p/sub ~/p/a 201\nCOPY ~@{then}/p/sub ~/p/b 201\nDELETE ~/p/sub 204");
+    office.play(ana, &script).await;
+    office.restore("common-files/p/sub", &then, "Finished").await;
+    office.play(ana, "GET ~/p/sub/recycle_bin/pay.txt 200").await;
+    for folder in ["a", "b", "sub"] {
+        office.play(bob, &format!("GET {cell}/{folder}/recycle_bin/pay.txt 404")).await;
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_ban_on_downloads_is_not_exchanged_for_a_conditional_one() {
+    let office = Office::with(&["common-files/f/a.txt", "common-files/g"]).await;
+    for (folder, conditions) in [("f", json!({})), ("g", matching("RequestMethod", "MOVE"))] {
+        let folder = format!("acl:{}", office.id(&format!("common-files/{folder}")).await);
+        office.rule_on(&folder, "download", conditions).await;
+    }
+    office.play(&office.bob, "MOVE ~/f/a.txt ~/g/a.txt 403\nMOVE ~/f/a.txt ~/f/b.txt 201").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_past_of_a_bin_remembers_where_an_entry_came_from() {
+    let office = Office::with(&["common-files/hr/p/pay.txt"]).await;
+    office.set(&office.bob.id, "deny", "common-files/hr").await;
+    office.play(&office.ana, "DELETE ~/hr/p 204").await;
+    let past = format!("GET ~@{}/recycle_bin/p/pay.txt", now());
+    office.play(&office.ana, "MOVE ~/recycle_bin/p ~/hr/p 201").await;
+    office.destroy("common-files/hr/p/pay.txt").await;
+    office.play(&office.ana, &format!("MOVE ~/hr/p ~/p 201\n{past} 200")).await;
+    office.play(&office.bob, &format!("{past} 404")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_entry_that_a_batch_takes_out_of_a_bin_forgets_its_old_path() {
+    let office = Office::with(&["common-files/private/a.txt"]).await;
+    office.play(&office.ana, "DELETE ~/private/a.txt 204").await;
+    let (from, to) = ("common-files/recycle_bin/a.txt", "common-files/a.txt");
+    let batch = json!({"Operations": [{"Type": "MOVE", "Path": from, "Target": to}]});
+    office.node.call_as(&office.ana, "POST", "/a/tree/batch", batch).await;
+    assert!(!office.stat(&office.bob, to).await.to_string().contains("private"));
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_on_sizes_holds_for_old_versions() {
+    let office = Office::with(&["common-files/a.txt"]).await;
+    office.play(&office.ana, "PUT ~/a.txt x 204").await;
+    office.rule("download", "NodeMetaSize", "^5$").await;
+    let mut served = Vec::new();
+    for version in office.versions("common-files/a.txt").await {
+        let wanted = json!({"Path": "common-files/a.txt", "VersionId": version});
+        let signed = office.node.rest(&office.bob.token, "POST", "/a/skep/content", &wanted).await;
+        let url = signed.json()["Url"].as_str().map(str::to_owned);
+        served.push(match url {
+            Some(url) => office.node.visit("GET", &url, &[], "").await.status,
+            None => signed.status,
+        });
+    }
+    assert_eq!(served, [200, 403]);
+    office.node.stop().await;
+}

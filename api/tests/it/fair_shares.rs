@@ -1,0 +1,133 @@
+//! Tests that limits are counted for the responsible account, whichever protocol it uses.
+
+use futures_util::SinkExt;
+use serde_json::{Value, json};
+use skep_api::server::{ServerOptions, serve};
+use skep_placement::ids::RecordId;
+use skep_raft::consensus::limits::ACCOUNT_REQUESTS_MAX;
+use skep_raft::fair_share::{Meter, admit};
+use tokio::io::AsyncWriteExt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio_tungstenite::tungstenite::Message;
+use tokio_util::sync::CancellationToken;
+
+use crate::harness::Node;
+use crate::people_fixtures::Person;
+use crate::socket::{Server, receive};
+
+fn id_of(person: &Person) -> RecordId {
+    RecordId(uuid::Uuid::parse_str(&person.id).expect("a UUID").into_bytes())
+}
+
+/// Uses up an account's requests in flight, until the result is dropped.
+fn exhaust(node: &Node, account: RecordId) -> Vec<Meter> {
+    let meters = (0..ACCOUNT_REQUESTS_MAX).map(|_| Meter::new(node.metadata.shares()));
+    meters.filter(|meter| meter.measure(|| admit(account)).is_ok()).collect()
+}
+
+async fn status(node: &Node, who: &Person) -> u16 {
+    node.status_as(who, "POST", "/a/jobs/user", json!({})).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_user_shares_an_account_with_external_users_on_all_protocols() {
+    let node = Node::start().await;
+    let (eve, bob) = (node.person("eve").await, node.person("bob").await);
+    let guest = node.external(&eve, "guest").await;
+    let server = Server::start(&node).await;
+    let flood = exhaust(&node, id_of(&eve));
+    assert_eq!([status(&node, &eve).await, status(&node, &guest).await], [503, 503]);
+    assert_eq!(status(&node, &bob).await, 200);
+    assert_eq!(node.rest(&eve.token, "PROPFIND", "/dav/", &Value::Null).await.status, 503);
+    let mut socket = server.connect("/ws/event").await;
+    let subscribe = json!({"@type": "subscribe", "jwt": eve.token});
+    socket.send(Message::text(subscribe.to_string())).await.expect("sent");
+    let refusal = receive(&mut socket).await.expect("an error");
+    assert!(refusal.to_string().contains("too many requests"), "{refusal}");
+    drop((flood, socket));
+    assert_eq!(status(&node, &guest).await, 200);
+    server.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_visitors_of_all_links_share_an_account_that_is_not_the_owners() {
+    let node = Node::start().await;
+    let owner = node.admin().await;
+    let mut links = Vec::new();
+    for path in ["common-files/a", "common-files/b"] {
+        node.mkdir(path).await;
+        links.push(node.create_link(&owner.token, path, &["Preview", "Download"]).await);
+    }
+    assert_eq!(node.visit("GET", &links[0].url, &[], "").await.status, 200);
+    let flood = exhaust(&node, RecordId(id_of(&owner).0.map(|byte| !byte)));
+    for link in &links {
+        assert_eq!(node.visit("GET", &link.url, &[], "").await.status, 503);
+    }
+    assert_eq!(status(&node, &owner).await, 200);
+    drop(flood);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_overlong_text_does_not_enter_the_log() {
+    let node = Node::start().await;
+    let eve = node.person("eve").await;
+    let index = || node.metadata.system_stale().index().expect("the index is read");
+    let before = index();
+    let team = json!({"Label": "x".repeat(100_000), "IsTeam": true});
+    let path = format!("/a/role/{}", crate::people_fixtures::new_uuid());
+    assert_eq!(node.status_as(&eve, "PUT", &path, team).await, 400);
+    assert_eq!(index(), before);
+    node.stop().await;
+}
+
+fn frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(payload.len()).expect("a short payload").to_be_bytes();
+    [&length[1..], &[kind, flags, 0, 0, 0, stream], payload].concat()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_signed_in_client_cannot_send_without_end_beside_an_open_body() {
+    let node = Node::start().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
+    let (address, stop) = (listener.local_addr().expect("it is bound"), CancellationToken::new());
+    let server = tokio::spawn(serve(
+        ServerOptions::default(),
+        listener,
+        None,
+        node.app.clone(),
+        stop.clone(),
+    ));
+    let bearer = format!("Bearer {}", node.token().await);
+    let mut head = Vec::new();
+    for (name, value) in [
+        (":method", "PUT"),
+        (":scheme", "http"),
+        (":authority", "here"),
+        (":path", "/dav/common-files/a"),
+        ("authorization", &bearer),
+    ] {
+        // A literal header without indexing. Source: RFC 7541, section 6.2.2.
+        head.push(0);
+        for text in [name, value] {
+            head.push(u8::try_from(text.len()).ok().filter(|it| *it < 127).expect("a short text"));
+            head.extend(text.bytes());
+        }
+    }
+    let mut stream = TcpStream::connect(address).await.expect("it listens");
+    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
+    let opening = [preface, frame(4, 0, 0, &[]), frame(1, 4, 1, &head)].concat();
+    stream.write_all(&opening).await.expect("sent");
+    // Frames of an unknown type are ignored, and flow control does not count them.
+    let junk = frame(0xf0, 0, 0, &[0; 16_000]);
+    let mut sent = 0;
+    while stream.write_all(&junk).await.is_ok() {
+        sent += junk.len();
+        assert!(sent < skep_api::limits::STREAMS_BYTES, "the connection stays open");
+    }
+    assert!(sent > skep_api::limits::STREAMS_BYTES / 4, "it was closed after only {sent} bytes");
+    stop.cancel();
+    server.await.expect("the server stops");
+    node.stop().await;
+}

@@ -1,0 +1,47 @@
+//! Requests a scrub when a device of this node has lost records. The device cannot name the shards
+//! that it has lost, so only a pass over the chunk records finds them.
+//!
+//! Invariant: a device keeps its mark until the system group has recorded the request.
+
+use std::time::Duration;
+
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::GroupId;
+use skep_raft::handle::Metadata;
+use skep_raft::workers::WorkerName;
+use tokio::time::{Instant, sleep};
+
+use crate::chunk_io::limits::BACKGROUND_DEADLINE;
+use crate::chunk_rpc::server::LocalDevices;
+
+/// The interval at which the worker looks for devices that were opened with a loss.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Reports losses until the future is dropped.
+pub(crate) async fn run(metadata: Metadata, local: LocalDevices) {
+    loop {
+        let damaged = local.iter().find(|(_, store)| store.has_unreported_loss());
+        if let Some((device, store)) = damaged {
+            let request = meta::RequestScrub { after_loss: true };
+            let what = Some(meta::operator_command::What::Scrub(request).into());
+            let what = Some(meta::command::What::Cluster(meta::ClusterCommand { what }));
+            let command = meta::Command { what, ..meta::Command::default() };
+            let deadline = Instant::now() + BACKGROUND_DEADLINE;
+            match metadata.propose(GroupId::SYSTEM, command, deadline).await {
+                Ok(_done) => {
+                    tracing::warn!(%device, "the device has lost records; a scrub looks for them");
+                    store.note_loss_reported().await;
+                }
+                Err(error) => metadata.worker(WorkerName::Damage).failed(error),
+            }
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+/// Returns true if a datasource has not finished the pass that the loss at `loss_at` has caused.
+pub(crate) fn is_unchecked(loss_at: u64, datasource: &meta::ScrubRecord) -> bool {
+    let pass = datasource.pass.unwrap_or_default();
+    let is_under_way = pass.hurried && pass.finished_at == 0;
+    pass.request < loss_at || (pass.request == loss_at && is_under_way)
+}

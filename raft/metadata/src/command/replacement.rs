@@ -1,0 +1,125 @@
+//! Keeps the restrictions on an entry in force when another one takes its place.
+//!
+//! Invariant: an overwrite never lifts a restriction. If it would, a file becomes a new version of
+//! the file that it was to replace, and anything else is refused.
+
+use skep_placement::ids::{ContentId, EntryId};
+
+use super::copy_entry::derive;
+use super::{note, put_file};
+use crate::keys::{Descending, EntryMetaKey, TrailingName, VersionKey};
+use crate::state::path::{self, Located};
+use crate::state::rejection::{Stop, refuse};
+use crate::state::rights::bits;
+use crate::state::transaction::Transaction;
+use crate::state::tree::Target;
+use crate::state::{content, lineage, lock, reach, read};
+use crate::store::StateError;
+use crate::wire::meta::v1::{RejectionCode, VersionRecord};
+
+/// The entry whose properties the replacement will have.
+#[derive(Clone, Copy)]
+pub(super) enum Replacement {
+    /// The replacement has the lineage and the notes of this entry.
+    Successor(EntryId),
+    /// The replacement has only the notes of this entry.
+    Copy(EntryId),
+    /// The replacement has nothing in common with any entry.
+    Unrelated,
+}
+
+impl Replacement {
+    /// Returns true if a restriction on `existing`, or on an entry below it, would no longer apply.
+    pub(super) fn lifts_restriction(
+        self,
+        transaction: &Transaction<'_>,
+        existing: &Located,
+    ) -> Result<bool, Stop> {
+        if !existing.is_folder() && self.lacks_note(transaction, existing.entry)? {
+            return Ok(true);
+        }
+        if matches!(self, Self::Successor(of) if lineage::are_related(&of.0, &existing.entry.0)) {
+            return Ok(false);
+        }
+        for named in &transaction.restrictions().entries {
+            if lineage::are_related(named, &existing.entry.0) {
+                return Ok(true);
+            }
+            let named = EntryId::try_from(named.as_ref()).ok().filter(|_| existing.is_folder());
+            for row in named.into_iter().flat_map(|it| lineage::relatives(transaction.state(), it))
+            {
+                let inner = path::locate(transaction.state(), row?.0.entry)?;
+                if inner.is_some_and(|inner| inner.is_within(existing.entry)) {
+                    return Ok(true);
+                }
+            }
+            transaction.check_size()?;
+        }
+        Ok(false)
+    }
+
+    /// Returns true if `file` has a note that a policy tests, and the replacement's differs.
+    fn lacks_note(self, transaction: &Transaction<'_>, file: EntryId) -> Result<bool, StateError> {
+        for namespace in &transaction.restrictions().namespaces {
+            let note_of = |entry| {
+                let key = EntryMetaKey { entry, namespace: TrailingName(namespace.clone()) };
+                Ok::<_, StateError>(transaction.get(&key)?.map(|note| note.json))
+            };
+            let kept = match self {
+                Self::Successor(of) | Self::Copy(of) => note_of(of)?,
+                Self::Unrelated => None,
+            };
+            if note_of(file)?.is_some_and(|note| Some(note) != kept) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Writes the content of `source` as a new version of the restricted file `existing`.
+pub(super) fn add_as_version(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    target: &Target,
+    existing: &Located,
+) -> Result<Located, Stop> {
+    if source.is_folder() || existing.is_folder() || !source.is_within(EntryId::ROOT) {
+        return Err(refusal());
+    }
+    transaction.as_source(|transaction| reach::check(transaction, source, bits::DOWNLOAD))?;
+    lock::check_change(transaction, existing)?;
+    carry_notes(transaction, source.entry, existing.entry)?;
+    let key = VersionKey { entry: source.entry, number: Descending(source.current.version_number) };
+    let used = read::expect(transaction.state(), &key)?;
+    content::share(transaction, ContentId(used.content))?;
+    let stamp = transaction.stamp();
+    let mut version = VersionRecord {
+        version: derive(&stamp.to_be_bytes(), b"version", source.entry).to_vec().into(),
+        author: Some(transaction.actor().clone()),
+        created_at: stamp,
+        mtime: source.current.mtime,
+        rights_index: transaction.rights_index(),
+        ..used
+    };
+    put_file::add_version(transaction, target, existing, &mut version)
+}
+
+/// Makes sure that the notes which policies test follow a content from one file into another.
+pub(super) fn carry_notes(
+    transaction: &mut Transaction<'_>,
+    from: EntryId,
+    into: EntryId,
+) -> Result<(), Stop> {
+    if Replacement::Copy(into).lacks_note(transaction, from)? {
+        note::copy(transaction, from, into)?;
+    }
+    if Replacement::Copy(into).lacks_note(transaction, from)? { Err(refusal()) } else { Ok(()) }
+}
+
+/// Returns the rejection of an overwrite that would lift a restriction.
+pub(super) fn refusal() -> Stop {
+    let detail = "replacing it would lift a restriction on access to it or to something in it; \
+                  change its contents instead, or delete it first";
+    refuse(RejectionCode::Forbidden, detail)
+}

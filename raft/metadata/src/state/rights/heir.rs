@@ -1,0 +1,62 @@
+//! Finds the cells that can pass to an heir without giving their members more.
+//!
+//! Invariant: the answer errs on the side of caution. A cell qualifies only if each limit on its
+//! present owner, under any condition, is also a limit on the heir.
+
+use skep_placement::ids::RecordId;
+
+use super::gate::{Person, Rules};
+use super::layers::{Evaluation, Layers};
+use super::{Principal, bits};
+use crate::keys::OwnedKind;
+use crate::state::read;
+use crate::store::StateError;
+use crate::system_view::SystemView;
+use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRecord};
+
+/// Returns those cells of `owner` in which no member would gain a right if they belonged to `heir`.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn cells_that_keep_their_limits(
+    view: &SystemView,
+    owner: &UserRecord,
+    heir: &UserRecord,
+) -> Result<Vec<RecordId>, StateError> {
+    let (rules, mut kept) = (Rules::of(view)?, Vec::new());
+    if rules.restrict_only(&Person::of_user(view, owner)?, &Person::of_user(view, heir)?) {
+        return Ok(kept);
+    }
+    let principal = &Principal::User(Box::new(owner.clone()));
+    let evaluation = Evaluation {
+        view,
+        principal,
+        scopes: &[],
+        facts: None,
+        now_micros: 0,
+        rules,
+        explains: false,
+    };
+    for id in view.owned(read::stored_id(&owner.id, "a user id")?, OwnedKind::Cell)? {
+        let Some(cell) = view.workspace(id)? else { continue };
+        let inherited = WorkspaceRecord { owner: heir.id.clone(), ..cell.clone() };
+        let mut is_kept = true;
+        for root in &cell.roots {
+            let (mut before, mut after) = (Layers::default(), Layers::default());
+            evaluation.add_owner_layers(&mut before, &cell, root)?;
+            evaluation.add_owner_layers(&mut after, &inherited, root)?;
+            is_kept &= has_all_limits(&after, &before);
+        }
+        kept.extend(is_kept.then_some(id));
+    }
+    Ok(kept)
+}
+
+fn has_all_limits(after: &Layers, before: &Layers) -> bool {
+    let is_open = |layer: &Layer| {
+        layer.rights == bits::ALL && layer.at.iter().all(|row| row.rights == bits::ALL)
+    };
+    before.reach.layers.iter().all(|layer| is_open(layer) || after.reach.layers.contains(layer))
+        && before.reach.entry_rules.iter().all(|rule| after.reach.entry_rules.contains(rule))
+        && before.conditions.iter().all(|condition| after.conditions.contains(condition))
+}

@@ -1,0 +1,122 @@
+//! Tests that one account cannot use up what all accounts of a group share.
+
+use skep_metadata::system_view::JobFilter;
+use skep_metadata::wire::meta::v1::{
+    Actor, Batch, BatchStep, CancelJob, Command, CreateJob, JobCommand, JobRecord, LockKind,
+    LocksQuery, OpenUpload, Proposal, PruneJobs, RejectionCode, SetLock, SetMeta, TreeBatch,
+    answer, batch_step, command, content_command, job_command, outcome, query, tree_command,
+};
+
+use super::group::{Group, content, id, path, tree};
+
+const EVE: u64 = 1;
+const BOB: u64 = 2;
+
+/// Returns a proposal by one of the many users of an account.
+fn by(account: u64, user: u64, what: command::What) -> Proposal {
+    let actor = Some(Actor { user: id(1_000 + user), ..Actor::default() });
+    let command = Command { actor, account: id(account), what: Some(what), ..Command::default() };
+    Proposal { command: Some(command), ..Proposal::default() }
+}
+
+/// Applies one entry, and returns the code of each rejection.
+fn refusals(group: &mut Group, batch: Batch) -> Vec<RejectionCode> {
+    let refusal = |what| match what {
+        Some(outcome::What::Done(_)) => None,
+        Some(outcome::What::Rejection(rejection)) => Some(rejection.code()),
+        other => panic!("{other:?}"),
+    };
+    group.entry(batch).into_iter().filter_map(|outcome| refusal(outcome.what)).collect()
+}
+
+fn entry(proposals: impl IntoIterator<Item = Proposal>) -> Batch {
+    Batch { proposals: proposals.into_iter().collect(), ..Batch::default() }
+}
+
+/// Returns a group, and a batch that makes a few hundred thousand reads in it.
+fn expensive_batch() -> (Group, command::What) {
+    let mut group = Group::datasource();
+    group.mkdir("/d").unwrap();
+    let note = |namespace: &str, bytes: usize| {
+        let (namespace, json) = (namespace.to_owned(), "1".repeat(bytes));
+        SetMeta { path: path("/d"), namespace, json, ..SetMeta::default() }
+    };
+    group.tree(tree_command::What::SetMeta(note("large", 64 << 10))).unwrap();
+    let steps = vec![BatchStep { what: Some(batch_step::What::SetMeta(note("small", 1))) }; 500];
+    (group, tree(tree_command::What::Batch(TreeBatch { steps })))
+}
+
+#[test]
+fn repeated_batches_are_paced_only_while_others_wait() {
+    let (mut group, batch) = expensive_batch();
+    let repeat = |group: &mut Group, contended: bool| -> Vec<_> {
+        let one = |user| Batch { contended, ..entry([by(EVE, user, batch.clone())]) };
+        (0..10).flat_map(|user| refusals(group, one(user))).collect()
+    };
+    assert_eq!(repeat(&mut group, false), []);
+    assert_eq!(repeat(&mut group, true).last(), Some(&RejectionCode::TooFrequent));
+    assert_eq!(refusals(&mut group, entry([by(BOB, 0, batch.clone())])), []);
+    group.clock += 10_000_000;
+    assert_eq!(refusals(&mut group, entry([by(EVE, 0, batch)])), []);
+}
+
+#[test]
+fn one_entry_cannot_hold_any_number_of_expensive_batches() {
+    let (mut group, batch) = expensive_batch();
+    let refused = refusals(&mut group, entry(vec![by(EVE, 0, batch); 30]));
+    assert_eq!(refused.last(), Some(&RejectionCode::TooFrequent));
+}
+
+#[test]
+fn an_account_leaves_locks_for_others_and_a_cut_list_says_so() {
+    let mut group = Group::datasource();
+    let lock = |group: &mut Group, account: u64, number: u64| {
+        let set = SetLock {
+            path: path(&format!("/{number}")),
+            token: id(number),
+            lifetime_seconds: 60,
+            kind: LockKind::Webdav.into(),
+            owner_xml: "x".repeat(1_200),
+            entry: group.id(),
+            version: group.id(),
+            ..SetLock::default()
+        };
+        by(account, number, tree(tree_command::What::SetLock(set)))
+    };
+    let flood = entry((1..=7_501).map(|number| lock(&mut group, EVE, number)));
+    assert_eq!(refusals(&mut group, flood), [RejectionCode::LimitReached]);
+    let other = entry([lock(&mut group, BOB, 9_000)]);
+    assert_eq!(refusals(&mut group, other), []);
+    let all = group.query(query::What::Locks(LocksQuery { path: path("/"), below: true }));
+    assert!(matches!(all, answer::What::Locks(page) if page.truncated));
+    group.check();
+}
+
+#[test]
+fn an_account_leaves_resumable_uploads_for_others() {
+    let mut group = Group::datasource();
+    let open = |account: u64, user: u64, progress: &'static str| {
+        let progress = progress.into();
+        let open = OpenUpload { begun: 1, lease_seconds: 60, progress, ..OpenUpload::default() };
+        by(account, user, content(content_command::What::OpenUpload(open)))
+    };
+    let resumable = entry((0..=128).map(|user| open(EVE, user, "p")));
+    assert_eq!(refusals(&mut group, resumable), [RejectionCode::LimitReached]);
+    assert_eq!(refusals(&mut group, entry(vec![open(EVE, 0, ""); 4_096])), []);
+    assert_eq!(refusals(&mut group, entry([open(BOB, 500, "p")])), []);
+}
+
+#[test]
+fn the_oldest_of_too_many_ended_jobs_are_deleted_early() {
+    let mut group = Group::system();
+    let command = |what| command::What::Job(JobCommand { what: Some(what) });
+    let ended = (1..=20_005).flat_map(|number| {
+        let job = JobRecord { id: id(number), name: "copy".to_owned(), ..JobRecord::default() };
+        let create = job_command::What::Create(CreateJob { job: Some(job) });
+        [create, job_command::What::Cancel(CancelJob { job: id(number) })]
+    });
+    assert_eq!(refusals(&mut group, entry(ended.map(|what| by(EVE, 0, command(what))))), []);
+    let prune = PruneJobs { retention_seconds: 3_600, limit: 100 };
+    assert_eq!(group.run(command(job_command::What::Prune(prune))).unwrap().count, 5);
+    assert_eq!(group.view().oldest_jobs(&JobFilter::default()).unwrap()[0].id, id(6));
+}

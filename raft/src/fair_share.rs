@@ -1,0 +1,221 @@
+//! Shares a node's threads fairly between accounts, whatever their requests do.
+//!
+//! Each request, socket, streamed response and job runs under a [`Meter`], which measures its polls
+//! and its work on blocking threads, and charges them to one account. No route declares a cost, so
+//! a new route cannot forget to. An account that has used more than its share is slowed down in
+//! [`pause`], which every read of the metadata passes.
+//!
+//! Invariants:
+//! - A pause never fails a request, and leaves it part of its deadline.
+//! - Nothing pauses while it holds a number of a session, because other accounts' commands would
+//!   wait for it.
+//!
+//! The state machines are shared by all gateways, so they count their work themselves
+//! (`apply/pace.rs` in [`skep_metadata`]).
+//!
+//! Source: the virtual scheduling algorithm of ITU-T I.371, annex A.
+
+mod ledger;
+#[cfg(test)]
+mod tests;
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use skep_placement::ids::RecordId;
+use tokio::task::{JoinError, spawn_blocking};
+use tokio::time::{Instant, sleep};
+
+pub use self::ledger::FairShares;
+use self::ledger::{AccountShare, WorkKind};
+use crate::consensus::limits;
+
+tokio::task_local! {
+    static METER: Meter;
+}
+
+/// The meter of one request, socket or job. Clones share it.
+#[derive(Clone, Debug)]
+pub struct Meter(Arc<MeterState>);
+
+#[derive(Debug)]
+struct MeterState {
+    shares: FairShares,
+    share: OnceLock<Arc<AccountShare>>,
+    /// The work that was done before the account was known.
+    uncharged_nanos: AtomicU64,
+    is_in_flight: AtomicBool,
+}
+
+/// The account already has [`limits::ACCOUNT_REQUESTS_MAX`] requests in flight on this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("your account has too many requests in progress on this node; try again")]
+pub struct TooManyRequests;
+
+impl Meter {
+    /// Creates the meter of a request whose account is not known yet.
+    #[must_use]
+    pub fn new(shares: &FairShares) -> Self {
+        Self(Arc::new(MeterState {
+            shares: shares.clone(),
+            share: OnceLock::new(),
+            uncharged_nanos: AtomicU64::new(0),
+            is_in_flight: AtomicBool::new(false),
+        }))
+    }
+
+    /// Creates a meter for an account's work that does not count as a request in flight.
+    #[must_use]
+    pub fn of_account(shares: &FairShares, account: RecordId) -> Self {
+        let meter = Self::new(shares);
+        meter.0.share.get_or_init(|| shares.of(account));
+        meter
+    }
+
+    /// Returns the account, or `None` before [`admit`].
+    #[must_use]
+    pub fn account(&self) -> Option<RecordId> {
+        self.0.share.get().map(|share| share.account)
+    }
+
+    /// Runs a future under this meter. A pinned reference keeps the returned future small.
+    pub async fn run<F: Future>(self, work: F) -> F::Output {
+        let mut work = pin!(work);
+        poll_fn(|context| self.measure(|| work.as_mut().poll(context))).await
+    }
+
+    /// Runs one poll under this meter.
+    pub fn measure<T>(&self, poll: impl FnOnce() -> T) -> T {
+        let MeterState { shares, share, uncharged_nanos, .. } = &*self.0;
+        let started = shares.now();
+        let polled = METER.sync_scope(self.clone(), poll);
+        match share.get() {
+            Some(share) => {
+                let earlier = uncharged_nanos.swap(0, Relaxed);
+                shares.charge(share, started.saturating_sub(earlier), WorkKind::Poll);
+            }
+            None => {
+                uncharged_nanos.fetch_add(shares.now().saturating_sub(started), Relaxed);
+            }
+        }
+        polled
+    }
+
+    /// Charges a request that never authenticated to its network, and pauses if that has used more
+    /// than its share. Users in the same network are not slowed down.
+    pub async fn settle_as_stranger(&self, network: RecordId) {
+        let MeterState { shares, uncharged_nanos, .. } = &*self.0;
+        let share = shares.of(network);
+        let started = shares.now().saturating_sub(uncharged_nanos.swap(0, Relaxed));
+        shares.charge(&share, started, WorkKind::Stranger);
+        shares.pause(&share, Instant::now() + limits::ACCOUNT_PAUSE_MAX).await;
+    }
+
+    fn is_in_debt(&self) -> bool {
+        self.0.share.get().is_some_and(|share| !self.0.shares.debt(share).is_zero())
+    }
+}
+
+impl Drop for MeterState {
+    fn drop(&mut self) {
+        if let Some(share) = self.share.get().filter(|_| self.is_in_flight.load(Relaxed)) {
+            share.requests.fetch_sub(1, Relaxed);
+        }
+    }
+}
+
+/// Names the account of the current request, and counts the request as in flight until its meter is
+/// dropped. A meter keeps its first account.
+///
+/// # Errors
+/// The client should repeat the request later.
+pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
+    let admitted = METER.try_with(|Meter(meter)| {
+        if meter.share.get().is_some() {
+            return Ok(());
+        }
+        let share = meter.shares.of(account);
+        let add = |others| (others < limits::ACCOUNT_REQUESTS_MAX).then_some(others + 1);
+        share.requests.fetch_update(Relaxed, Relaxed, add).map_err(|_full| TooManyRequests)?;
+        meter.share.get_or_init(|| share);
+        meter.is_in_flight.store(true, Relaxed);
+        Ok(())
+    });
+    admitted.unwrap_or(Ok(()))
+}
+
+/// Stops counting the current request as in flight. A socket calls this once it holds a slot of its
+/// own kind.
+pub fn leave_flight() {
+    let _unmetered = METER.try_with(|Meter(meter)| {
+        if let Some(share) = meter.share.get().filter(|_| meter.is_in_flight.swap(false, Relaxed)) {
+            share.requests.fetch_sub(1, Relaxed);
+        }
+    });
+}
+
+/// Returns the account that the current task works for, or `None` for the cluster's own work.
+#[must_use]
+pub fn current_account() -> Option<RecordId> {
+    METER.try_with(Meter::account).ok().flatten()
+}
+
+/// Keeps a future under the current meter, although another task will run it.
+pub fn inherit<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    let (meter, work) = (METER.try_with(Meter::clone).ok(), Box::pin(work));
+    async move {
+        match meter {
+            Some(meter) => meter.run(work).await,
+            None => work.await,
+        }
+    }
+}
+
+/// Waits briefly if the current account has used more than its share.
+pub async fn pause() {
+    pause_within(None).await;
+}
+
+/// Like [`pause`], but leaves time for the rest of a request.
+pub(crate) async fn pause_within(deadline: Option<Instant>) {
+    let in_debt = METER.try_with(|meter| meter.is_in_debt().then(|| meter.clone()));
+    let Ok(Some(Meter(meter))) = in_debt else { return };
+    let Some(share) = meter.share.get() else { return };
+    let now = Instant::now();
+    let left = deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(now));
+    let longest = left.saturating_sub(limits::ACCOUNT_DEADLINE_KEPT).min(limits::ACCOUNT_PAUSE_MAX);
+    Box::pin(meter.shares.pause(share, now + longest)).await;
+}
+
+/// Runs work on one of the few blocking threads that the current account may use at a time.
+///
+/// # Errors
+/// The work panicked.
+///
+/// # Cancel safety
+/// Work that has started runs to its end, and keeps its thread and is charged until then.
+pub async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, JoinError> {
+    let account =
+        METER.try_with(|Meter(meter)| Some((meter.shares.clone(), Arc::clone(meter.share.get()?))));
+    let Ok(Some((shares, share))) = account else { return spawn_blocking(work).await };
+    // The semaphore is never closed.
+    let thread = Arc::clone(&share.threads).acquire_owned().await.ok();
+    let debt = shares.debt(&share);
+    if !debt.is_zero() {
+        sleep(debt).await;
+    }
+    let charged = move || {
+        let started = shares.now();
+        let result = work();
+        shares.charge(&share, started, WorkKind::Blocking);
+        drop(thread);
+        result
+    };
+    spawn_blocking(charged).await
+}

@@ -1,0 +1,90 @@
+//! Tests that only the account that exceeds its share has to wait.
+
+use std::sync::mpsc;
+
+use futures_util::FutureExt;
+
+use super::*;
+
+const EVE: RecordId = RecordId([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2]);
+const BOB: RecordId = RecordId([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 3]);
+const HOUR: u64 = 3_600_000_000_000;
+
+/// Charges threads that were all busy for the same ten seconds, and returns true if that is more
+/// than the account's share. The work ends now, so this takes no time.
+fn exceeds(shares: &FairShares, threads: u64, kind: WorkKind) -> bool {
+    let (share, now) = (shares.of(EVE), shares.now());
+    for _ in 0..threads {
+        shares.charge_between(&share, now - 10_000_000_000..now, kind);
+    }
+    !shares.debt(&share).is_zero()
+}
+
+fn contended() -> FairShares {
+    let shares = FairShares::for_processors(8, HOUR);
+    shares.note_active(BOB);
+    shares.note_active(EVE);
+    shares
+}
+
+#[test]
+fn the_share_is_smaller_while_others_are_active() {
+    let alone = || FairShares::for_processors(8, HOUR);
+    assert!(!exceeds(&alone(), 7, WorkKind::Poll));
+    assert!(exceeds(&alone(), 9, WorkKind::Poll));
+    assert!(!exceeds(&alone(), 100, WorkKind::Blocking));
+    assert!(!exceeds(&contended(), 3, WorkKind::Blocking));
+    assert!(exceeds(&contended(), 4, WorkKind::Blocking));
+}
+
+#[tokio::test]
+async fn only_the_account_in_debt_pauses() {
+    let shares = contended();
+    assert!(exceeds(&shares, 8, WorkKind::Poll));
+    let (eve, bob) = (Meter::of_account(&shares, EVE), Meter::of_account(&shares, BOB));
+    assert!(eve.clone().run(pause()).now_or_never().is_none());
+    assert!(eve.measure(|| inherit(pause())).now_or_never().is_none());
+    assert!(bob.run(pause()).now_or_never().is_some());
+    assert!(pause().now_or_never().is_some(), "the cluster's own work never pauses");
+    eve.run(pause_within(Some(Instant::now()))).await;
+}
+
+#[test]
+fn polls_are_charged_even_before_the_account_is_known() {
+    let shares = FairShares::for_processors(1, HOUR);
+    let meter = Meter::new(&shares);
+    meter.0.uncharged_nanos.store(HOUR / 2, Relaxed);
+    assert!(!meter.is_in_debt());
+    assert_eq!(meter.measure(|| admit(EVE)), Ok(()));
+    assert!(meter.is_in_debt());
+}
+
+#[test]
+fn requests_in_flight_are_limited_for_each_account() {
+    let shares = FairShares::default();
+    let request = |account| {
+        let meter = Meter::new(&shares);
+        meter.measure(|| admit(account)).map(|()| meter)
+    };
+    let mut open: Vec<_> = (0..limits::ACCOUNT_REQUESTS_MAX).flat_map(|_| request(EVE)).collect();
+    assert_eq!(request(EVE).err(), Some(TooManyRequests));
+    assert!(request(BOB).is_ok());
+    open.pop();
+    assert!(request(EVE).is_ok());
+}
+
+#[tokio::test]
+async fn abandoned_work_keeps_only_its_own_accounts_threads() {
+    let shares = FairShares::for_processors(1, 0);
+    let mut ends = Vec::new();
+    for _ in 0..limits::ACCOUNT_THREADS_MIN {
+        let (end, ended) = mpsc::channel::<()>();
+        let work = Meter::of_account(&shares, EVE).run(run_blocking(move || ended.recv()));
+        assert!(work.now_or_never().is_none());
+        ends.push(end);
+    }
+    assert_eq!(shares.of(EVE).threads.available_permits(), 0);
+    Meter::of_account(&shares, BOB).run(run_blocking(|| ())).await.expect("no panic");
+    drop(ends);
+    Meter::of_account(&shares, EVE).run(run_blocking(|| ())).await.expect("no panic");
+}
