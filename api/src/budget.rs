@@ -8,8 +8,8 @@
 //!   many units as are still free for its part. One greedy holder leaves a quarter free and two
 //!   leave a seventh, so the next holder still finds room.
 //!
-//! A *holder* is whoever the units are charged to, such as a user or a client address. A budget can
-//! be divided into *parts*, each with some units reserved for it.
+//! Units are charged to a *holder*, such as a user or a client address. A budget can be divided
+//! into *parts*, each with some units reserved for it.
 //!
 //! Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
 //! Switches", 1998.

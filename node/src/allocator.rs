@@ -18,8 +18,8 @@ const ARENAS_PER_CORE: usize = 2;
 /// sign-ins cannot fragment the heap.
 const REUSED_BYTES_MAX: usize = 8 << 20;
 
-/// The free memory that all arenas together may keep at their ends, unless there are so many arenas
-/// that each would have room for less than [`REUSED_BYTES_MAX`].
+/// The free memory that all arenas together may keep at their ends. On large machines they keep
+/// more, because each arena may always keep [`REUSED_BYTES_MAX`].
 const KEPT_BYTES_MAX: usize = 256 << 20;
 
 /// Tunes the allocator. Must be called before any thread starts. Does nothing unless the C library

@@ -74,7 +74,7 @@ pub(crate) fn admit_stranger(app: &App, context: &RequestContext) -> Result<(), 
 /// Applies the policies before a password is checked, so that a refusal does not show whether the
 /// password was right.
 ///
-/// Whoever sends a password is still a stranger and is signing in, whatever the protocol. An
+/// A client that sends a password is not authenticated yet and is signing in, on every protocol. An
 /// unknown login is judged as a standard user, so that a refusal does not show which logins exist.
 pub(crate) fn admit_password(
     app: &App,

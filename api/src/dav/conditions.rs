@@ -117,8 +117,9 @@ pub(crate) fn if_range_matches(headers: &HeaderMap, current: Validators<'_>) -> 
         Some(EntityTags::Some(tags)) => {
             matches!(tags.as_slice(), [tag] if !tag.weak && tag.text == current.etag)
         }
-        // A date is a weak validator unless it is old enough, so accept only an exact match.
-        _ => http_date::parse(value) == Some(current.modified),
+        // Two versions can have the same date, because clients may set it. A resumed download would
+        // then join their bytes, so a date never matches (RFC 9110, 13.1.5).
+        Some(EntityTags::Any) | None => false,
     }
 }
 
@@ -217,9 +218,9 @@ mod tests {
     }
 
     #[test]
-    fn if_range_requires_an_exact_match() {
+    fn if_range_matches_only_the_current_strong_tag() {
         let holds = |value: &str| if_range_matches(&headers(&[("if-range", value)]), NOW);
-        assert!(holds("\"v1\"") && holds(THEN));
+        assert!(holds("\"v1\"") && !holds(THEN));
         assert!(!holds("\"v0\"") && !holds("W/\"v1\"") && !holds(BEFORE) && !holds("nonsense"));
         assert!(if_range_matches(&HeaderMap::new(), NOW));
     }

@@ -112,8 +112,8 @@ impl SegmentPicker {
         found
     }
 
-    /// Returns whether the segment holds so many needed tombstones that it is not worth compacting.
-    /// Such a segment is reconsidered after another segment is removed.
+    /// Returns whether the segment holds too many needed tombstones to be worth compacting. Such a
+    /// segment is reconsidered after another segment is removed.
     pub(super) fn is_futile(
         &mut self,
         number: u64,
