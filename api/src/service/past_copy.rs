@@ -5,12 +5,14 @@
 //! files get their latest ones. A copy to its source's own path is a restore: its entries have the
 //! lineage of the originals, so all restrictions still apply.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use skep_metadata::query::path_bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, DeleteEntry, Entry, EntryPath, HoldsStill, Precondition, TreeBatch,
-    UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
+    BatchStep, CreateFolder, DeleteEntry, DiffQuery, Entry, EntryPath, HoldsStill, Precondition,
+    TreeBatch, UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
 };
 
 use super::content::may_hold;
@@ -51,6 +53,9 @@ impl Service {
         } else {
             Vec::new()
         };
+        if from.subject().entry() == to.subject().entry() {
+            self.refuse_replaced_ancestors(&mut from, &was, &below, context).await?;
+        }
         for _ in 0..TRIES {
             let context = context.continued();
             let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;
@@ -95,6 +100,25 @@ impl Service {
             to.subject().path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
+    /// Refuses a copy to its source's own path if a restricted folder above it has been replaced.
+    async fn refuse_replaced_ancestors(
+        &self,
+        from: &mut Authorized<ReadContent, Place>,
+        was: &Entry,
+        below: &[WalkEntry],
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let (path, at) = (Some(from.subject().entry()), from.subject().instant());
+        let question = DiffQuery { path, at, limit: 1, shallow: true, ..DiffQuery::default() };
+        let found = self.query(from, query::What::Diff(question), &context.continued()).await?;
+        // Without a comparison, the path leads through a file, and the copy itself will fail.
+        let Some(answer::What::Diff(mut page)) = found.what else { return Ok(()) };
+        let mut copied = BTreeSet::from([&was.entry]);
+        copied.extend(below.iter().filter_map(|walked| Some(&walked.entry.as_ref()?.entry)));
+        page.replaced.retain(|entry| !copied.contains(entry));
+        self.refuse_exposure(from.subject(), &page, context).await
     }
 
     async fn past_entry(

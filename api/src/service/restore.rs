@@ -4,7 +4,8 @@
 //!
 //! Invariant: the restore is atomic, and afterwards the path shows what it showed at that instant.
 //! If the path did not exist then, nothing is changed. If the subtree changes after planning, the
-//! command is rejected and planned again.
+//! command is rejected and planned again. An entry whose past is hidden from the caller is never
+//! deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,7 +84,7 @@ impl Service {
             let question =
                 DiffQuery { path: Some(place.entry()), at, moves, ..DiffQuery::default() };
             let page = self.differences(&mut proof, question, &context.once()).await?;
-            let (steps, restored) = self.plan(&place, &page)?;
+            let (steps, restored) = self.plan(&place, &page).map_err(|it| unstaged(it, &page))?;
             // The first step is only a precondition.
             if dry_run || steps.len() <= 1 {
                 return Ok(maybe_applied.unwrap_or(restored));
@@ -107,7 +108,7 @@ impl Service {
                 // If entries cannot be moved back, or that takes too many steps, recreate them
                 // instead.
                 Err(failure) if moves && may_be_caused_by_moves(failure.code) => moves = false,
-                Err(failure) => return Err(failure.at(&place.path().to_string())),
+                Err(failure) => return Err(unstaged(failure, &page).at(&place.path().to_string())),
             }
         }
         if maybe_applied.is_some() {
@@ -152,7 +153,7 @@ impl Service {
 
     /// Refuses the restore if an entry with restricted access has since been replaced by an
     /// unrelated entry of the same name. The old content would end up in the unrestricted entry.
-    async fn refuse_exposure(
+    pub(super) async fn refuse_exposure(
         &self,
         place: &Place,
         page: &DiffPage,
@@ -206,6 +207,7 @@ impl Service {
         }
         let mut restored = Restored { looked_at: page.looked_at, ..Restored::default() };
         let UndoPlan { mut steps, .. } = self.undo(place, &differences, &mut restored);
+        check_spared(place, page, &steps)?;
         self.return_to_bin(place, page, &mut steps)?;
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(steps);
         Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
@@ -259,6 +261,10 @@ impl Service {
         restored.reverted += undoing.reverted;
         restored.moved += undoing.moved;
         restored.removed += undoing.removed;
+        let paths: BTreeMap<&Bytes, &[String]> = differences
+            .iter()
+            .filter_map(|one| Some((&one.is.as_ref()?.entry, one.names.as_slice())))
+            .collect();
         for step in &mut undoing.steps {
             if let batch_step::What::DeleteEntry(delete) = step
                 && place.is_share()
@@ -266,6 +272,11 @@ impl Service {
                 delete.permanently = false;
                 delete.recycle_root = Some(place.root());
                 delete.bin = id_bytes(self.draw_entry().0);
+                if let Some(&names) = delete.path.as_ref().and_then(|path| paths.get(&path.base))
+                    && let Ok(path) = place.path().descendant(names)
+                {
+                    delete.recycle_note_json = note_of_place(&place.with_path(path));
+                }
             }
         }
         undoing
@@ -277,6 +288,34 @@ impl Service {
             format!("{}; the file is {}; nothing was restored", failure.detail, names.join("/"));
         failure
     }
+}
+
+/// Fails if a step would delete an entry whose past is hidden from the caller.
+fn check_spared(place: &Place, page: &DiffPage, steps: &[batch_step::What]) -> Result<(), Failure> {
+    let spared: BTreeSet<&Bytes> = page.spared.iter().collect();
+    for step in steps {
+        if let batch_step::What::DeleteEntry(delete) = step
+            && delete.path.as_ref().is_some_and(|path| spared.contains(&path.base))
+        {
+            let why = format!(
+                "{}: the restore would delete something whose past is hidden from you; nothing was \
+                 restored. Restore the entries in it one by one, or ask an administrator",
+                place.path()
+            );
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+    }
+    Ok(())
+}
+
+/// Keeps a job from rebuilding a folder if the rebuilt one would lack entries that must be spared.
+fn unstaged(failure: Failure, page: &DiffPage) -> Failure {
+    if failure.code != ErrorCode::TooLarge || page.spared.is_empty() {
+        return failure;
+    }
+    let why = "too much has changed, and a part of the past is hidden from you; nothing was \
+               restored. Restore the folders in it one by one, or ask an administrator";
+    Failure::new(ErrorCode::Conflict, why)
 }
 
 /// Returns true if a batch's move steps may have caused this error.

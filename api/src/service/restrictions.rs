@@ -1,6 +1,8 @@
 //! Tells a datasource which restrictions must survive a command that replaces an entry. Only the
 //! system group knows them, and the caller's reach contains only those on the caller.
 
+use std::collections::BTreeSet;
+
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
@@ -30,6 +32,10 @@ impl Service {
         let view = self.metadata().system(context.deadline()).await?;
         let mut restrictions = rights::restrictions(&view)?;
         drop(view);
+        if let What::Batch(batch) = what {
+            let kept: BTreeSet<&[u8]> = batch.steps.iter().filter_map(created_lineage).collect();
+            restrictions.entries.retain(|named| !kept.contains(lineage::of(named)));
+        }
         // The list can be long, so an ordinary rename or save goes without it.
         if let Some(target) = target.filter(|_| !restrictions.entries.is_empty())
             && !self.may_be_restricted(place, target, &restrictions, context).await?
@@ -59,11 +65,28 @@ impl Service {
     }
 }
 
+/// Returns the lineage of the entry that a step creates. Restrictions on it stay in force.
+fn created_lineage(step: &BatchStep) -> Option<&[u8]> {
+    match step.what.as_ref()? {
+        batch_step::What::CreateFolder(command) if !command.existing_ok => {
+            Some(lineage::of(&command.entry))
+        }
+        batch_step::What::UseVersion(command)
+            if command.condition.as_ref().is_some_and(|condition| condition.must_not_exist) =>
+        {
+            Some(lineage::of(&command.entry))
+        }
+        _ => None,
+    }
+}
+
 /// Returns true if a step can put another entry, or another file's content, in an entry's place.
 fn may_replace(step: &BatchStep) -> bool {
     match &step.what {
         Some(batch_step::What::MoveEntry(command)) => command.overwrite,
-        Some(batch_step::What::DeleteEntry(command)) => command.replaced,
+        Some(batch_step::What::DeleteEntry(command)) => {
+            command.replaced || !command.replaced_by.is_empty()
+        }
         Some(batch_step::What::UseVersion(command)) => !command.of_entry.is_empty(),
         _ => false,
     }

@@ -10,7 +10,7 @@
 //! 2. Entries that did not exist at the instant are deleted.
 //! 3. Entries that did exist are restored, folders before their members.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
@@ -96,10 +96,10 @@ struct UndoPlanner<'a> {
 impl UndoPlanner<'_> {
     /// Frees the names that restored entries will take.
     fn clear(&mut self, differences: &[&Difference]) {
-        let deleted: BTreeSet<&Bytes> = differences
+        let deleted: BTreeMap<&Bytes, Option<&CurrentRecord>> = differences
             .iter()
             .filter(|one| self.must_delete(one))
-            .filter_map(|one| Some(&one.is.as_ref()?.entry))
+            .filter_map(|one| Some((&one.is.as_ref()?.entry, one.was.as_ref())))
             .collect();
         let taken: BTreeSet<&Bytes> = differences
             .iter()
@@ -109,7 +109,7 @@ impl UndoPlanner<'_> {
         for difference in differences.iter().filter(|one| one.moved) {
             let Some(was) = &difference.was else { continue };
             if taken.contains(&was.entry)
-                || difference.above.iter().any(|folder| deleted.contains(folder))
+                || difference.above.iter().any(|folder| deleted.contains_key(folder))
             {
                 // The temporary name is never visible, because all steps share one stamp.
                 let name = EntryId((self.draw)()).to_string();
@@ -117,10 +117,11 @@ impl UndoPlanner<'_> {
                 self.plan.steps.push(moving(&was.entry, to));
             }
         }
-        for entry in deleted {
+        for (entry, was) in deleted {
             self.plan.steps.push(What::DeleteEntry(DeleteEntry {
                 path: Some(by_id(entry)),
                 permanently: true,
+                replaced_by: was.map(|was| was.entry.clone()).unwrap_or_default(),
                 ..DeleteEntry::default()
             }));
         }

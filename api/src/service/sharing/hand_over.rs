@@ -4,11 +4,13 @@
 //! stored state, so an interrupted hand-over is finished by sending the same request again.
 
 use bytes::Bytes;
+use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::people::is_internal;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
-    CreateFolder, EntryPath, HandOver, HeirHome, MoveEntry, TreeCommand, UserRecord,
-    WorkspaceCommand, WorkspaceRoot, command, tree_command, workspace_command,
+    CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, TreeCommand,
+    UserRecord, WorkspaceCommand, WorkspaceRoot, answer, command, query, tree_command,
+    workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
 
@@ -67,6 +69,7 @@ pub(crate) async fn run(
                 });
             }
         }
+        step.strayed = strayed_shares(caller, &step).await?;
     }
     loop {
         let what = Some(workspace_command::What::HandOver(step.clone()));
@@ -76,6 +79,38 @@ pub(crate) async fn run(
             return Ok(());
         }
     }
+}
+
+/// Returns the shares that would stay open although a root has left the user's home folder. The
+/// root may be in the heir's home folder, where the hand-over would make it reachable again.
+async fn strayed_shares(caller: &Caller, step: &HandOver) -> Result<Vec<Bytes>, Failure> {
+    let mut open: Vec<_> = step.kept_cells.iter().map(|cell| record_id(cell)).collect();
+    if step.keeps_links {
+        open.extend(caller.view().owned(record_id(&step.user), OwnedKind::Link)?);
+    }
+    let mut strayed = Vec::new();
+    for id in open {
+        let Some(share) = caller.view().workspace(id)? else { continue };
+        for root in &share.roots {
+            let is_personal = step.homes.iter().any(|home| home.workspace == root.from_workspace);
+            if is_personal && has_strayed(caller, root).await? {
+                strayed.push(share.id.clone());
+                break;
+            }
+        }
+    }
+    Ok(strayed)
+}
+
+/// Returns true if the root of a share is outside the folder from which it was shared.
+async fn has_strayed(caller: &Caller, root: &WorkspaceRoot) -> Result<bool, Failure> {
+    let what = Some(query::What::Locate(LocateQuery { entry: root.entry.clone() }));
+    let (group, deadline) =
+        (DatasourceId(root.datasource).into(), caller.context().continued().deadline());
+    let found =
+        caller.service().metadata().query(group, Query { what, reach: None }, deadline).await?;
+    let Some(answer::What::Locate(located)) = found.what else { return Ok(false) };
+    Ok(root.entry != root.from_root && !located.ancestors.contains(&root.from_root))
 }
 
 /// Moves a user's home folder, if there is one, into the heir's home folder. Returns the id of the

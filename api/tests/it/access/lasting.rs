@@ -236,3 +236,77 @@ async fn a_rule_on_sizes_holds_for_old_versions() {
     assert_eq!(served, [200, 403]);
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_deletes_nothing_whose_past_is_hidden() {
+    let office = Office::with(&["common-files/d/f.txt", "common-files/g.txt"]).await;
+    let (_jobs, ana, then) = (office.node.start_worker(), &office.ana, now());
+    let script = "MOVE ~/d personal-files/d 201
+        MOVE personal-files/d ~/d 201
+        PUT ~/g.txt oops 204
+        MKCOL ~/new 201";
+    office.play(ana, script).await;
+    office.restore("common-files", &then, "Finished").await;
+    assert_eq!(office.dav(ana, "GET", "common-files/g.txt", "").await.text(), "first");
+    office.play(ana, "GET ~/d/f.txt 200\nMKCOL ~/new 201\nMOVE ~/d ~/new/e 201").await;
+    office.restore("common-files", &then, "Error").await;
+    office.play(ana, "MOVE ~/new/e ~/d 201\nMOVE ~/d/f.txt ~/f.txt 201").await;
+    office.restore("common-files", &then, "Error").await;
+    office.play(ana, "GET ~/f.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_past_does_not_displace_an_entry_that_was_restricted_later() {
+    let office = Office::with(&["common-files/p/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    let then = now();
+    office.play(ana, "PUT ~/p/part new 201\nMOVE ~/p/part ~/p/pay.txt 204").await;
+    office.set(&bob.id, "deny", "common-files/p/pay.txt").await;
+    office.restore("common-files", &then, "Error").await;
+    office.play(ana, &format!("COPY ~@{then}/p ~/p 403")).await;
+    office.restore("common-files/p", &then, "Finished").await;
+    office.play(bob, "GET ~/p/pay.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_past_is_not_copied_into_a_namesake_of_its_denied_folder() {
+    let office = Office::with(&["common-files/hr/pay.txt"]).await;
+    office.set(&office.bob.id, "deny", "common-files/hr").await;
+    let copy = format!("COPY ~@{}/hr/pay.txt ~/hr/pay.txt 409", now());
+    office.play(&office.ana, &format!("DELETE ~/hr 204\nMKCOL ~/hr 201\n{copy}")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_save_into_a_denied_file_leaves_a_copy_only_for_older_versions() {
+    let office = Office::with(&["common-files/p/pay.txt", "common-files/p/old.txt"]).await;
+    office.set(&office.bob.id, "deny", "common-files/p/pay.txt").await;
+    let cell = office.share(&["common-files/p"], "r").await;
+    let script = format!(
+        "PUT {cell}/part new 201
+        MOVE {cell}/part {cell}/pay.txt 204
+        GET {cell}/recycle_bin/part 404
+        PUT ~/p/old.txt second 204
+        MOVE ~/p/old.txt ~/p/pay.txt 204
+        MOVE ~/recycle_bin/old.txt ~/p/pay.txt 204
+        GET ~/recycle_bin/old.txt 200"
+    );
+    office.play(&office.ana, &script).await;
+    office.play(&office.bob, "GET ~/recycle_bin/old.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_a_restore_removes_from_a_cell_can_be_restored_from_its_bin() {
+    let office = Office::with(&["common-files/p/a.txt"]).await;
+    let (_jobs, ana) = (office.node.start_worker(), &office.ana);
+    let (cell, then) = (office.share(&["common-files/p"], "rw").await, now());
+    office.play(ana, "PUT ~/p/new.txt text 201").await;
+    office.restore(&cell, &then, "Finished").await;
+    let nodes = json!({"Nodes": [{"Path": format!("{cell}/recycle_bin/new.txt")}]});
+    office.node.call_as(ana, "POST", "/a/tree/restore", nodes).await;
+    office.play(ana, "GET ~/p/new.txt 200").await;
+    office.node.stop().await;
+}

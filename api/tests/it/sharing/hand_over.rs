@@ -104,3 +104,20 @@ async fn a_cell_that_would_show_more_ends_until_the_heir_opens_it() {
     assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hand_over_does_not_reopen_what_was_given_to_the_heir() {
+    let office = Office::open().await;
+    let (eva, bob) = (office.node.person("eva").await, &office.bob);
+    let (cell, link) = (office.cell(&[(&eva.id, "r")]).await, office.link(PLAN, json!({})).await);
+    assert_eq!(office.send(bob, "MKCOL", "/dav/personal-files/in").await.status, 201);
+    let members = [(office.ana.id.as_str(), "rw")];
+    let inbox = office.node.create_cell(&bob.token, "In", &["personal-files/in"], &members).await;
+    let (from, to) = (format!("/dav/{}", super::PLANS), format!("/dav/{}/plans", inbox.slug));
+    assert_eq!(office.send_with("MOVE", &from, ("destination", &to), "").await.status, 201);
+    let choice = json!({"Heir": "bob", "KeepLinks": true});
+    office.administer("POST", "/a/skep/user/ana/hand-over", choice).await;
+    assert_eq!(office.on_plan(&eva, "GET", &cell).await, 404);
+    assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
+    office.close().await;
+}

@@ -33,9 +33,9 @@ pub(super) fn apply(
             return Err(refuse(RejectionCode::NotEmpty, "the folder is not empty"));
         }
     }
-    let by = EntryId::try_from(command.replaced_by.as_ref())
-        .map_or(Replacement::Unrelated, Replacement::Successor);
-    if command.replaced && by.lifts_restriction(transaction, &located)? {
+    if let Some(by) = replacement_of(command)
+        && by.lifts_restriction(transaction, &located)?
+    {
         return Err(replacement::refusal());
     }
     let as_it_was =
@@ -63,4 +63,15 @@ pub(super) fn apply(
             })
         }
     }
+}
+
+/// Returns what takes the place of the deleted entry, if anything does.
+fn replacement_of(command: &DeleteEntry) -> Option<Replacement> {
+    let by = EntryId::try_from(command.replaced_by.as_ref()).ok();
+    if command.replaced {
+        // The command's restrictions leave out the lineages that its batch recreates, so each of
+        // the others would be lifted, even below a related folder.
+        return Some(by.map_or(Replacement::Unrelated, Replacement::Copy));
+    }
+    by.map(Replacement::Successor)
 }

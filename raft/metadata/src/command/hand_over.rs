@@ -89,7 +89,8 @@ fn give(
         command.kept_cells.contains(&share.id)
     };
     let now = transaction.stamp();
-    if !is_kept && !(1..now).contains(&share.access_end) {
+    let ends = !is_kept || command.strayed.contains(&share.id);
+    if ends && !(1..now).contains(&share.access_end) {
         (share.access_start, share.access_end) = (0, now);
     }
     for root in &mut share.roots {

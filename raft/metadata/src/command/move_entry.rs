@@ -7,7 +7,7 @@ use skep_placement::ids::EntryId;
 use super::note;
 use super::recycle::{self, Bin};
 use super::replacement::{self, Replacement};
-use crate::keys::{EntryMetaKey, TrailingName};
+use crate::keys::{EntryMetaKey, TrailingName, VersionKey};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::reach::origin::{self, BinOrigin};
@@ -15,7 +15,8 @@ use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
-use crate::state::{entry, limits, lock, precondition, reach, root};
+use crate::state::{entry, limits, lock, precondition, reach, read, root};
+use crate::store::Direction;
 use crate::wire::meta::v1::{Change, ChangeKind, Done, MoveEntry, RejectionCode};
 
 /// Moves an entry to a path.
@@ -111,14 +112,42 @@ fn save_into(
     if Replacement::Successor(saved.entry).lifts_restriction(transaction, source)? {
         return Err(replacement::refusal());
     }
-    // The deleted source has the same content, so it needs the same protection.
+    // The source has the same content, so it needs the same protection in the history or in a bin.
     replacement::carry_notes(transaction, saved.entry, source.entry)?;
-    transaction.as_source(|transaction| {
-        replace(transaction, source, bin_of(command), &command.recycle_note_json)
-    })?;
+    transaction.as_source(|transaction| remove_saved(transaction, source, bin_of(command)))?;
     origin::add(transaction, source, &saved)?;
     let shown = entry::show(transaction.state(), &saved, false)?;
     Ok(Done { entry: Some(shown), ..Done::default() })
+}
+
+/// Removes a file that was saved into another one. A copy in the bin would escape the rules on the
+/// other file's name and later notes, so one is kept only for the sake of older versions.
+fn remove_saved(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    bin: Option<Bin<'_>>,
+) -> Result<(), Stop> {
+    if !has_older_content(transaction, source)? {
+        return tree::discard_duplicate(transaction, source, Change::Replaced);
+    }
+    if let Some(bin) = &bin
+        && recycle::holds(transaction, bin, source)?
+    {
+        return Ok(());
+    }
+    // The command's note names the target's path, where the source would be unrestricted.
+    replace(transaction, source, bin, "").map(|_path| ())
+}
+
+/// Returns true if a file has an older version that is not empty.
+fn has_older_content(transaction: &Transaction<'_>, file: &Located) -> Result<bool, Stop> {
+    for row in read::rows::<VersionKey>(transaction.state(), &[&file.entry], Direction::Forward) {
+        let (_, version) = row?;
+        if version.size != 0 && version.version != file.current.version {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Moves the source to the target's name, which is free, and records where it came from.

@@ -82,6 +82,17 @@ pub(super) fn recycle(
     Ok(Recycled::Moved(Box::new(moved)))
 }
 
+/// Returns true if an entry is already in the bin.
+pub(super) fn holds(
+    transaction: &Transaction<'_>,
+    bin: &Bin<'_>,
+    located: &Located,
+) -> Result<bool, Stop> {
+    let root = path::existing_folder(transaction.state(), bin.root)?;
+    let existing = transaction.get(&CurrentKey::new(root.entry, BIN))?;
+    Ok(existing.is_some_and(|bin| located.chain.iter().any(|it| bin.entry == it.0.as_slice())))
+}
+
 /// Permanently deletes entries that have been in a bin too long, and the oldest entries of bins
 /// that are too large. The outcome's cursor resumes the scan, and is empty at the end.
 pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> Result<Done, Stop> {

@@ -3,9 +3,11 @@
 //!
 //! Invariant: the path is resolved separately at both times. The differences are therefore exactly
 //! what a restore must change for the path to look as it did, even if its ancestors were replaced
-//! in between. A path that did not exist at the instant is reported as absent.
+//! in between. A path that did not exist at the instant is reported as absent. A name whose past is
+//! hidden from the caller is left out, so that a restore does not take it for a new one.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
@@ -66,6 +68,7 @@ pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateE
         page: DiffPage::default(),
         names: Vec::new(),
         former_trail,
+        spared: BTreeSet::new(),
         paths_bytes: 0,
         is_truncated: false,
     };
@@ -106,6 +109,8 @@ struct DiffWalk<'a> {
     names: Vec<String>,
     /// The caller's rights on the entry that was at the current position at the instant.
     former_trail: Trail,
+    /// The current entries that a restore must not delete.
+    spared: BTreeSet<EntryId>,
     /// The memory that the listed paths take.
     paths_bytes: usize,
     /// True if a part of the tree was skipped, because it is too deep or its paths are too long.
@@ -119,6 +124,8 @@ impl DiffWalk<'_> {
         if let Some(first) = self.page.differences.first_mut() {
             first.former_parents = former_parents.iter().skip(1).copied().map(bytes_of).collect();
         }
+        self.is_truncated |= self.spared.len() > LISTED_MAX;
+        self.page.spared = self.spared.iter().copied().map(bytes_of).collect();
         if self.is_truncated {
             // A total above `LISTED_MAX` tells callers that the list is incomplete.
             self.page.total =
@@ -229,13 +236,62 @@ impl DiffWalk<'_> {
         if let Some(record) = &was {
             self.former_trail = self.sight.member_at(&above, &name, record, self.at)?;
         }
-        let was = was.filter(|_| self.former_trail.allows(self.sight.listing_needs()));
+        let is_shown = self.former_trail.allows(self.sight.listing_needs());
         let is = self.visible(&name, is, self.until)?;
         self.names.push(name);
-        self.pair(was, is)?;
+        match was {
+            Some(was) if !is_shown && self.until == 0 => self.spare(&was, is.as_ref())?,
+            was => self.pair(was.filter(|_| is_shown), is)?,
+        }
         self.names.pop();
         self.former_trail = above;
         Ok(())
+    }
+
+    /// Spares `is`, which has the name of the hidden entry `was` now. Also spares what has become
+    /// of `was` and its former descendants elsewhere.
+    fn spare(&mut self, was: &CurrentRecord, is: Option<&CurrentRecord>) -> Result<(), StateError> {
+        let state = self.sight.state;
+        let is = is.map(|is| read::stored_id::<EntryId>(&is.entry, "an entry id")).transpose()?;
+        if self.spared.len() <= LISTED_MAX {
+            self.spared.extend(is);
+        }
+        let mut open = Vec::from_iter(self.spare_lineage(was, is)?);
+        while let Some(folder) = open.pop() {
+            let is_in_tree =
+                path::locate(state, folder)?.is_some_and(|it| it.is_within(EntryId::ROOT));
+            if is_in_tree && past::as_now(state, folder, self.at)?.is_some() {
+                continue;
+            }
+            for row in past::members(state, folder, "", self.at) {
+                open.extend(self.spare_lineage(&row?.1, is)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Spares the visible relatives of `was` outside `kept`, and the folders above them. Returns
+    /// the id of `was` if it is a folder whose members must be examined too.
+    fn spare_lineage(
+        &mut self,
+        was: &CurrentRecord,
+        kept: Option<EntryId>,
+    ) -> Result<Option<EntryId>, StateError> {
+        if self.spared.len() > LISTED_MAX {
+            return Ok(None);
+        }
+        let (state, root) = (self.sight.state, self.root);
+        let entry: EntryId = read::stored_id(&was.entry, "an entry id")?;
+        for row in lineage::relatives(state, entry) {
+            if let Some(located) = path::locate(state, row?.0.entry)?
+                && !kept.is_some_and(|kept| located.is_within(kept))
+                && self.sight.shows(&located)?
+            {
+                let chain = located.chain_with_self().into_iter();
+                self.spared.extend(chain.skip_while(|above| *above != root).skip(1));
+            }
+        }
+        Ok(is_folder(was).then_some(entry))
     }
 
     /// Returns a member's record unless it is hidden. The walk enters only visible folders, so

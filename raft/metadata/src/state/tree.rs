@@ -318,6 +318,16 @@ pub(crate) fn discard(
     why: Change,
 ) -> Result<(), Stop> {
     reach::check_destruction(transaction, located)?;
+    discard_duplicate(transaction, located, why)
+}
+
+/// Like [`discard`], for a file whose content lives on in another one. Nothing is destroyed, so
+/// this is also allowed through a share. The caller checks the right to remove the file.
+pub(crate) fn discard_duplicate(
+    transaction: &mut Transaction<'_>,
+    located: &Located,
+    why: Change,
+) -> Result<(), Stop> {
     lock::delete_within(transaction, located)?;
     let weight = weight(transaction, located)?;
     let superseded = unlink(transaction, located, why)?;
