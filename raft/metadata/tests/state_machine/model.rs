@@ -302,6 +302,10 @@ impl Model {
 
     fn copy(&mut self, from: &[String], to: &[String]) -> bool {
         let mut copies = self.subtree(from);
+        // Copies leave out the recycle bins below their source.
+        copies.retain(|(below, node)| {
+            !below.iter().rev().skip(usize::from(node.number.is_some())).any(|name| name == BIN)
+        });
         self.remove(to);
         for (_, node) in &mut copies {
             let token = self.new_token(None);
