@@ -13,9 +13,7 @@ use std::thread;
 
 const ARENAS_PER_CORE: usize = 2;
 
-/// Larger allocations get their own mapping, which is returned when they are freed. Chunks are
-/// smaller, so their memory is reused. The buffer of a password check is larger, so a flood of
-/// sign-ins cannot fragment the heap.
+/// Allocations up to this size always come from the heap, so the memory of chunks is reused.
 const REUSED_BYTES_MAX: usize = 8 << 20;
 
 /// The free memory that all arenas together may keep at their ends. On large machines they keep

@@ -1,11 +1,11 @@
 //! Password hashing with argon2id. A check takes 19 MiB and tens of milliseconds, so only a few run
 //! at a time, on blocking threads.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
-use argon2::Argon2;
-use argon2::password_hash::phc::PasswordHash;
-use argon2::password_hash::{PasswordHasher, PasswordVerifier};
+use argon2::password_hash::PasswordHasher;
+use argon2::password_hash::phc::{Output, PasswordHash};
+use argon2::{Argon2, Block, Params};
 use skep_placement::ids::RecordId;
 use tokio::sync::Semaphore;
 
@@ -18,6 +18,10 @@ use crate::{account, limits};
 /// A dummy hash for unknown logins, so that they take as long to check as known ones.
 const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2tlcC1ub2JvZHktc2FsdA$\
                           3Y4kmFAGyNw3bUDe2Uh0pWd0nq7pMNZyAAs8yqQ0yPU";
+
+/// The buffers of finished checks, at most as many as have run at once. Allocating one for each
+/// check would let anonymous clients fragment the heap.
+static SPARE_BUFFERS: Mutex<Vec<Vec<Block>>> = Mutex::new(Vec::new());
 
 /// Hashes and checks passwords.
 #[derive(Clone, Debug)]
@@ -125,8 +129,25 @@ pub fn hash_password(password: &Secret, salt: [u8; 16]) -> Result<String, Failur
 fn verify_password(password: &Secret, phc: Option<&str>) -> Result<bool, Failure> {
     let malformed = |_bad_form| internal("a stored password hash is malformed; set a new password");
     let stored = PasswordHash::new(phc.unwrap_or(DUMMY_HASH)).map_err(malformed)?;
-    let right = Argon2::default().verify_password(password.expose().as_bytes(), &stored).is_ok();
-    Ok(right && phc.is_some())
+    let spare = SPARE_BUFFERS.lock().expect("no holder of this lock panics").pop();
+    let mut buffer = spare.unwrap_or_default();
+    let computed = hash_like(&stored, password, &mut buffer);
+    SPARE_BUFFERS.lock().expect("no holder of this lock panics").push(buffer);
+    // Outputs are compared in constant time.
+    Ok(computed.is_some() && computed == stored.hash && phc.is_some())
+}
+
+/// Hashes a password with the salt and the costs of a stored hash.
+fn hash_like(stored: &PasswordHash, password: &Secret, buffer: &mut Vec<Block>) -> Option<Output> {
+    let params = Params::try_from(stored).ok()?;
+    let salt = stored.salt.as_ref()?;
+    let mut output = vec![0_u8; params.output_len()?];
+    buffer.resize(params.block_count(), Block::new());
+    let password = password.expose().as_bytes();
+    Argon2::from(params)
+        .hash_password_into_with_memory(password, salt, &mut output, buffer.as_mut_slice())
+        .ok()?;
+    Output::new(&output).ok()
 }
 
 fn check_strength(password: &Secret) -> Result<(), Failure> {
@@ -158,7 +179,7 @@ mod tests {
     use skep_raft::fair_share::{FairShares, Meter};
     use tokio::task::unconstrained;
 
-    use super::{DUMMY_HASH, Passwords, RecordId, hash_password, limits};
+    use super::{DUMMY_HASH, Passwords, RecordId, hash_like, hash_password, limits};
     use crate::auth::secret::Secret;
 
     fn secret(text: &str) -> Secret {
@@ -209,6 +230,14 @@ mod tests {
     fn the_dummy_hash_costs_as_much_as_a_real_one() {
         let nobody = PasswordHash::new(DUMMY_HASH).expect("PHC form");
         assert!(nobody.salt.is_some() && nobody.hash.is_some(), "a check would end early");
+    }
+
+    #[test]
+    fn a_reused_buffer_gives_the_same_hash() {
+        let phc = hash_password(&secret("correct horse"), [3; 16]).expect("hashed");
+        let (stored, mut buffer) = (PasswordHash::new(&phc).expect("PHC form"), Vec::new());
+        assert_ne!(hash_like(&stored, &secret("wrong horse"), &mut buffer), stored.hash);
+        assert_eq!(hash_like(&stored, &secret("correct horse"), &mut buffer), stored.hash);
     }
 
     #[test]
