@@ -18,7 +18,7 @@ const REACHED_WITHIN: Duration = Duration::from_secs(60);
 /// How long a node that fell behind may take to get a snapshot, and the number of attempts to make
 /// it need one.
 const INSTALLED_WITHIN: Duration = Duration::from_secs(20);
-const INSTALL_TRIES: u32 = 5;
+const INSTALL_TRIES: u32 = 12;
 /// The number of the log sync that fails. Startup needs fewer syncs than this.
 const FAILING_SYNC: u32 = 60;
 const VICTIM: usize = 1;
@@ -123,9 +123,12 @@ async fn die_at(cluster: &mut Cluster, oracle: &mut Oracle, name: &str) -> bool 
 }
 
 /// Writes until the entries that the dead node needs are purged, so that it requires a snapshot.
+///
+/// Either survivor may be the leader, so both must have built snapshots.
 async fn fall_behind(cluster: &Cluster, oracle: &mut Oracle) {
-    let client = cluster.client(0);
-    let built = client.counter("skep_raft_snapshots_built_total").await.unwrap();
+    const BUILT: &str = "skep_raft_snapshots_built_total";
+    let (client, other) = (cluster.client(0), cluster.client(2));
+    let before = [client.counter(BUILT).await.unwrap(), other.counter(BUILT).await.unwrap()];
     wait_for("snapshots that the dead node lacks", REACHED_WITHIN, async || {
         for _ in 0..FALL_BEHIND {
             put_small(oracle, &client).await;
@@ -133,9 +136,10 @@ async fn fall_behind(cluster: &Cluster, oracle: &mut Oracle) {
         }
         // The first snapshot may already have been in progress. The second covers all older
         // entries.
-        match client.counter("skep_raft_snapshots_built_total").await? {
-            now if now >= built + 2 => Ok(()),
-            now => Err(format!("{} snapshots", now - built)),
+        let now = [client.counter(BUILT).await?, other.counter(BUILT).await?];
+        match (now[0] - before[0]).min(now[1] - before[1]) {
+            2.. => Ok(()),
+            built => Err(format!("{built} snapshots")),
         }
     })
     .await;
