@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+mod scans;
+
+pub use scans::*;
+
 /// The deadline for all metadata operations of one request. It restarts after a body is read.
 pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
 /// The time for which a job waits for a group that it reads. No client is waiting for an answer.
@@ -96,10 +100,6 @@ pub const RESUMABLE_UPLOAD_LEASE: Duration = Duration::from_secs(24 * 3_600);
 pub const SIGNED_PATH_LIFETIME: Duration = Duration::from_secs(600);
 /// The maximum length of a signed path. Proxies commonly refuse longer addresses.
 pub const SIGNED_PATH_BYTES: usize = 8_000;
-/// The maximum number of feed pages that are read to find a folder's recent changes.
-pub const RECENT_CHANGES_PAGES: u32 = 16;
-/// The maximum size of the names in a folder's recent changes.
-pub const RECENT_CHANGES_BYTES: usize = 1 << 20;
 /// The maximum number of entries in one page of a listing.
 pub const PAGE_ENTRIES: u32 = 1_000;
 /// The maximum number of page boundaries that a node caches to speed up paging.
@@ -215,6 +215,8 @@ pub const WORKSPACE_ATTRIBUTES: usize = 64;
 pub const WORKSPACE_ATTRIBUTE_BYTES: usize = 4_096;
 /// The maximum number of steps in a batch.
 pub const BATCH_STEPS: usize = 10_000;
+/// The maximum number of batches in which a job restores a folder.
+pub(crate) const RESTORE_STEPS: usize = 1_000;
 /// The maximum size of a note's value.
 pub const NOTE_BYTES: usize = 64 * 1024;
 /// The maximum number of notes that a search returns.
@@ -445,7 +447,7 @@ pub const SIGN_INS: u32 = 500;
 pub const SIGN_INS_PERIOD: Duration = Duration::from_secs(120);
 /// The maximum number of roles in a user's record, including teams and user groups.
 pub const ROLES_SENT: usize = 256;
-/// The maximum number of filters and ids in one search for people.
+/// The maximum number of filters and ids in one search for people or workspaces.
 pub const PEOPLE_FILTERS: usize = 256;
 /// The maximum size of a search for people, which is compared with every user.
 pub const PEOPLE_SEARCH_BYTES: usize = 32 << 10;
@@ -455,19 +457,6 @@ pub const PEOPLE_LISTED: usize = 10_000;
 pub(crate) const SCAN_WAIT: Duration = Duration::from_secs(30);
 /// The number of contacts in a page.
 pub const CONTACTS_PAGE: usize = 100;
-/// The maximum number of activities in a page, and the number at which unread ones stop counting.
-pub const ACTIVITIES_PAGE: usize = 100;
-/// The maximum number of inbox notices for which one request checks whether the caller may see
-/// them.
-pub const ACTIVITIES_EXAMINED: usize = 1_000;
-/// The interval at which the leader of a datasource turns new changes into notices.
-pub const ACTIVITY_INTERVAL: Duration = Duration::from_millis(500);
-/// The maximum number of users who are notified of one share.
-pub const SHARE_NOTICES: usize = 10_000;
-/// The number of new members above which a share is announced only in their inboxes, not by mail.
-pub const SHARE_MAILS: usize = 50;
-/// The pause in which changes are collected before sockets look for messages and notices.
-pub const SIGNAL_PAUSE: Duration = Duration::from_millis(50);
 /// The pause in which changes are collected before sockets look for jobs and workspaces.
 pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of rooms that one chat socket joins.
@@ -496,3 +485,12 @@ pub const ERRAND_INTERVAL: Duration = Duration::from_secs(60);
 /// The delay in microseconds before a finished day is archived. After it, no group adds audit lines
 /// to that day any more.
 pub(crate) const AUDIT_ARCHIVE_DELAY_MICROS: u64 = 600 * 1_000_000;
+
+/// The length at which the text of a protocol's last error is cut.
+pub(crate) const PROTOCOL_ERROR_CHARACTERS: usize = 400;
+
+/// The number of chunk records that are read for the size of one placement group, and again for
+/// its queue.
+pub(crate) const PLACEMENT_RECORDS_READ: u64 = 20_000;
+/// The number of such records per query.
+pub(crate) const PLACEMENT_RECORDS_PER_PAGE: u32 = 1_000;

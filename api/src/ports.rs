@@ -8,6 +8,7 @@
 //! acknowledged.
 
 mod cluster;
+mod node_details;
 mod proposal;
 mod scrub;
 mod status;
@@ -34,7 +35,9 @@ use tokio::time::Instant;
 use crate::convert::Conversion;
 use crate::error_code::Failure;
 use crate::peer_requests::{LiveNodes, PeerRequest};
+use crate::protocols::ProtocolMeters;
 pub use cluster::{ActionMode, ClusterAction, NewDatasource, PreparedAction};
+pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
 pub use proposal::Proposal;
 pub use scrub::ScrubStatus;
 pub use status::{
@@ -282,6 +285,9 @@ pub trait NodePort: Send + Sync {
     fn recent_status(&self) -> BoxFuture<'_, ClusterStatus> {
         self.status()
     }
+
+    /// Returns the meters in which the API counts its requests for the status.
+    fn protocols(&self) -> &ProtocolMeters;
 
     /// Returns the names of the node's running background tasks.
     fn tasks(&self) -> Vec<String>;

@@ -6,7 +6,9 @@
 //! Invariant: on a link with a download limit, following the page's links uses up no download.
 
 mod content;
+mod layout;
 mod pages;
+mod scripted;
 pub(crate) mod visit;
 
 use axum::Router;
@@ -16,10 +18,11 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
 use http::header::{COOKIE, REFERRER_POLICY, SET_COOKIE};
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue, Method};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use serde::Deserialize;
 use skep_metadata::state::rights::bits;
 
+use self::layout::FolderLayout;
 use self::visit::{Arrival, Visit};
 use crate::app::App;
 use crate::auth::credentials::Credentials;
@@ -31,7 +34,7 @@ use crate::rest::charged_response::{charged, reserve_page};
 use crate::service::listing::ListRequest;
 use crate::service::tree::{StatRequest, is_folder};
 use crate::service::user_path::UserPath;
-use crate::{dav, form_upload, limits};
+use crate::{dav, form_upload, limits, page};
 
 const COOKIE_NAME: &str = "skep_link";
 
@@ -88,7 +91,7 @@ async fn serve(
     };
     let arrival = Arrival {
         hash: address.hash,
-        token: cookie_of(&parts.headers).unwrap_or_default(),
+        token: cookie_of(&parts.headers, COOKIE_NAME).unwrap_or_default(),
         password: password.as_ref(),
         wants_content: matches!(address.action, "download" | "view")
             || (is_webdav && parts.method == Method::GET),
@@ -101,12 +104,12 @@ async fn serve(
         let cookie = format!(
             "{COOKIE_NAME}={}; Path=/public/{}; Max-Age={}; HttpOnly; SameSite=Lax{}",
             visit.session.token(app.service()).expose(),
-            visit.link.settings.hash,
+            visit.link.address,
             limits::LINK_SESSION_LIFETIME.as_secs(),
             if app.is_https(is_secure) { "; Secure" } else { "" }
         );
         let cookie = HeaderValue::from_str(&cookie).expect("tokens and hashes are plain ASCII");
-        response.headers_mut().insert(SET_COOKIE, cookie);
+        response.headers_mut().append(SET_COOKIE, cookie);
     }
     Ok(response)
 }
@@ -131,6 +134,10 @@ async fn act(
         ("upload", "POST") => {
             let (folder, form) = (visit.path(&below)?, Request::from_parts(parts.clone(), body));
             let stored = form_upload::store_files(&visit.caller, &folder, form, None).await?;
+            // The page's script sends one file per request, and needs no page (RFC 7240).
+            if page::accepts(&parts.headers, HeaderName::from_static("prefer"), "return=minimal") {
+                return Ok(StatusCode::NO_CONTENT.into_response());
+            }
             Ok(to_page(&format!("?sent={stored}")))
         }
         _ => Err(Failure::not_found("the page")),
@@ -148,10 +155,10 @@ fn for_strangers(mut failure: Failure) -> Failure {
     failure
 }
 
-fn cookie_of(headers: &HeaderMap) -> Option<&str> {
+fn cookie_of<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let lines = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = lines.flat_map(|line| line.split(';'));
-    pairs.find_map(|pair| pair.trim().strip_prefix(COOKIE_NAME)?.strip_prefix('='))
+    pairs.find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
 async fn form_password(parts: &Parts, body: Body) -> Result<Secret, Failure> {
@@ -174,6 +181,8 @@ struct BrowseQuery {
     from: u32,
     /// The number of files that the visitor has just uploaded.
     sent: u64,
+    /// The layout that the visitor has just chosen.
+    layout: Option<FolderLayout>,
 }
 
 async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Response, Failure> {
@@ -193,7 +202,12 @@ async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Respon
     let wanted = ListRequest { skip: query.from, limit, count_total: true, ..Default::default() };
     let mut reader = service.open_folder(caller.at(&path)?, wanted, context).await?;
     let members = reader.next_page().await?.unwrap_or_default();
-    let listing = pages::Listing { size: entry.size, members, total: reader.total, query };
+    let layout = query.layout.unwrap_or_else(|| FolderLayout::of(&visit.link, &parts.headers));
+    let listing = pages::Listing { size: entry.size, members, total: reader.total, query, layout };
     let size = reserve_page(caller, below, &listing.members)?;
-    Ok(charged(pages::folder(visit, below, &listing)?, size))
+    let mut response = pages::folder(visit, below, &listing)?;
+    if query.layout.is_some() {
+        response.headers_mut().append(SET_COOKIE, layout.cookie(&visit.link));
+    }
+    Ok(charged(response, size))
 }

@@ -31,7 +31,7 @@ mod tree_reader;
 use follower::FeedFollower;
 use index::SearchIndex;
 pub(crate) use index::{SearchHit, SubtreeKey};
-pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms};
+pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms, extension_of, tags_of};
 
 /// The handle through which requests use the index. Cheap to clone.
 #[derive(Clone, Debug)]

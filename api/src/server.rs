@@ -29,6 +29,7 @@ use crate::budget::network_of;
 use crate::client_address::client_address;
 use crate::error_code::{ErrorCode, Failure};
 use crate::metrics::{Interface, OpenConnection};
+use crate::protocols::ProtocolMeter;
 use crate::refusals::Refused;
 use crate::request_conditions::RequestConditions;
 use crate::request_context::{
@@ -258,6 +259,8 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     let span = tracing::info_span!("request", request_id = %id, %method, path = %shown, %remote);
     let admitted = admit_stranger(&app, &context).map_err(rest::wire::RestFailure);
     let mut response = async {
+        let protocol = app.service().node().protocols().get(interface);
+        let _open = protocol.map(ProtocolMeter::open);
         let response = match admitted {
             Ok(()) => run_metered(&app, remote, request, next).await,
             Err(refusal) => refusal.into_response(),
@@ -271,6 +274,7 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
             tracing::debug!(status, took_ms, "answered");
         }
         metrics::request(interface, status, took);
+        protocol.inspect(|protocol| count_response(protocol, &response));
         response
     }
     .instrument(span)
@@ -289,6 +293,16 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     }
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
+}
+
+fn count_response(protocol: &ProtocolMeter, response: &Response) {
+    protocol.answered();
+    if response.status().is_server_error() {
+        match response.extensions().get() {
+            Some(Refused(failure)) => protocol.failed(failure),
+            None => protocol.failed(response.status()),
+        }
+    }
 }
 
 /// Runs a request under a meter, and charges its response to the account that it turns out to have.

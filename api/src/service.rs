@@ -52,6 +52,7 @@ pub(crate) mod page_hints;
 mod past_copy;
 pub(crate) mod people;
 pub mod place;
+pub(crate) mod placement_group;
 pub mod policies;
 pub mod properties;
 mod proposal;
@@ -75,6 +76,8 @@ pub(crate) mod sign_in;
 mod top_level;
 pub mod transfer;
 pub mod tree;
+mod tree_walk;
+pub(crate) mod usage;
 pub mod user_path;
 pub mod versions;
 pub mod workspaces;
@@ -111,6 +114,7 @@ pub struct Service {
     sign_ins: Arc<RateLimit<(RecordId, IpAddr)>>,
     scan_turns: Arc<scan_turns::ScanTurns>,
     signals: Arc<activity::signals::Signals>,
+    waiting_reads: Arc<activity::reads::WaitingReads>,
     visitors: Arc<sharing::visitors::Visitors>,
     audit_queue: Arc<audit::queue::AuditQueue>,
     recent_reads: Arc<Mutex<audit::reads::RecentReads>>,
@@ -131,6 +135,7 @@ impl Service {
             sign_ins: Arc::new(RateLimit::new(SIGN_INS, SIGN_INS_PERIOD)),
             scan_turns: Arc::default(),
             signals: Arc::default(),
+            waiting_reads: Arc::default(),
             visitors: Arc::default(),
             rights_pace: Arc::default(),
             collected: Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0),

@@ -19,6 +19,8 @@ use skep_raft::fair_share::Meter;
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::metrics::Interface;
+use crate::protocols::ProtocolMeter;
 use crate::rest::wire::{Context, RestFailure};
 
 mod account_events;
@@ -58,6 +60,8 @@ async fn open(
         .max_frame_size(limits::SOCKET_MESSAGE_BYTES);
     Ok(upgrade
         .on_upgrade(move |socket| async move {
+            let protocol = app.service().node().protocols().get(Interface::Socket);
+            let _open = protocol.map(ProtocolMeter::open);
             let evicted = greeting.evicted.clone();
             let meter = Meter::new(app.service().metadata().shares());
             let serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();

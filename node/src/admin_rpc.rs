@@ -36,6 +36,7 @@ use crate::clock::System;
 use crate::cluster_actions::ClusterActions;
 use crate::cluster_map::ClusterMaps;
 use crate::rpc_server::PeerIdentity;
+use crate::status::DetailsSource;
 use wire::admin_server::Admin;
 
 /// Messages generated from `node/proto/skep/admin`.
@@ -63,6 +64,8 @@ pub struct AdminParts {
     pub app: App,
     /// Provides the cluster status.
     pub port: Arc<dyn NodePort>,
+    /// Provides the facts that only this node knows.
+    pub details: DetailsSource,
     /// Prepares changes to nodes, devices and datasources.
     pub actions: ClusterActions,
     /// The cluster map.
@@ -207,7 +210,13 @@ macro_rules! calls {
                 _request: Request<wire::ListWorkersRequest>,
             ) -> Result<Response<wire::ListWorkersReply>, Status> {
                 let workers = serde_json::json!(crate::status::workers::local(&self.metadata));
-                Ok(Response::new(wire::ListWorkersReply { json: workers.to_string() }))
+                let details = self.parts.get().map(|parts| parts.details.report(&self.metadata));
+                Ok(Response::new(wire::ListWorkersReply {
+                    json: workers.to_string(),
+                    details_json: details
+                        .map(|details| serde_json::json!(details).to_string())
+                        .unwrap_or_default(),
+                }))
             }
 
             async fn own_address(
@@ -257,6 +266,7 @@ calls! {
         list_datasources: ListDatasourcesRequest -> ListDatasourcesReply;
         create_datasource: CreateDatasourceRequest -> CreateDatasourceReply;
         change_datasource: ChangeDatasourceRequest -> ChangeDatasourceReply;
+        list_unreadable: ListUnreadableRequest -> ListUnreadableReply;
         list_policies: ListPoliciesRequest -> ListPoliciesReply;
         list_workspaces: ListWorkspacesRequest -> ListWorkspacesReply;
         create_workspace: CreateWorkspaceRequest -> CreateWorkspaceReply;

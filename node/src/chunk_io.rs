@@ -30,6 +30,7 @@ mod open_upload;
 mod owned_instances;
 mod range_read;
 mod repairer;
+mod rescue;
 mod scrubber;
 mod shard_search;
 mod tail_check;

@@ -26,6 +26,7 @@ mod restore_cluster;
 mod scrub;
 mod status;
 mod token;
+mod unreadable;
 mod user;
 mod version;
 mod worker;
@@ -81,6 +82,7 @@ enum Command {
     Worker(worker::WorkerArguments),
     Raft(raft::RaftArguments),
     Scrub(scrub::ScrubArguments),
+    Unreadable(unreadable::UnreadableArguments),
     Device(device::DeviceArguments),
     Datasource(datasource::DatasourceArguments),
     Workspace(workspace::WorkspaceArguments),
@@ -157,6 +159,7 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Progress(arguments) => progress::run(&arguments),
         Command::Raft(arguments) => raft::run(arguments),
         Command::Scrub(arguments) => scrub::run(&arguments),
+        Command::Unreadable(arguments) => unreadable::run(&arguments),
         Command::Worker(arguments) => worker::run(&arguments),
         Command::Device(arguments) => device::run(&arguments),
         Command::Datasource(arguments) => datasource::run(&arguments),

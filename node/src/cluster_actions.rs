@@ -8,6 +8,7 @@ mod data_checks;
 mod devices;
 mod groups;
 mod nodes;
+mod room;
 mod settings;
 
 use std::fmt;
@@ -37,7 +38,7 @@ use crate::join::token::LIFETIME_SECONDS;
 use crate::peers::NodePeers;
 use crate::tls::authority::sha256;
 use crate::workers::placement::profile_record;
-pub(crate) use data_checks::ChunkScope;
+pub(crate) use data_checks::{ChunkScope, is_beyond_repair};
 
 /// Deadline of a command or a query.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(4);
@@ -91,15 +92,16 @@ impl ClusterActions {
                 let message = format!("datasource {} is created", new.name);
                 Ok(prepared(self.create_datasource(new)?, message))
             }
-            Action::DrainNode { node } => request.drain_node(&node),
+            Action::DrainNode { node } => request.drain_node(&node).await,
             Action::UndrainNode { node } => request.undrain_node(&node),
             Action::RemoveNode { node, .. } => request.remove_node(&node).await,
             Action::DeclareNodeLost { node, .. } => request.declare_node_lost(&node).await,
+            Action::ForgetNode { node } => request.forget_node(&node),
             Action::SetZone { node, zone } => request.set_zone(&node, zone),
             Action::AddDevice { node, path, weight } => {
                 request.add_device(node, path, weight).await
             }
-            Action::DrainDevice { device } => request.drain_device(device),
+            Action::DrainDevice { device } => request.drain_device(device).await,
             Action::UndrainDevice { device } => request.undrain_device(device),
             Action::RemoveDevice { device, .. } => request.remove_device(device).await,
             Action::DeclareDeviceLost { device, .. } => request.declare_device_lost(device).await,
@@ -236,7 +238,7 @@ impl ActionRequest<'_> {
 }
 
 fn prepared(command: impl Into<What>, message: String) -> PreparedAction {
-    PreparedAction { command: command.into(), message, join_token: None }
+    PreparedAction { command: command.into(), message, join_token: None, drained_bytes: 0 }
 }
 
 fn conflict(why: String) -> Failure {

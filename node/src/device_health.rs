@@ -5,7 +5,7 @@
 //! Invariant: the view only makes writers skip a device and readers try it last. It never causes a
 //! device to be declared lost, although a long silence starts a rebuild.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -32,6 +32,8 @@ const SLOW_AFTER_MIN: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 struct HealthState {
     failed: BTreeMap<DeviceId, DeviceFailure>,
+    /// The devices that their nodes reported as failed at the last ping.
+    unwritable: BTreeSet<DeviceId>,
     slow_until: BTreeMap<DeviceId, Instant>,
     usage: BTreeMap<DeviceId, DeviceUsage>,
     alive: BTreeMap<NodeId, bool>,
@@ -68,6 +70,11 @@ impl DeviceHealth {
     /// Returns true unless the device is considered down.
     pub fn answers(&self, device: DeviceId) -> bool {
         self.state().failed.get(&device) != Some(&DeviceFailure::Down)
+    }
+
+    /// Returns true if a device has failed on a node that answers. It may still serve reads.
+    pub(crate) fn is_unwritable(&self, device: DeviceId) -> bool {
+        self.state().unwritable.contains(&device)
     }
 
     /// Records a failed request. Returns how a writer should treat the device, or `None` if the
@@ -124,7 +131,7 @@ impl DeviceHealth {
         self.state().answered_at.get(&node).map(Instant::elapsed)
     }
 
-    fn record_ping(
+    pub(crate) fn record_ping(
         &self,
         node: NodeId,
         devices: &[DeviceId],
@@ -132,6 +139,7 @@ impl DeviceHealth {
     ) {
         let mut state = self.state();
         state.alive.insert(node, report.is_ok());
+        state.unwritable.retain(|device| !devices.contains(device));
         let Ok(report) = report else {
             state.failed.extend(devices.iter().map(|device| (*device, DeviceFailure::Down)));
             return;
@@ -147,6 +155,8 @@ impl DeviceHealth {
                 }
             };
         }
+        let failed = report.iter().filter(|usage| usage.condition() == DeviceCondition::Failed);
+        state.unwritable.extend(failed.map(|usage| DeviceId(usage.device)));
         state.usage.extend(report.into_iter().map(|usage| (DeviceId(usage.device), usage)));
     }
 

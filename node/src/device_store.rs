@@ -31,6 +31,7 @@ mod requests;
 mod reserve;
 mod scan;
 mod segment;
+mod segment_check;
 mod segment_set;
 mod shard;
 mod shared;
@@ -53,8 +54,8 @@ pub use errors::{ChangeError, IndexError, OpenError, PutError, ReadError};
 pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
-pub(crate) use identity::is_vacant;
 pub use identity::{DeviceIdentity, IDENTITY_FILE, identity_of};
+pub(crate) use identity::{adopt, is_vacant};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};
@@ -142,7 +143,7 @@ impl DeviceStore {
         start(shared, writer, &options).map_err(io)
     }
 
-    /// Returns true if a recovery found that records are gone, and the cluster may not know yet.
+    /// Returns true if a recovery found that records may be gone, and the cluster may not know yet.
     pub(crate) fn has_unreported_loss(&self) -> bool {
         self.has_unreported_loss.load(Ordering::Relaxed)
     }
@@ -351,7 +352,7 @@ fn admit(options: &DeviceOptions) -> Result<File, OpenError> {
         // Write the identity last, so that its presence implies a fully initialized device.
         identity::write(folder, *identity)?;
     }
-    identity::check(folder, *identity, options.accept_moved)?;
+    identity::check(folder, *identity)?;
     Ok(lock)
 }
 
@@ -385,6 +386,7 @@ fn start(
         worker: options.compaction.clone(),
         interval: options.compaction_interval,
         segment_bytes: options.segment_bytes,
+        checked_at: std::time::Instant::now().into(),
     };
     let compacting = running.clone();
     std::thread::Builder::new().name(format!("device-{device}-compact")).spawn(move || {

@@ -139,6 +139,7 @@ impl Disks {
         taken.push(self.config.node.data_dir.clone());
         folder::check_place(&path, &taken)?;
         folder::check_unused(&path)?;
+        folder::check_room(&path, request.needed_bytes)?;
         let (weight, nonce) = if request.dry_run {
             (1, [0; 16])
         } else {

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 /// The format that this version writes, and the only one that it reads.
-pub(crate) const FORMAT: u32 = 3;
+pub(crate) const FORMAT: u32 = 4;
 
 /// Returns the error message for a folder with another format. `kind` is "data" or "device".
 pub(crate) fn refusal(kind: &str, folder: &Path, found: u32) -> String {

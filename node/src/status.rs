@@ -2,12 +2,14 @@
 //!
 //! Collection takes bounded time: a node or group that does not respond is shown as silent.
 
+mod details;
 mod divergence;
 mod growth;
 mod overlaps;
 mod quotas;
 mod rows;
 mod scrub;
+mod voters;
 pub(crate) mod workers;
 
 use std::collections::BTreeMap;
@@ -16,7 +18,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_api::growth::StorageGrowth;
-use skep_api::ports::{ClusterStatus, NodeStatus};
+use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
@@ -31,6 +33,7 @@ use tokio::time::{Instant, timeout};
 use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_health::DeviceHealth;
 use crate::peers::NodePeers;
+pub use details::DetailsSource;
 use rows::{
     awaiting_collection, clock_warning, counted_row, datasource_row, device_row, failure_warning,
     group_row, is_below_profile, job_row, node_row, pool_row,
@@ -62,6 +65,8 @@ pub struct StatusSource {
     pub peers: NodePeers,
     /// The latest measurement of the growth of the stored data.
     pub growth: watch::Sender<Option<StorageGrowth>>,
+    /// The facts that only this node knows.
+    pub details: DetailsSource,
 }
 
 /// The counters of a datasource's group.
@@ -86,18 +91,21 @@ impl StatusSource {
         let is_mapped = system.index().is_ok_and(|index| index <= self.maps.current().index)
             || self.maps.refresh(&self.metadata).is_ok();
         let map = self.maps.current();
-        let (replicas, counted, quotas, workers, is_fresh) = tokio::join!(
+        let (replicas, counted, quotas, reports, is_fresh) = tokio::join!(
             self.replicas(&map),
             self.counted(&map),
             self.quotas(&system),
-            self.workers(&map),
+            self.node_reports(&map),
             self.is_fresh(&system)
         );
-        let mut status = self.local_status(&map, &system, &replicas).unwrap_or_else(|error| {
-            let warnings =
-                vec![format!("this node's replica of the system group cannot be read: {error}")];
-            ClusterStatus { warnings, ..ClusterStatus::default() }
-        });
+        let current = voters::current_replicas(&system.groups().unwrap_or_default(), &replicas);
+        let mut status =
+            self.local_status(&map, &system, &replicas, &current).unwrap_or_else(|error| {
+                let warnings = vec![format!(
+                    "this node's replica of the system group cannot be read: {error}"
+                )];
+                ClusterStatus { warnings, ..ClusterStatus::default() }
+            });
         quotas.add_to(&mut status);
         status.warnings.extend(replicas.iter().filter_map(scrub::damage_warning));
         status.warnings.extend(divergence::diverged(&replicas));
@@ -109,7 +117,8 @@ impl StatusSource {
                     row = counted_row(row, totals);
                     status.repair_queue += totals.repair_queue + totals.silent_chunks;
                     silent_chunks += totals.silent_chunks;
-                    status.below_profile += below_profile.chunks;
+                    status.unreadable_chunks += totals.unreadable_chunks;
+                    status.below_profile += below_profile.chunks.max(totals.below_profile_chunks);
                     status.below_profile_at_least |= below_profile.more;
                     status.awaiting_collection_bytes += awaiting_collection(totals);
                     status.unlinked_bytes =
@@ -123,28 +132,15 @@ impl StatusSource {
             status.datasources.push(row);
         }
         status.disk = rows::disk_usage(&status.devices, status.awaiting_collection_bytes);
-        if status.repair_queue > 0 {
-            let chunks = if status.repair_queue == 1 {
-                "1 chunk waits"
-            } else {
-                &format!("{} chunks wait", status.repair_queue)
-            };
-            status.warnings.push(format!("{chunks} for repair or a move"));
-        }
-        if silent_chunks > 0 {
-            status.warnings.push(format!(
-                "{silent_chunks} of these have shards on devices that do not answer: if the \
-                 devices are permanently gone, run `skep node remove` or `skep device remove` to \
-                 rebuild the shards"
-            ));
-        }
+        warn_about_chunks(&mut status, silent_chunks);
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
-        status.workers = workers;
+        reports.into_iter().for_each(|report| report.add_to(&mut status));
         workers::sum_up(&mut status, &map, &counted);
+        voters::check(&mut status, &current);
         // A stale map would report the cluster as settled just after an operator has changed it.
         status.full_redundancy &= is_fresh && is_mapped;
-        if let Some(warning) = scrub::loss_warning(&replicas) {
+        if let Some(warning) = scrub::loss_warning(&current) {
             status.warnings.push(warning);
             status.full_redundancy = false;
         }
@@ -164,6 +160,7 @@ impl StatusSource {
         map: &ClusterMap,
         system: &SystemView,
         replicas: &[ReplicaStatus],
+        current: &[ReplicaStatus],
     ) -> Result<ClusterStatus, StateError> {
         let alive = self.health.alive();
         let mut status = ClusterStatus {
@@ -199,18 +196,8 @@ impl StatusSource {
         }
         for group in system.groups()? {
             let row = group_row(&group, replicas, map);
-            if row.leader.is_none() {
-                status
-                    .warnings
-                    .push(format!("group {} ({}) has no known leader", row.id, row.name));
-            }
-            if row.voters.len() == 2 {
-                status.warnings.push(format!(
-                    "group {} ({}) has two voters: safe, but not available with one of them down",
-                    row.id, row.name
-                ));
-            }
-            status.scrubs.push(scrub::row(row.id, replicas));
+            warn_about_group(&mut status, &row);
+            status.scrubs.push(scrub::row(row.id, current));
             status.groups.push(row);
         }
         status.pools = map
@@ -241,9 +228,10 @@ impl StatusSource {
         self.metadata.clock_offset_micros_of(node).map(|micros| micros / 1_000)
     }
 
-    /// Collects the replica status from every reachable node.
+    /// Collects the replica status from every reachable member of the cluster.
     async fn replicas(&self, map: &ClusterMap) -> Vec<ReplicaStatus> {
-        let others = map.nodes.keys().copied().filter(|node| *node != self.node);
+        let members = map.nodes.values().filter(|node| node.state() != meta::NodeState::Removed);
+        let others = members.map(|node| NodeId(node.id)).filter(|node| *node != self.node);
         let asked = join_all(others.map(|node| timeout(RESPONSE_TIMEOUT, self.ask_replicas(node))));
         let (own, others) = tokio::join!(self.metadata.replicas(), asked);
         own.into_iter().chain(others.into_iter().flatten().flatten()).collect()
@@ -316,6 +304,45 @@ impl StatusSource {
                 Some(_) | None => return Some(BelowProfile { chunks, more: page.more }),
             }
         }
+    }
+}
+
+/// Adds the warnings about the repair queues. Unreadable chunks come before all other warnings.
+fn warn_about_chunks(status: &mut ClusterStatus, silent_chunks: u64) {
+    if status.unreadable_chunks > 0 {
+        let warning = format!(
+            "unreadable chunks, which have too few shards: {}; `skep unreadable` lists their \
+             files",
+            status.unreadable_chunks
+        );
+        status.warnings.insert(0, warning);
+    }
+    if status.repair_queue > 0 {
+        let chunks = if status.repair_queue == 1 {
+            "1 chunk waits"
+        } else {
+            &format!("{} chunks wait", status.repair_queue)
+        };
+        status.warnings.push(format!("{chunks} for repair or a move"));
+    }
+    if silent_chunks > 0 {
+        status.warnings.push(format!(
+            "{silent_chunks} of these have shards on devices that do not answer: if the \
+             devices are permanently gone, run `skep node remove` or `skep device remove` to \
+             rebuild the shards"
+        ));
+    }
+}
+
+fn warn_about_group(status: &mut ClusterStatus, row: &GroupStatus) {
+    if row.leader.is_none() {
+        status.warnings.push(format!("group {} ({}) has no known leader", row.id, row.name));
+    }
+    if row.voters.len() == 2 {
+        status.warnings.push(format!(
+            "group {} ({}) has two voters: safe, but not available with one of them down",
+            row.id, row.name
+        ));
     }
 }
 

@@ -121,8 +121,12 @@ impl Storage {
             damages,
             times: Times::for_collection(&collection),
         });
-        let collect =
-            CollectWorker::new(Arc::new(metadata.clone()), maps.clone(), Arc::clone(&transport));
+        let collect = CollectWorker::new(
+            Arc::new(metadata.clone()),
+            maps.clone(),
+            Arc::clone(&transport),
+            chunks.clone(),
+        );
         tasks.spawn("collection", collect.run(metadata.clone(), tasks.stopping()));
         let sweep = SweepWorker::new(
             Arc::new(metadata.clone()),

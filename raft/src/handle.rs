@@ -32,9 +32,9 @@ use crate::log::{DiskFiles, Log, LogError, LogOptions};
 use crate::options::{MetadataOptions, Peers};
 use crate::recovery::{Choice, RecoverError, Recovered, Survey};
 use crate::types::MemberNode;
-use crate::wire::raft::v1::ReplicaStatus;
 use crate::wire::raft::v1::metadata_server::MetadataServer;
 use crate::wire::raft::v1::raft_server::RaftServer;
+use crate::wire::raft::v1::{ElectionReason, ReplicaStatus};
 use crate::workers::{WorkerHandle, WorkerName, Workers};
 
 /// The datasource that `InitCluster` creates for the common files.
@@ -382,7 +382,9 @@ impl Metadata {
     pub async fn drain(&self) {
         let replicas = self.context.replicas();
         for replica in replicas.iter().filter(|replica| replica.leads()) {
-            if hand_over(replica, |_any_voter| true).await != HandOver::Done {
+            if hand_over(replica, ElectionReason::Shutdown, |_any_voter| true).await
+                != HandOver::Done
+            {
                 tracing::warn!(group = %replica.group, "leadership could not be handed over");
             }
         }

@@ -27,6 +27,7 @@ mod recovery;
 mod segment;
 mod set_aside;
 mod shared;
+mod slot;
 mod storage;
 pub mod testing;
 mod writer;
@@ -227,6 +228,12 @@ impl Log {
         }
         drop(memory);
         Ok(GroupLog { shared: Arc::clone(&self.shared), key })
+    }
+
+    /// Returns the bytes that a replica's entries take on disk, or 0 if it has no log.
+    #[must_use]
+    pub fn stored_bytes(&self, key: GroupKey) -> u64 {
+        self.shared.memory().groups.get(&key).map_or(0, |group| group.stored_bytes)
     }
 
     /// Returns a group's log on this node, if it has one.

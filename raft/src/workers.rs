@@ -12,6 +12,7 @@ pub(crate) mod metrics;
 mod name;
 mod pace;
 mod report;
+mod transfers;
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,9 @@ use skep_metadata::wire::meta::v1::WorkerSettings;
 
 pub use handle::{Busy, QueuePart, QueuePlace, WorkerHandle};
 pub use name::{UnknownWorker, WorkUnit, WorkerName};
+pub use pace::RateMeter;
 pub use report::{Progress, WorkerReport, WorkerState};
+pub use transfers::Transfers;
 
 /// The workers of one node.
 #[derive(Debug)]

@@ -18,6 +18,8 @@ mod replayed;
 mod sessions;
 #[path = "consensus/space.rs"]
 mod space;
+#[path = "consensus/status.rs"]
+mod status;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -43,6 +43,11 @@ pub enum ClusterAction {
         #[serde(default)]
         force: bool,
     },
+    /// Takes a removed node off the list of removed nodes. It still cannot return.
+    ForgetNode {
+        /// The node's id or name.
+        node: String,
+    },
     /// Assigns a node to a zone.
     SetZone {
         /// The node's id or name.
@@ -200,4 +205,6 @@ pub struct PreparedAction {
     pub message: String,
     /// The join token that the command makes valid, if any.
     pub join_token: Option<Secret>,
+    /// The bytes that have to move off a node or device that is drained. Otherwise 0.
+    pub drained_bytes: u64,
 }

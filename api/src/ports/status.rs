@@ -3,7 +3,7 @@
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{ProgressStatus, ScrubStatus, WorkerStatus};
+use super::{NodeSetup, ProgressStatus, ProtocolStatus, ScrubStatus, TransferStatus, WorkerStatus};
 use crate::growth::StorageGrowth;
 
 /// A node's readiness to serve requests.
@@ -24,7 +24,7 @@ pub struct ClusterStatus {
     pub answered_by: u64,
     /// All nodes that were not removed.
     pub nodes: Vec<NodeStatus>,
-    /// The names of the twenty newest nodes that were removed.
+    /// The names of the twenty newest nodes that were removed and not forgotten.
     pub removed_nodes: Vec<String>,
     /// All devices that are not lost.
     pub devices: Vec<DeviceStatus>,
@@ -36,8 +36,9 @@ pub struct ClusterStatus {
     pub datasources: Vec<DatasourceStatus>,
     /// The number of chunks awaiting repair.
     pub repair_queue: u64,
-    /// The number of chunks stored with a weaker code than the current profile, within the scanned
-    /// part of the repair queues.
+    /// The number of chunks in the repair queue that have too few shards to be read.
+    pub unreadable_chunks: u64,
+    /// The number of chunks stored with a weaker code than the current profile.
     pub below_profile: u64,
     /// True if the repair queues were only partly scanned, so that `below_profile` is a lower
     /// bound.
@@ -55,13 +56,21 @@ pub struct ClusterStatus {
     pub quotas: Vec<QuotaStatus>,
     /// The background workers of each node.
     pub workers: Vec<WorkerStatus>,
+    /// The client protocols of each node. The overview leaves them out.
+    pub protocols: Vec<ProtocolStatus>,
+    /// The configuration of each responding node. The overview leaves it out.
+    pub setups: Vec<NodeSetup>,
+    /// The devices that repairs and moves are working on.
+    pub transfers: TransferStatus,
     /// The checks of each group's replicas and shards.
     pub scrubs: Vec<ScrubStatus>,
     /// The progress of all moves and repairs, if there are any.
     pub progress: Option<ProgressStatus>,
-    /// True if every chunk is known to have all the shards of its profile on responding devices.
+    /// True if every chunk is known to have all the shards of its profile on responding devices,
+    /// and every Raft group has all its voters, responding and intact.
     pub full_redundancy: bool,
-    /// True if the redundancy is full, no data has to move, and no node or device is leaving.
+    /// True if the redundancy is full, no data or vote has to move, and no node or device is
+    /// leaving.
     pub settled: bool,
     /// Unfinished jobs.
     pub jobs: Vec<JobStatus>,
@@ -92,6 +101,9 @@ pub struct NodeStatus {
     pub clock_offset_ms: Option<i64>,
     /// The time since an unresponsive node last responded, if known.
     pub silent_seconds: Option<u64>,
+    /// The expiry of the certificate that a responding node shows to the others, in seconds since
+    /// the Unix epoch. The node renews it by itself.
+    pub certificate_expires_at: Option<u64>,
 }
 
 /// The status of a device.
@@ -138,6 +150,22 @@ pub struct GroupStatus {
     /// The number of log entries by which the slowest voter trails the leader, as seen by the
     /// leader.
     pub lag: u64,
+    /// The age of the oldest entry that a member lacks, as seen by the leader.
+    pub lag_ms: u64,
+    /// The node id of the member that trails furthest, if any trails.
+    pub lagging_node: Option<u64>,
+    /// The index of the last entry that a quorum has stored.
+    pub committed: u64,
+    /// The bytes of the group's entries in the log of the responding replica.
+    pub log_bytes: u64,
+    /// The age of that replica's latest snapshot, if it has had one since its node started.
+    pub snapshot_age_seconds: Option<u64>,
+    /// The reason for the last election, if the leader responds: `only_voter`, `timeout`, or one
+    /// of the transfers `shutdown`, `balance`, `preference`, `membership`, `clock`, `disk_full`
+    /// and `damage`.
+    pub election_reason: Option<String>,
+    /// The time since the last election, if the leader responds.
+    pub election_seconds_ago: Option<u64>,
     /// The applied index of the responding replica.
     pub applied: u64,
     /// The current term, which grows with each election.
@@ -207,6 +235,10 @@ pub struct DatasourceStatus {
     pub policy: String,
     /// True if an administrator has made the datasource read-only.
     pub frozen: bool,
+    /// True if an administrator keeps the versioning policy from removing versions.
+    pub pruning_paused: bool,
+    /// Logical bytes of the versions that are not current, without `unlinked_bytes`.
+    pub old_version_bytes: u64,
 }
 
 /// The quota of a workspace, or of a user's home folder in a workspace.

@@ -1,5 +1,5 @@
 //! Renders the pages of a public link. `maud` escapes all text, and the content security policy
-//! allows no script.
+//! allows no script but the page's own.
 
 use std::sync::LazyLock;
 
@@ -16,6 +16,8 @@ use time::OffsetDateTime;
 
 use super::BrowseQuery;
 use super::content::viewable_type;
+use super::layout::{FolderLayout, shows_preview};
+use super::scripted::{self, SCRIPT};
 use super::visit::{Visit, password_needed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::language::{self, text, text_with};
@@ -33,10 +35,13 @@ const ICONS: &str = include_str!("icons.svg");
 const TILES: usize = 4;
 
 static POLICY: LazyLock<String> = LazyLock::new(|| {
+    let [style, script] =
+        [STYLE, SCRIPT].map(|source| STANDARD.encode(digest(&SHA256, source.as_bytes())));
     format!(
-        "default-src 'none'; style-src 'sha256-{}'; img-src 'self'; media-src 'self'; \
-         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
-        STANDARD.encode(digest(&SHA256, STYLE.as_bytes()))
+        "default-src 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'; \
+         img-src 'self'; media-src 'self'; connect-src 'self'; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
+         trusted-types 'none'"
     )
 });
 
@@ -47,6 +52,7 @@ pub(super) struct Listing {
     pub(super) members: Vec<Entry>,
     pub(super) total: u64,
     pub(super) query: BrowseQuery,
+    pub(super) layout: FolderLayout,
 }
 
 pub(super) fn folder(
@@ -59,29 +65,17 @@ pub(super) fn folder(
         rows.push((below.child(&member.name)?, member));
     }
     rows.sort_by_key(|(_, member)| !is_folder(member));
-    let pictures: Vec<_> = rows.iter().filter(|row| kind(row.1) == "image").take(TILES).collect();
     let (from, next) = (listing.query.from, listing.query.from.saturating_add(LINK_PAGE_ENTRIES));
     let has_next = u64::from(next) < listing.total;
     let main = html! {
         (receipt(listing.query))
-        @if !pictures.is_empty() {
-            ul.tiles aria-label=(text("Pictures")) {
-                @for (path, picture) in pictures {
-                    li { a href=(href(visit, "browse", path)) {
-                        img src=(href(visit, "thumbnail", path)) alt=(picture.name);
-                    } }
-                }
-            }
-        }
         @if rows.is_empty() {
             p.soft { (text("This folder is empty.")) }
         } @else {
-            table {
-                thead { tr {
-                    th { (text("Name")) } th.num { (text("Size")) } th.when { (text("Changed")) }
-                    th { span.unseen { (text("Download")) } }
-                } }
-                tbody { @for (path, member) in &rows { (row(visit, path, member)) } }
+            (layouts(listing))
+            @match listing.layout {
+                FolderLayout::List => (list(visit, &rows)),
+                FolderLayout::Grid => (grid(visit, &rows)),
             }
         }
         @if from > 0 || has_next {
@@ -99,13 +93,64 @@ pub(super) fn folder(
     shared(visit, below, &download_button(visit, below, text("Download all"), listing.size), &main)
 }
 
+fn layouts(listing: &Listing) -> Markup {
+    let choices = [(FolderLayout::List, text("List")), (FolderLayout::Grid, text("Grid"))];
+    html! {
+        nav.layouts aria-label=(text("Layout")) {
+            @for (layout, label) in choices {
+                a.btn-icon href={ "?layout=" (layout.name()) "&from=" (listing.query.from) }
+                    aria-label=(label) aria-current=[(layout == listing.layout).then_some("true")] {
+                    (icon(layout.name()))
+                }
+            }
+        }
+    }
+}
+
+fn list(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
+    let pictures: Vec<_> = rows.iter().filter(|row| kind(row.1) == "image").take(TILES).collect();
+    html! {
+        @if !pictures.is_empty() {
+            ul.tiles aria-label=(text("Pictures")) {
+                @for (path, picture) in pictures {
+                    li { a href=(href(visit, "browse", path)) {
+                        img src=(href(visit, "thumbnail", path)) alt=(picture.name);
+                    } }
+                }
+            }
+        }
+        table {
+            thead { tr {
+                th { (text("Name")) } th.num { (text("Size")) } th.when { (text("Changed")) }
+                th { span.unseen { (text("Download")) } }
+            } }
+            tbody { @for (path, member) in rows { (row(visit, path, member)) } }
+        }
+    }
+}
+
+fn grid(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
+    html! {
+        ul.tiles { @for (path, member) in rows {
+            li { a.item href=(href(visit, "browse", path)) {
+                @if kind(member) == "image" {
+                    img loading="lazy" src=(href(visit, "thumbnail", path)) alt="";
+                } @else {
+                    span.blank { (icon(kind(member))) }
+                }
+                bdi { (member.name) }
+            } }
+        } }
+    }
+}
+
 fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
     let download = html! {
         (icon("download")) span.unseen { (text_with("Download {0}", &member.name)) }
     };
     html! {
         tr {
-            td { a.name href=(href(visit, "browse", path)) {
+            td { a.name.item href=(href(visit, "browse", path)) {
                 (icon(kind(member))) bdi { (member.name) }
             } }
             td.soft.num {
@@ -126,12 +171,14 @@ fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
 pub(super) fn file(visit: &Visit, below: &UserPath, entry: &Entry) -> Result<Response, Failure> {
     let (view, media_type) = (href(visit, "view", below), viewable_type(&entry.name));
     let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
-    let main = html! {
+    let facts = html! {
         div.name {
             (icon(kind(entry)))
             bdi.grow { (entry.name) }
             span.soft { (bytes(entry.size)) " · " (date(entry.mtime)) }
         }
+    };
+    let preview = html! {
         @if is("video/") {
             video controls preload="none" src=(view) {}
         } @else if is("audio/") {
@@ -146,6 +193,7 @@ pub(super) fn file(visit: &Visit, below: &UserPath, entry: &Entry) -> Result<Res
             p.soft.small { (text("Viewing or playing this file counts as a download.")) }
         }
     };
+    let main = html! { (facts) @if shows_preview(&visit.link) { (preview) } };
     shared(visit, below, &download_button(visit, below, text("Download"), entry.size), &main)
 }
 
@@ -168,8 +216,10 @@ fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
                 p.soft { (text("People who upload can't see each other's files.")) }
             }
             input id="files" type="file" name="file" multiple required;
+            p.drop.soft hidden { (text("Or drop them on this page.")) }
             button.btn { (text("Upload")) }
         }
+        (scripted::tray())
     }
 }
 
@@ -223,7 +273,7 @@ fn shared(
         main {
             @if !share.description.is_empty() { p { (share.description) } }
             @if let Some(name) = below.last() {
-                nav.soft aria-label=(text("Folders")) {
+                nav.trail.soft aria-label=(text("Folders")) {
                     @for folder in above.iter().rev() {
                         a href=(href(visit, "browse", folder)) { (folder.last().unwrap_or(label)) }
                         " / "
@@ -232,6 +282,7 @@ fn shared(
                 }
             }
             (main)
+            (scripted::shortcuts(&visit.link))
         }
     };
     Ok(page(label, &visit.caller.context().facts.host, &body))
@@ -299,7 +350,7 @@ fn page(title: &str, host: &str, body: &Markup) -> Response {
 
 /// Returns the URL path of an action on an entry of the link.
 pub(super) fn href(visit: &Visit, action: &str, below: &UserPath) -> String {
-    let mut href = format!("/public/{}", visit.link.settings.hash);
+    let mut href = format!("/public/{}", visit.link.address);
     if action != "browse" || !below.names().is_empty() {
         for name in [action].into_iter().chain(below.names().iter().map(String::as_str)) {
             href.push('/');
@@ -309,7 +360,7 @@ pub(super) fn href(visit: &Visit, action: &str, below: &UserPath) -> String {
     href
 }
 
-fn icon(name: &str) -> Markup {
+pub(super) fn icon(name: &str) -> Markup {
     html! { svg class={ "icon " (name) } aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 

@@ -1,7 +1,8 @@
 //! Lets a visitor in to a link, for the page, for WebDAV and for Cells' clients alike.
 //!
 //! Invariant: the answer is the same whether a link is unknown, not yet open, expired, out of
-//! downloads, or has lost its target. It is given before any password is asked for.
+//! downloads, only for other recipients, or has lost its target. It is given before any password is
+//! asked for.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use ring::digest::{SHA256, digest};
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{LinkRecord, WorkspaceRecord, WorkspaceRoot};
-use skep_placement::ids::{DatasourceId, EntryId};
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use crate::app::{App, Caller};
 use crate::auth::authenticator::{LinkSession, SignedIn};
@@ -19,12 +20,13 @@ use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::identity::record_id;
 use crate::service::place::RECYCLE_BIN;
-use crate::service::sharing::link_ended;
+use crate::service::sharing::{link_ended, recipients};
 use crate::service::user_path::UserPath;
 
 /// The unverified parts of a request with which a visitor arrives.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Arrival<'a> {
+    /// The hash of the link, followed by the id of a named recipient if the visitor is one.
     pub(crate) hash: &'a str,
     /// The token of an earlier visit. Empty if there is none.
     pub(crate) token: &'a str,
@@ -42,6 +44,9 @@ pub(crate) struct OpenLink {
     pub(crate) settings: LinkRecord,
     pub(crate) root: WorkspaceRoot,
     pub(crate) label: String,
+    /// The path segment after `/public/` through which the visitor came.
+    pub(crate) address: String,
+    recipient: Option<RecordId>,
     /// The rights that the link grants, limited to those that its owner still has.
     rights: u32,
 }
@@ -75,16 +80,20 @@ impl Visit {
     ) -> Result<Self, Failure> {
         let service = app.service();
         let view = service.metadata().system(context.deadline()).await?;
-        let found = view.link_by_hash(arrival.hash)?;
-        let known = LinkSession::of_token(arrival.token, service, &view)?
-            .filter(|session| found.iter().any(|share| record_id(&share.id) == session.link));
+        let found = view.link_by_hash(recipients::hash_of(arrival.hash))?;
+        let known = LinkSession::of_token(arrival.token, service, &view)?.filter(|session| {
+            found.iter().any(|share| {
+                record_id(&share.id) == session.link
+                    && recipient_at(share, arrival.hash) == session.recipient
+            })
+        });
         // The rate limit also applies to existing links, or else it would reveal which guesses are
         // wrong.
         if known.is_none() {
             service.visitors().misses.check(context.remote)?;
         }
         let mut link = match found {
-            Some(share) => open(app, &view, share, context).await?,
+            Some(share) => open(app, &view, share, arrival.hash, context).await?,
             None => None,
         };
         let may_resume = known.is_some() && arrival.wants_content;
@@ -125,11 +134,16 @@ async fn open(
     app: &App,
     view: &SystemView,
     share: WorkspaceRecord,
+    address: &str,
     context: &RequestContext,
 ) -> Result<Option<OpenLink>, Failure> {
     let Some((settings, root)) = share.link.clone().zip(share.roots.first().cloned()) else {
         return Ok(None);
     };
+    let recipient = recipient_at(&share, address);
+    if recipient.is_none() && (settings.only_recipients || address != settings.hash) {
+        return Ok(None);
+    }
     let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
     let datasource = DatasourceId(root.datasource);
     let located = app.service().locate(datasource, entry, context).await?;
@@ -145,7 +159,22 @@ async fn open(
     }
     let name = names.pop().filter(|_| settings.label_follows_name);
     let label = name.unwrap_or_else(|| share.label.clone());
-    Ok(Some(OpenLink { share, settings, root, label, rights }))
+    Ok(Some(OpenLink {
+        share,
+        settings,
+        root,
+        label,
+        address: address.to_owned(),
+        recipient,
+        rights,
+    }))
+}
+
+/// Returns the named recipient who has this address.
+fn recipient_at(share: &WorkspaceRecord, address: &str) -> Option<RecordId> {
+    let link = share.link.as_ref()?;
+    let found = link.recipients.iter().find(|one| recipients::address_of(link, one) == address)?;
+    Some(record_id(&found.id))
 }
 
 async fn new_session(
@@ -165,12 +194,18 @@ async fn new_session(
     // A mounted folder reads a file in many ranges. Without a download limit, they need not count
     // as separate downloads.
     if arrival.is_webdav && !link.is_limited() {
-        let client = format!("{} {}", context.remote, context.facts.user_agent);
+        let client = format!("{} {} {}", link.address, context.remote, context.facts.user_agent);
         visitor.copy_from_slice(&digest(&SHA256, client.as_bytes()).as_ref()[..16]);
     }
     let lifetime = limits::LINK_SESSION_LIFETIME.as_secs() * 1_000_000;
     let expires_at = app.authenticator().now_micros(view)? + lifetime;
-    Ok(LinkSession { link: id, visitor, revision: settings.revision, expires_at })
+    Ok(LinkSession {
+        link: id,
+        visitor,
+        revision: settings.revision,
+        expires_at,
+        recipient: link.recipient,
+    })
 }
 
 pub(super) fn password_needed() -> Failure {

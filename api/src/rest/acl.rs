@@ -206,7 +206,8 @@ pub(crate) async fn delete_acl(request: RestRequest) -> RestResult {
     let matches = |row: &AclRow| {
         filter.matches(row) && (sent.id.is_empty() || AclMessage::of(row).id == sent.id)
     };
-    let count = caller.service().delete_acl(proof, matches, caller.context()).await?;
+    let named = sent.node.parse().ok();
+    let count = caller.service().delete_acl(proof, named, matches, caller.context()).await?;
     Ok(answer(DeletedRows { success: true, num_rows: count.to_string() }))
 }
 

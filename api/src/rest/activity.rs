@@ -13,15 +13,16 @@ use crate::app::{App, Caller};
 use crate::auth::rights::if_allowed;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::activity;
 use crate::service::activity::shown::{self, ActivityItem};
+use crate::service::activity::{self, WatchedEvents};
 use crate::service::by_id::entry_finder::ReadableEntry;
 use crate::service::identity::record_id;
 use crate::service::people::{Viewer, malformed};
 use crate::service::scan_turns::ScanKind;
 
-/// The only event that can be watched.
+/// The events that can be watched.
 const CHANGE: &str = "change";
+const READ: &str = "read";
 
 pub(crate) fn routes() -> Router<App> {
     Router::new()
@@ -82,7 +83,7 @@ pub(crate) struct WatchMessage {
     object_type: String,
     /// The id of the file or folder.
     object_id: String,
-    /// `change`, or nothing to end the watch.
+    /// `change`, `read` or both, or nothing to end the watch.
     events: Option<Vec<String>>,
     /// The caller's path to it. This is a Skep extension.
     path: String,
@@ -156,7 +157,7 @@ async fn list_activities(caller: Caller, request: RestRequest) -> RestResult {
     Ok(answer(ActivityCollection { kind: "Collection", total_items, items }))
 }
 
-/// Starts or ends a watch.
+/// Starts, changes or ends a watch.
 #[utoipa::path(
     post, path = "/a/activity/subscribe", tag = "activity", request_body = WatchMessage,
     responses((status = 200, body = WatchMessage), (status = 404, body = RestError))
@@ -166,13 +167,16 @@ pub(crate) async fn subscribe(request: RestRequest) -> RestResult {
     let sent: WatchMessage = request.json()?;
     require_own(&caller, &sent.user_id)?;
     let events = sent.events.unwrap_or_default();
-    if !matches!(sent.object_type.as_str(), "" | "NODE") || events.iter().any(|it| it != CHANGE) {
-        let why = "only the event change of the ObjectType NODE can be watched";
+    let are_known = events.iter().all(|event| event == CHANGE || event == READ);
+    if !matches!(sent.object_type.as_str(), "" | "NODE") || !are_known {
+        let why = "only the events change and read of the ObjectType NODE can be watched";
         return Err(Failure::new(ErrorCode::Unsupported, why).into());
     }
     let found = ReadableEntry::named(&caller, entry_id(&sent.object_id)?).await?;
-    activity::watch(&caller, &found, !events.is_empty()).await?;
-    Ok(answer(WatchMessage { events: Some(events), ..message(&caller, sent.object_id, &found) }))
+    let has = |name: &str| events.iter().any(|event| event == name);
+    let events = WatchedEvents { changes: has(CHANGE), reads: has(READ) };
+    activity::watch(&caller, &found, events).await?;
+    Ok(answer(message(&caller, sent.object_id, &found, events)))
 }
 
 /// Lists the caller's watches.
@@ -196,26 +200,35 @@ async fn list_watches(caller: Caller, request: RestRequest) -> RestResult {
     }
     let mut subscriptions = Vec::new();
     if named.is_empty() {
-        for found in activity::watched_entries(&caller).await? {
-            subscriptions.push(message(&caller, found.id.to_string(), &found));
+        for (found, events) in activity::watched_entries(&caller).await? {
+            subscriptions.push(message(&caller, found.id.to_string(), &found, events));
         }
         return Ok(answer(WatchesResponse { subscriptions }));
     }
     let watches = activity::watches(&caller).await?;
     for id in named {
         let found = if_allowed(ReadableEntry::named(&caller.continued(), entry_id(&id)?).await)?;
-        let found = found.filter(|found| watches.contains(&(found.place.datasource(), found.id)));
-        subscriptions.extend(found.map(|found| message(&caller, id, &found)));
+        if let Some(found) = found
+            && let Some(events) = watches.get(&(found.place.datasource(), found.id))
+        {
+            subscriptions.push(message(&caller, id, &found, *events));
+        }
     }
     Ok(answer(WatchesResponse { subscriptions }))
 }
 
-fn message(caller: &Caller, object_id: String, found: &ReadableEntry) -> WatchMessage {
+fn message(
+    caller: &Caller,
+    object_id: String,
+    found: &ReadableEntry,
+    events: WatchedEvents,
+) -> WatchMessage {
+    let names = [events.changes.then_some(CHANGE), events.reads.then_some(READ)];
     WatchMessage {
         user_id: caller.login().to_owned(),
         object_type: "NODE".to_owned(),
         object_id,
-        events: Some(vec![CHANGE.to_owned()]),
+        events: Some(names.into_iter().flatten().map(str::to_owned).collect()),
         path: found.place.path().to_string(),
     }
 }

@@ -102,7 +102,13 @@ pub(crate) async fn bulk(State(_app): State<App>, request: RestRequest) -> RestR
             NodeSelector::Members(path) if path.slug().is_none() => {
                 results.workspaces(&caller, &page)?;
             }
-            NodeSelector::Members(path) => results.members(&caller, path, &page).await?,
+            NodeSelector::Members(path) => match results.members(&caller, path, &page).await {
+                // Clients ask for `p` and `p/*` together without knowing whether `p` is a file.
+                Err(failure) if failure.code == ErrorCode::NotAFolder && selectors.len() > 1 => {
+                    results.missing.push(failure);
+                }
+                listed => listed?,
+            },
         }
     }
     results.check()?;

@@ -9,6 +9,7 @@ use super::compressed::compressed_answer;
 use super::messages::RestError;
 use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
+use crate::drain_estimate::DrainEstimate;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{ActionMode, ClusterAction, ClusterStatus, Readiness};
 use crate::tolerance::Tolerance;
@@ -32,6 +33,8 @@ pub(crate) struct ClusterActionResult {
     message: String,
     /// The new join token, if the action creates one. It is shown only once.
     join_token: Option<String>,
+    /// The expected duration, in a dry run of an action that empties a node or device.
+    estimate: Option<DrainEstimate>,
 }
 
 /// Returns the state of the cluster and the failures that it can still survive. Clients may ask
@@ -51,6 +54,8 @@ pub(crate) async fn overview(
     let mut status = node.recent_status().await;
     // The idle workers of all nodes would make up most of the answer in a large cluster.
     status.workers.retain(|worker| worker.node == status.answered_by || worker.is_notable());
+    status.protocols.clear();
+    status.setups.clear();
     let overview = ClusterOverview {
         time: seconds(app.service().now_micros()),
         tolerance: Tolerance::of(&status),
@@ -88,5 +93,10 @@ pub(crate) async fn act(uri: Uri, request: RestRequest) -> RestResult {
     let (view, context) = (caller.view(), caller.context());
     let done = caller.service().change_cluster(proof, view, action, mode, context).await?;
     let join_token = done.join_token.map(|token| token.expose().to_owned());
-    Ok(answer(ClusterActionResult { message: done.message, join_token }))
+    let estimate = if mode == ActionMode::DryRun && done.drained_bytes > 0 {
+        DrainEstimate::of(&caller.service().node().recent_status().await, done.drained_bytes)
+    } else {
+        None
+    };
+    Ok(answer(ClusterActionResult { message: done.message, join_token, estimate }))
 }

@@ -25,6 +25,7 @@ const QUOTA_ENTRIES: &str = "skep:quota_entries";
 const HISTORY_SECONDS: &str = "skep:history_seconds";
 const RECYCLE_SECONDS: &str = "skep:recycle_seconds";
 const RECYCLE_BYTES: &str = "skep:recycle_bytes";
+const PRUNING_PAUSED: &str = "skep:pruning_paused";
 
 /// A datasource and its settings.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
@@ -45,6 +46,7 @@ pub(crate) struct DatasourceMessage {
     pub flat_storage: bool,
     /// The limits `skep:quota_bytes`, `skep:quota_entries`, `skep:recycle_seconds` and
     /// `skep:recycle_bytes` (0 means unlimited), and `skep:history_seconds` (0 means one week).
+    /// `skep:pruning_paused` is 1 while the versioning policy may remove no versions.
     pub storage_configuration: BTreeMap<String, String>,
 }
 
@@ -68,7 +70,7 @@ pub(crate) struct ChangeRequest {
     /// current version of each file is kept.
     pub versioning_policy_name: Option<String>,
     /// `skep:quota_bytes`, `skep:quota_entries`, `skep:history_seconds`, `skep:recycle_seconds`,
-    /// `skep:recycle_bytes`.
+    /// `skep:recycle_bytes`, `skep:pruning_paused`.
     pub storage_configuration: BTreeMap<String, String>,
 }
 
@@ -153,7 +155,14 @@ pub(crate) async fn change(
 }
 
 fn parse_change(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
-    let known = [QUOTA_BYTES, QUOTA_ENTRIES, HISTORY_SECONDS, RECYCLE_SECONDS, RECYCLE_BYTES];
+    let known = [
+        QUOTA_BYTES,
+        QUOTA_ENTRIES,
+        HISTORY_SECONDS,
+        RECYCLE_SECONDS,
+        RECYCLE_BYTES,
+        PRUNING_PAUSED,
+    ];
     if let Some(unknown) = sent
         .storage_configuration
         .keys()
@@ -180,6 +189,7 @@ fn parse_change(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {
         recycle_seconds: number(RECYCLE_SECONDS)?,
         recycle_bytes: number(RECYCLE_BYTES)?,
         degraded_writes_device: None,
+        pruning_paused: number(PRUNING_PAUSED)?.map(|paused| paused != 0),
     })
 }
 
@@ -190,6 +200,7 @@ fn message(view: &SystemView, record: &DatasourceRecord) -> Result<DatasourceMes
         (HISTORY_SECONDS, record.history_seconds),
         (RECYCLE_SECONDS, record.recycle_seconds),
         (RECYCLE_BYTES, record.recycle_bytes),
+        (PRUNING_PAUSED, u64::from(record.pruning_paused)),
     ];
     Ok(DatasourceMessage {
         name: record.name.clone(),

@@ -19,6 +19,8 @@ use crate::service::jobs::{
 };
 use crate::service::user_path::UserPath;
 
+pub(crate) mod details;
+
 /// Starts a copy, move or restore job.
 #[utoipa::path(
     put,

@@ -205,8 +205,9 @@ fn record_of(caller: &Caller, sent: &NamespaceMessage) -> Result<NamespaceRecord
 pub(super) fn policy_of(sent: &PolicyMessage) -> Result<ResourcePolicy, Failure> {
     let bad = |why: String| Failure::new(ErrorCode::BadRequest, format!("Policies: {why}"));
     let allow = match sent.effect.as_str() {
-        "" | "allow" => true,
-        "deny" => false,
+        "allow" => true,
+        // Cells' API description makes `deny` the default, so clients may leave it out.
+        "" | "deny" => false,
         other => return Err(bad(format!("the Effect {other:?} is neither allow nor deny"))),
     };
     if !matches!(sent.action.as_str(), "READ" | "WRITE" | "EDIT_RULES" | "OWNER" | "ANY") {

@@ -19,6 +19,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/skep/path/{uuid}", get(item_path::item_path))
         .route("/skep/list/{*path}", get(listing::list))
         .route("/skep/recent/{*path}", get(listing::recent))
+        .route("/skep/usage/{*path}", get(listing::usage))
         .route("/skep/content", get(signed::content).post(signed::sign))
         .route("/skep/files/{*path}", put(uploads::put_whole))
         .route("/skep/uploads", post(uploads::open))

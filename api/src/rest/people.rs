@@ -6,6 +6,7 @@ pub(crate) mod contacts;
 mod messages;
 pub(crate) mod roles;
 pub(crate) mod search;
+pub(crate) mod summary;
 
 use axum::Router;
 use axum::routing::{get, patch, post, put};
@@ -29,6 +30,7 @@ pub(crate) fn routes() -> Router<App> {
             get(accounts::get_user).put(accounts::put_user).delete(users::delete),
         )
         .route("/user/roles/{login}", put(accounts::put_user_roles))
+        .route("/skep/user/{login}/summary", get(summary::summary))
         .route("/role", post(search::search_roles))
         .route("/role/{uuid}", get(roles::get_role).put(roles::put_role).delete(roles::delete_role))
         .route("/skep/team/{uuid}/members", patch(roles::change_team))

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use axum::extract::Path;
 use serde::Serialize;
-use skep_placement::ids::PoolId;
+use skep_placement::ids::{PgId, PoolId};
 use utoipa::ToSchema;
 
 use super::messages::RestError;
 use super::wire::{RestRequest, RestResult, answer};
 use crate::error_code::Failure;
+use crate::service::placement_group::PlacementContents;
 
 /// The placement groups of a pool.
 #[derive(Debug, Serialize, ToSchema)]
@@ -77,4 +78,31 @@ pub(crate) async fn placement(Path(pool): Path<String>, request: RestRequest) ->
         PlacementRow { id, state, epoch: group.epoch, acting: group.acting }
     });
     Ok(answer(PoolPlacement { groups: groups.collect() }))
+}
+
+/// Returns the size, the queue and the earlier devices of one placement group. For administrators
+/// only.
+#[utoipa::path(
+    get, path = "/a/skep/cluster/placement/{pool}/{group}", tag = "cluster",
+    params(
+        ("pool" = u64, Path, description = "the pool's id"),
+        ("group" = u32, Path, description = "the group's index in the pool")
+    ),
+    responses(
+        (status = 200, body = PlacementContents),
+        (status = 403, body = RestError),
+        (status = 404, body = RestError)
+    )
+)]
+pub(crate) async fn placement_contents(
+    Path((pool, group)): Path<(String, String)>,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.administer()?;
+    let (Ok(pool), Ok(index)) = (pool.parse(), group.parse()) else {
+        return Err(Failure::not_found("the placement group").into());
+    };
+    let group = PgId { pool: PoolId(pool), index };
+    Ok(answer(caller.service().placement_contents(proof, caller.view(), group).await?))
 }

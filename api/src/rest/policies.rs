@@ -122,6 +122,12 @@ pub(crate) struct PreviewResponse {
     /// The size in bytes of the contents that would become unreferenced. Chunks that they share
     /// with other files are kept.
     pub bytes_freed: String,
+    /// The time at which the oldest remaining version was made, in seconds since the Unix epoch.
+    /// Current versions do not count. It is omitted if no other version would remain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oldest_kept: Option<String>,
+    /// The number of files with an old version that `KeepAllSeconds` still protects.
+    pub files_protected: String,
 }
 
 /// Lists the versioning policies.
@@ -251,6 +257,8 @@ pub(crate) async fn preview(
         versions: preview.versions.to_string(),
         bytes: preview.bytes.to_string(),
         bytes_freed: preview.bytes_freed.to_string(),
+        oldest_kept: preview.oldest_kept.map(|stamp| super::wire::seconds(stamp).to_string()),
+        files_protected: preview.files_protected.to_string(),
     }))
 }
 

@@ -1,5 +1,6 @@
 //! `/a/search/nodes`: finds files and folders by name, tag or text.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
@@ -12,12 +13,14 @@ use super::messages::{RestError, TreeNode};
 use super::node::entry_node;
 use super::wire::{RestRequest, RestResult, answer, number};
 use crate::app::Caller;
-use crate::auth::rights::{Authorized, ReadTree, WriteTree};
+use crate::auth::rights::{Authorized, ReadTree, WriteTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::search::{SearchTerms, limits};
+use crate::service::identity::record_id;
+use crate::service::instant;
 use crate::service::place::Place;
 use crate::service::scan_turns::ScanKind;
-use crate::service::search::search;
+use crate::service::search::{SearchOutcome, past, search};
 use crate::service::user_path::UserPath;
 
 mod facets;
@@ -36,6 +39,8 @@ pub(crate) struct NodeSearchRequest {
     size: usize,
     /// Also counts the results by their properties, which takes longer.
     with_counts: bool,
+    /// A past instant, as RFC 3339 or Unix time. Only names are searched in the past.
+    at: String,
 }
 
 /// The conditions that every result must meet. In names and tags, a word also matches as a prefix.
@@ -52,6 +57,8 @@ pub(crate) struct NodeSearchQuery {
     free_string: String,
     /// Words of the tags.
     tags: String,
+    /// The login of the person who wrote the current version. This selects only files.
+    author: String,
     /// The allowed extensions, without dots and separated by commas.
     extension: String,
     /// The folders to search. By default, everything that the caller may read.
@@ -84,8 +91,25 @@ pub(crate) struct NodeSearchResults {
     /// True while the node is still indexing or a datasource is silent, so that results may be
     /// missing.
     incomplete: bool,
+    /// True if a search of the past has reached its limit, or a workspace's history is shorter.
+    cut_short: bool,
+    /// The number of datasources that were asked.
+    datasources: usize,
+    /// Those of them that did not respond.
+    silent: Vec<SilentDatasource>,
     #[serde(skip_serializing_if = "Option::is_none")]
     counts: Option<SearchCounts>,
+}
+
+/// A datasource that did not respond.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepSilentDatasource)]
+pub(crate) struct SilentDatasource {
+    /// Its name. This is empty unless the caller is an administrator.
+    name: String,
+    /// The slugs of the caller's workspaces whose results are missing.
+    workspaces: Vec<String>,
 }
 
 /// Searches the names, tags and texts of everything that the caller may read.
@@ -99,7 +123,7 @@ pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
 }
 
 async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
-    let NodeSearchRequest { query, from, size, with_counts } = request.json()?;
+    let NodeSearchRequest { query, from, size, with_counts, at } = request.json()?;
     if size > limits::PAGE_MAX || from > limits::CANDIDATES_MAX {
         let (size, from) = (limits::PAGE_MAX, limits::CANDIDATES_MAX);
         let why = format!("Size may be at most {size}, and From at most {from}");
@@ -107,6 +131,11 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     }
     let size = if size == 0 { limits::PAGE_DEFAULT } else { size };
     let (terms, mut folders) = (query.terms(&caller)?, query.folders(&caller)?);
+    let at = query.instant(&caller, &at)?;
+    // An unknown author has written nothing, just like many known ones.
+    if !query.author.is_empty() && terms.author.is_none() {
+        folders.clear();
+    }
     // Punctuation is not indexed. On its own it matches nothing.
     let words = [query.file_name, query.tags, query.content, query.free_string].concat();
     if !words.trim_matches(['*', ' ']).is_empty() && !words.contains(char::is_alphanumeric) {
@@ -114,8 +143,18 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     }
     let wanted = (from + size).max(if with_counts { limits::COUNTED_MAX } else { 0 });
     let mut memory = caller.service().collected_size();
-    let outcome = search(&caller, folders, terms, wanted + 1, &mut memory).await?;
-    let now_micros = caller.service().now_micros();
+    let asked: BTreeSet<_> = folders.iter().map(|folder| folder.subject().datasource()).collect();
+    let outcome = if let Some(at) = at {
+        let mut then = Vec::new();
+        for folder in folders {
+            then.extend(if_allowed(caller.authorize(folder.subject().clone().at(at)))?);
+        }
+        Box::pin(past::search(&caller, then, terms, wanted + 1, &mut memory)).await?
+    } else {
+        search(&caller, folders, terms, wanted + 1, &mut memory).await?
+    };
+    let now_micros = at.unwrap_or_else(|| caller.service().now_micros());
+    let counts = with_counts.then(|| SearchCounts::of(&outcome.found, now_micros, caller.view()));
     let results = outcome.found.iter().skip(from).take(size).map(|(entry, place)| {
         entry_node(entry, place, caller.authorize::<WriteTree, _>(place.clone()).is_ok())
     });
@@ -123,16 +162,38 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
         results: results.collect(),
         total: outcome.found.len().min(from + size + 1),
         incomplete: outcome.is_incomplete,
-        counts: with_counts.then(|| SearchCounts::of(&outcome.found, now_micros)),
+        cut_short: outcome.is_cut_short,
+        datasources: asked.len(),
+        silent: silent_datasources(&caller, &outcome)?,
+        counts: counts.transpose()?,
     });
     Ok(charged(response, memory))
+}
+
+fn silent_datasources(
+    caller: &Caller,
+    outcome: &SearchOutcome,
+) -> Result<Vec<SilentDatasource>, Failure> {
+    let mut silent = Vec::new();
+    for (id, slugs) in &outcome.silent {
+        let record = caller.view().datasource(*id)?.filter(|_| caller.is_admin());
+        let name = record.map(|record| record.name).unwrap_or_default();
+        silent.push(SilentDatasource { name, workspaces: slugs.iter().cloned().collect() });
+    }
+    Ok(silent)
 }
 
 impl NodeSearchQuery {
     fn terms(&self, caller: &Caller) -> Result<SearchTerms, Failure> {
         let bad = |why: String| Err(Failure::new(ErrorCode::BadRequest, why));
-        let fields =
-            [&self.file_name, &self.tags, &self.content, &self.free_string, &self.extension];
+        let fields = [
+            &self.file_name,
+            &self.tags,
+            &self.content,
+            &self.free_string,
+            &self.extension,
+            &self.author,
+        ];
         let bytes: usize = fields.iter().map(|field| field.len()).sum();
         if bytes > limits::WORDS_BYTES_MAX {
             return bad(format!("Query: give at most {} bytes of words", limits::WORDS_BYTES_MAX));
@@ -144,10 +205,18 @@ impl NodeSearchQuery {
             _ => return bad("Type: use LEAF, or COLLECTION without a size".to_owned()),
         };
         if bytes == 0 && kind.is_none() && self.min_date == 0 && self.max_date == 0 {
-            return bad("Query: give words, an extension, a type, a size or a date".to_owned());
+            return bad(
+                "Query: give words, an author, an extension, a type, a size or a date".to_owned()
+            );
         }
         let extensions = self.extension.split([',', '|']).map(|one| one.trim().to_lowercase());
+        let mut author = None;
+        // The visitors of a link must not learn logins.
+        if !self.author.is_empty() && !caller.identity().link {
+            author = caller.view().user_by_login(&self.author.to_lowercase())?;
+        }
         Ok(SearchTerms {
+            author: author.map(|user| record_id(&user.id)),
             in_name: self.file_name.clone(),
             in_tags: self.tags.clone(),
             in_text: self.content.clone(),
@@ -158,6 +227,19 @@ impl NodeSearchQuery {
             sizes: scaled(self.min_size..=self.max_size, 1)?,
             mtimes: scaled(self.min_date..=self.max_date, 1_000_000)?,
         })
+    }
+
+    /// Parses the instant of a search. Returns `None` for the present.
+    fn instant(&self, caller: &Caller, at: &str) -> Result<Option<u64>, Failure> {
+        if at.is_empty() {
+            return Ok(None);
+        }
+        if [&self.tags, &self.content, &self.author].iter().any(|field| !field.is_empty()) {
+            let why = "At: tags, texts and authors can be searched only in the present";
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        let at = instant::parse(at).map_err(|failure| failure.at("At"))?;
+        instant::check_past(at, caller.service().now_micros()).map(Some)
     }
 
     fn folders(&self, caller: &Caller) -> Result<Vec<Authorized<ReadTree, Place>>, Failure> {

@@ -3,6 +3,8 @@
 //! As in Cells, `Attributes` is a JSON object encoded as a string. Skep interprets `SKIP_RECYCLE`,
 //! `QUOTA`, `QUOTA_ENTRIES` and `DEFAULT_RIGHTS`, and only stores the other keys for clients.
 
+mod search;
+
 use std::collections::BTreeMap;
 
 use axum::extract::{Path, State};
@@ -14,10 +16,13 @@ use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord, WorkspaceScope}
 use skep_placement::ids::{EntryId, RecordId};
 use utoipa::ToSchema;
 
+use self::search::WorkspaceSearch;
 use super::messages::{DoneResponse, RestError, SentNode};
 use super::wire::{Context, RestRequest, RestResult, answer, seconds};
+use crate::account::run_blocking;
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::service::access::acl_rows::DATASOURCE_ROOT;
 use crate::service::lookup::workspace_named;
 use crate::service::place::has_named_roots;
@@ -61,6 +66,9 @@ pub(crate) struct WorkspaceMessage {
     /// The name of each root, in the same order. Only administrators get them.
     #[serde(rename = "RootNames")]
     pub root_names: Vec<String>,
+    /// The datasource of each root, in the same order. Only administrators get them.
+    #[serde(rename = "RootDatasources")]
+    pub root_datasources: Vec<String>,
     /// True if the caller may change the workspace.
     #[serde(rename = "PoliciesContextEditable")]
     pub policies_context_editable: bool,
@@ -76,7 +84,7 @@ pub(crate) struct WorkspaceMessage {
 pub(crate) struct WorkspacesResponse {
     /// The workspaces, sorted by slug.
     pub workspaces: Vec<WorkspaceMessage>,
-    /// The number of workspaces.
+    /// The number of workspaces on all pages.
     pub total: i32,
 }
 
@@ -110,26 +118,32 @@ pub(crate) struct PutWorkspaceRequest {
     pub allow_overlap: bool,
 }
 
-/// Lists the workspaces that the caller can access. Administrators get all admin workspaces.
+/// Lists the workspaces that the caller can access.
+///
+/// Administrators get all admin workspaces, and their own cells only if they send a filter.
 #[utoipa::path(
-    post, path = "/a/workspace", tag = "workspaces",
+    post, path = "/a/workspace", tag = "workspaces", request_body = WorkspaceSearch,
     responses((status = 200, body = WorkspacesResponse), (status = 401, body = RestError))
 )]
 pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (service, view) = (caller.service(), caller.view());
-    let mut records = if caller.is_admin() {
-        service.all_workspaces(caller.administer()?, view)?
-    } else {
-        service.workspaces_of(caller.own()?, view)?.into_iter().map(|seen| seen.record).collect()
-    };
+    let search: WorkspaceSearch = request.small_json(limits::PEOPLE_SEARCH_BYTES)?;
+    let mut records = Vec::new();
+    if caller.is_admin() {
+        records = service.all_workspaces(caller.administer()?, view)?;
+    }
+    if !caller.is_admin() || search.has_filters() {
+        let own = service.workspaces_of(caller.own()?, view)?;
+        records.extend(own.into_iter().map(|seen| seen.record));
+    }
     records.sort_by(|a, b| a.slug.cmp(&b.slug));
+    records.dedup_by(|a, b| a.id == b.id);
     let workspaces = records
         .iter()
         .map(|record| message(view, record, caller.is_admin()))
         .collect::<Result<Vec<_>, Failure>>()?;
-    let total = i32::try_from(workspaces.len()).unwrap_or(i32::MAX);
-    Ok(answer(WorkspacesResponse { workspaces, total }))
+    Ok(answer(run_blocking(move || search.page(workspaces)).await?))
 }
 
 /// The workspaces and cells that a user can open.
@@ -328,14 +342,17 @@ fn message(
     editable: bool,
 ) -> Result<WorkspaceMessage, Failure> {
     let mut root_uuids = Vec::with_capacity(record.roots.len());
+    let mut root_datasources = Vec::new();
     for root in &record.roots {
         let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
+        let datasource = view.datasource(skep_placement::ids::DatasourceId(root.datasource))?;
+        let datasource = datasource.map(|record| record.name).unwrap_or_default();
         root_uuids.push(if entry == EntryId::ROOT {
-            let datasource = view.datasource(skep_placement::ids::DatasourceId(root.datasource))?;
-            format!("{DATASOURCE_ROOT}{}", datasource.map(|record| record.name).unwrap_or_default())
+            format!("{DATASOURCE_ROOT}{datasource}")
         } else {
             entry.to_string()
         });
+        root_datasources.extend(editable.then_some(datasource));
     }
     let named_roots = record.roots.iter().filter(|_| editable);
     Ok(WorkspaceMessage {
@@ -352,6 +369,7 @@ fn message(
         attributes: attributes_text(record),
         root_uuids,
         root_names: named_roots.map(|root| root.name.clone()).collect(),
+        root_datasources,
         policies_context_editable: editable,
         notice: None,
     })

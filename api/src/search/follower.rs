@@ -155,8 +155,13 @@ impl FeedFollower {
         while let Some((folder, depth, after)) = unlisted.pop() {
             chain.truncate(depth);
             chain.push(folder);
-            let list =
-                ListQuery { path: by_id(folder), after, with_meta: true, ..ListQuery::default() };
+            let list = ListQuery {
+                path: by_id(folder),
+                after,
+                with_meta: true,
+                with_author: true,
+                ..ListQuery::default()
+            };
             let answer = tree.ask(query::What::List(list)).await?;
             listed_at = answer.index;
             let Some(answer::What::List(page)) = answer.what else { continue };

@@ -76,6 +76,8 @@ pub(super) struct IndexedEntry {
     pub(super) mtime: u64,
     pub(super) name: String,
     pub(super) tags: String,
+    /// The id of the version's author. It is empty for a folder.
+    pub(super) author: Bytes,
     pub(super) text: String,
     /// The time in microseconds from which to read the text, or `None` if `text` is final.
     pub(super) text_due: Option<u64>,
@@ -112,6 +114,7 @@ pub(super) struct SearchIndex {
     tags: Field,
     text: Field,
     extension: Field,
+    author: Field,
     /// The entry's kind, and [`UNREAD`] if that applies.
     marks: Field,
     size: Field,
@@ -134,6 +137,7 @@ impl SearchIndex {
         let key = schema.add_bytes_field("key", INDEXED | STORED);
         let version = schema.add_bytes_field("version", STORED);
         let within = schema.add_bytes_field("within", INDEXED | STORED);
+        let author = schema.add_bytes_field("author", INDEXED);
         let text = schema.add_text_field("text", words);
         let [name, tags, extension, marks] = ["name", "tags", "extension", "marks"]
             .map(|field| schema.add_text_field(field, STRING));
@@ -158,6 +162,7 @@ impl SearchIndex {
             tags,
             text,
             extension,
+            author,
             marks,
             size,
             mtime,
@@ -208,6 +213,7 @@ impl SearchIndex {
         }
         document.add_text(self.text, &indexed.text);
         document.add_text(self.extension, extension_of(&indexed.name));
+        document.add_bytes(self.author, &indexed.author);
         document.add_text(self.marks, indexed.kind.as_str_name());
         if indexed.text_due.is_some() {
             document.add_text(self.marks, UNREAD);
@@ -269,7 +275,8 @@ fn analyzer() -> TextAnalyzer {
         .build()
 }
 
-fn split(text: &str) -> Vec<String> {
+/// Returns the different words of a text, as they are indexed.
+pub(super) fn split(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     analyzer().token_stream(text).process(&mut |token| words.push(token.text.clone()));
     words.sort_unstable();

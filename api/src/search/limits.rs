@@ -16,6 +16,12 @@ pub(crate) const PAGE_MAX: usize = 200;
 /// The maximum number of results that are counted by their properties.
 pub(crate) const COUNTED_MAX: usize = 1_000;
 
+/// The maximum number of tags that are counted for one result.
+pub(crate) const COUNTED_TAGS_MAX: usize = 100;
+
+/// The maximum number of tags, and of authors, for which counts are returned.
+pub(crate) const FACET_VALUES_MAX: usize = 20;
+
 /// The maximum number of candidates that one search examines.
 pub(crate) const CANDIDATES_MAX: usize = 1_000;
 

@@ -2,10 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, RecordId};
 
 use super::SubtreeKey;
+use super::index::split;
 
 /// The conditions that every result meets.
 #[derive(Clone, Debug)]
@@ -16,6 +18,8 @@ pub(crate) struct SearchTerms {
     pub(crate) anywhere: String,
     /// True if the caller may read tags. Otherwise no tag matches.
     pub(crate) with_tags: bool,
+    /// The user who wrote the current version. This selects only files.
+    pub(crate) author: Option<RecordId>,
     /// The allowed extensions in lower case, or none to allow all.
     pub(crate) extensions: Vec<String>,
     pub(crate) kind: Option<EntryKind>,
@@ -36,6 +40,18 @@ impl SearchTerms {
         self.mtimes.contains(&entry.mtime)
             && (self.extensions.is_empty() || self.extensions.contains(&extension_of(&entry.name)))
     }
+
+    /// Returns a test for entries that are not in the index. It looks for all words in the name.
+    pub(crate) fn name_test(&self) -> impl Fn(&Entry) -> bool {
+        let wanted = [split(&self.in_name), split(&self.anywhere)].concat();
+        move |entry: &Entry| {
+            let words = split(&entry.name);
+            self.admit(entry)
+                && self.kind.is_none_or(|kind| kind == entry.kind())
+                && self.sizes.contains(&entry.size)
+                && wanted.iter().all(|start| words.iter().any(|word| word.starts_with(start)))
+        }
+    }
 }
 
 /// A subtree to search. The parts that are hidden from the caller are left out, so that their
@@ -54,6 +70,12 @@ pub(crate) struct HiddenSubtrees {
 }
 
 /// Returns the extension of a name in lower case, without the dot.
-pub(super) fn extension_of(name: &str) -> String {
+pub(crate) fn extension_of(name: &str) -> String {
     name.rsplit_once('.').map_or_else(String::new, |(_, extension)| extension.to_lowercase())
+}
+
+/// Returns the tags among an entry's notes, separated by commas.
+pub(crate) fn tags_of(entry: &Entry) -> String {
+    let note = entry.meta.iter().find(|note| note.namespace == TAGS);
+    note.and_then(|note| serde_json::from_str(&note.json).ok()).unwrap_or_default()
 }

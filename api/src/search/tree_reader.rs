@@ -1,7 +1,6 @@
 //! Reads entries and texts for the index, without checking any user's rights.
 
 use bytes::Bytes;
-use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::{
     Answer, ChangeRecord, ChangesPage, ChangesQuery, Entry, EntryKind, EntryPath, LocateQuery,
     StatQuery, answer, query,
@@ -11,7 +10,7 @@ use tokio::time::Instant;
 
 use super::index::{IndexUpdate, IndexedEntry, SearchHit, SubtreeKey};
 use super::text::TextSource;
-use super::{IndexingError, limits};
+use super::{IndexingError, limits, tags_of};
 use crate::service::tree::entry_id;
 use crate::service::{Service, id_bytes, required};
 
@@ -97,7 +96,12 @@ impl TreeReader {
     /// Returns an entry with its notes and its ancestors, or `None` if it is not in the tree.
     async fn current(&self, id: EntryId) -> Result<Option<(Entry, Vec<EntryId>)>, IndexingError> {
         let locate = query::What::Locate(LocateQuery { entry: id_bytes(id.0) });
-        let stat = StatQuery { path: by_id(id), with_meta: true, ..StatQuery::default() };
+        let stat = StatQuery {
+            path: by_id(id),
+            with_meta: true,
+            with_author: true,
+            ..StatQuery::default()
+        };
         if let Some(answer::What::Locate(located)) = self.ask(locate).await?.what
             && let Some(answer::What::Entry(entry)) = self.ask(query::What::Stat(stat)).await?.what
         {
@@ -116,7 +120,7 @@ impl TreeReader {
             Some(_) => None,
             None => Some(String::new()),
         };
-        let (id, tags) = (entry_id(entry), entry.meta.iter().find(|note| note.namespace == TAGS));
+        let id = entry_id(entry);
         let (version, chain) = (entry.version.clone(), [ancestors, &[id]].concat());
         Box::new(IndexedEntry {
             hit: SearchHit { key: self.key(id), version, chain },
@@ -124,7 +128,8 @@ impl TreeReader {
             size: if entry.kind() == EntryKind::File { entry.size } else { 0 },
             mtime: entry.mtime,
             name: entry.name.clone(),
-            tags: tags.and_then(|note| serde_json::from_str(&note.json).ok()).unwrap_or_default(),
+            tags: tags_of(entry),
+            author: entry.author.clone(),
             text_due: text.is_none().then_some(0),
             text: text.unwrap_or_default(),
         })

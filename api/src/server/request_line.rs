@@ -3,8 +3,8 @@
 //! The HTTP parser silently strips fragments, so `DELETE /a/#b` would delete `/a/`.
 //!
 //! [`FragmentScanner`] passes all bytes through, and inspects only the first line after each
-//! response, where a request starts. That line could also be part of a body, so it counts only for
-//! a request whose method and target equal the text before the `#`.
+//! response, where a request starts. That line might be body data instead. A request is therefore
+//! flagged only if its method and target match the line's text before the `#`.
 //!
 //! Source: RFC 9112, section 3.2.
 
@@ -18,7 +18,7 @@ use std::task::{Context, Poll};
 use http::Request;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The hash of the last request line that had a fragment, up to the `#`, or 0 if there is none.
+/// The hash of the text before the `#` in the last request line that had one. 0 means no hash.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fragments(Arc<AtomicU64>);
 
@@ -26,7 +26,7 @@ impl Fragments {
     /// Returns true if the target of `request` had a fragment, and clears the stored hash.
     pub(super) fn had_fragment<B>(&self, request: &Request<B>) -> bool {
         let mut line = DefaultHasher::new();
-        // Hash byte by byte like the reader, because the hash depends on how its input is split.
+        // Hash one byte at a time, as the scanner does. Other piece sizes could give another hash.
         format!("{} {}", request.method(), request.uri())
             .bytes()
             .for_each(|byte| line.write(&[byte]));

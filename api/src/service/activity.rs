@@ -3,14 +3,17 @@
 //! Invariant: stored notices contain only ids. A notice is shown only if the reader may see the
 //! entry or share that it is about, according to a system view that was read after the notice.
 //!
-//! A *watch* is a user's subscription to the changes of an entry. A *notice* is the stored record
-//! of one event, and is shown to clients as an *activity*.
+//! A *watch* is a user's subscription to the changes or reads of an entry. A *notice* is the stored
+//! record of one event, and is shown to clients as an *activity*.
 
 pub(crate) mod digest;
 mod notify;
+pub(crate) mod reads;
 pub(crate) mod shown;
 pub(crate) mod signals;
 pub(crate) mod worker;
+
+use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1::{
@@ -31,6 +34,15 @@ use crate::request_context::RequestContext;
 
 /// The answers of several datasources to one query.
 pub(crate) type PeopleAnswers = Vec<(DatasourceId, PeopleAnswer)>;
+
+/// The events that a watch reports.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WatchedEvents {
+    /// Changes and comments.
+    pub(crate) changes: bool,
+    /// Downloads and previews.
+    pub(crate) reads: bool,
+}
 
 impl Service {
     /// Reads messages or notices. The caller must decide afterwards what may be shown.
@@ -108,33 +120,43 @@ pub(crate) async fn of_user(caller: &Caller, user: RecordId) -> Result<PeopleAns
     ask_all(caller, people_query::What::Recent(query)).await
 }
 
-/// Starts or ends the caller's watch on an entry.
+/// Starts or changes the caller's watch on an entry. Without events, ends it.
 pub(crate) async fn watch(
     caller: &Caller,
     found: &ReadableEntry,
-    watched: bool,
+    events: WatchedEvents,
 ) -> Result<(), Failure> {
-    let what = people_command::What::PutWatch(PutWatch { entry: id_bytes(found.id.0), watched });
+    let put =
+        PutWatch { entry: id_bytes(found.id.0), watched: events.changes, reads: events.reads };
+    let what = people_command::What::PutWatch(put);
     let proof = caller.own::<ChangeAccount>()?;
     caller.service().propose_people(proof, found.place.datasource(), what, caller.context()).await
 }
 
 /// Returns the entries that the caller watches, including those that it can no longer see.
-pub(crate) async fn watches(caller: &Caller) -> Result<Vec<(DatasourceId, EntryId)>, Failure> {
+pub(crate) async fn watches(
+    caller: &Caller,
+) -> Result<BTreeMap<(DatasourceId, EntryId), WatchedEvents>, Failure> {
     let what = people_query::What::WatchesOf(id_bytes(caller.user().0));
-    let mut watches = Vec::new();
+    let mut watches = BTreeMap::new();
     for (datasource, answer) in ask_all(caller, what).await? {
-        let ids = answer.ids.iter().filter_map(|id| EntryId::try_from(id.as_ref()).ok());
-        watches.extend(ids.map(|id| (datasource, id)));
+        for (id, watch) in answer.ids.iter().zip(answer.watches) {
+            let events = WatchedEvents { changes: !watch.ignores_changes, reads: watch.reads };
+            watches
+                .extend(EntryId::try_from(id.as_ref()).ok().map(|id| ((datasource, id), events)));
+        }
     }
     Ok(watches)
 }
 
 /// Returns the watched entries that the caller can see, examining a limited number of watches.
-pub(crate) async fn watched_entries(caller: &Caller) -> Result<Vec<ReadableEntry>, Failure> {
+pub(crate) async fn watched_entries(
+    caller: &Caller,
+) -> Result<Vec<(ReadableEntry, WatchedEvents)>, Failure> {
     let (finder, mut entries) = (EntryFinder::new(caller)?, Vec::new());
-    for (datasource, id) in watches(caller).await?.into_iter().take(limits::ACTIVITIES_EXAMINED) {
-        entries.extend(finder.find(datasource, id).await?);
+    let watches = watches(caller).await?;
+    for ((datasource, id), events) in watches.into_iter().take(limits::ACTIVITIES_EXAMINED) {
+        entries.extend(finder.find(datasource, id).await?.map(|found| (found, events)));
     }
     Ok(entries)
 }

@@ -13,8 +13,8 @@ use skep_metadata::state::people::label_of;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{
-    DeleteMessage, MessageRecord, MessagesQuery, PeopleAnswer, PostMessage, WorkspaceScope,
-    people_query,
+    DeleteMessage, MessageRecord, MessagesQuery, PeopleAnswer, PostMessage, ReadRoom,
+    WorkspaceScope, people_query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
 
@@ -145,7 +145,8 @@ impl OpenRoom {
         query: MessagesQuery,
     ) -> Result<PeopleAnswer, Failure> {
         let after = query.after.map(|after| after.max(self.since));
-        let query = MessagesQuery { room: Some(self.room.into()), after, before: query.before };
+        let (room, reader) = (Some(self.room.into()), id_bytes(caller.user().0));
+        let query = MessagesQuery { room, after, before: query.before, reader };
         let what = people_query::What::Messages(query);
         let mut page = caller.service().query_people(self.datasource, what).await?;
         *caller = caller.refreshed(&caller.context().continued()).await?;
@@ -185,6 +186,13 @@ impl OpenRoom {
         let (id, anybodys) = (id_bytes(message.0), room.is_moderated_by(caller.user()));
         let delete = DeleteMessage { room: Some(room.room.into()), id, anybodys };
         room.propose(caller, What::DeleteMessage(delete)).await
+    }
+
+    /// Records that the caller has read the messages up to a stamp.
+    pub(crate) async fn mark_read(&self, caller: &Caller, until: u64) -> Result<(), Failure> {
+        let room = self.reopen(caller).await?;
+        let read = ReadRoom { room: Some(room.room.into()), until };
+        room.propose(caller, What::ReadRoom(read)).await
     }
 
     async fn propose(self, caller: &Caller, what: What) -> Result<(), Failure> {

@@ -404,6 +404,8 @@ impl OpenFile {
             self.first = self.service.query_content(&mut self.proof, request, context).await?;
         }
         self.audit_read(context);
+        let read = (super::tree::entry_id(&self.entry), self.proof.who().identity().user);
+        self.service.waiting_reads.add(datasource, read);
         if length == 0 {
             return Ok(Box::pin(stream::empty()));
         }

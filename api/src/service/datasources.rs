@@ -31,6 +31,8 @@ pub struct DatasourceChange {
     /// If true, writes may use several devices in one failure domain when too few domains are up.
     /// Otherwise such writes are refused.
     pub degraded_writes_device: Option<bool>,
+    /// If true, the versioning policy removes no versions.
+    pub pruning_paused: Option<bool>,
 }
 
 impl Service {
@@ -106,6 +108,7 @@ fn command_of_change(
         recycle_seconds: change.recycle_seconds,
         recycle_bytes: change.recycle_bytes,
         degraded_writes_device: change.degraded_writes_device,
+        pruning_paused: change.pruning_paused,
     })
 }
 

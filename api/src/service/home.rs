@@ -1,16 +1,20 @@
-//! Creates home folders, in workspaces that give each user one.
+//! Creates and measures home folders, in workspaces that give each user one.
 //!
 //! A home folder is created on first use. A write calls [`Service::ensure_home`] beforehand. A read
 //! whose result depends on the folder existing uses [`Service::query_creating_home`]. All other
 //! reads use [`Service::query`], which never writes.
 
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{Answer, Command, CreateFolder, answer, query, tree_command};
-use skep_placement::ids::RecordId;
+use skep_metadata::wire::meta::v1::{
+    Answer, Command, CreateFolder, EntryPath, FolderSums, Query, StatQuery, UserRecord,
+    WorkspaceRecord, answer, query, tree_command,
+};
+use skep_placement::ids::{DatasourceId, RecordId};
 
-use super::place::Place;
+use super::identity::record_id;
+use super::place::{Place, home_name};
 use super::{Service, id_bytes};
-use crate::auth::rights::{Action, Authorized};
+use crate::auth::rights::{Action, Administer, Authorized, Cluster};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::request_context::RequestContext;
@@ -52,6 +56,34 @@ impl Service {
             Some(home) if !self.home_is_known(home) => self.create_home(proof, context).await,
             _ => Ok(()),
         }
+    }
+
+    /// Returns the size of a user's home folder in each workspace that gives users one.
+    pub(crate) async fn home_sizes(
+        &self,
+        _proof: Authorized<Administer, Cluster>,
+        view: &SystemView,
+        user: &UserRecord,
+        context: &RequestContext,
+    ) -> Result<Vec<(WorkspaceRecord, FolderSums)>, Failure> {
+        let mut sizes = Vec::new();
+        for workspace in view.admin_workspaces()? {
+            for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
+                let names = vec![home_name(record_id(&user.id))];
+                let path = Some(EntryPath { base: root.entry.clone(), names });
+                let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
+                let question = Query { what: Some(stat), reach: None };
+                let group = DatasourceId(root.datasource).into();
+                let found = self.metadata().query(group, question, context.deadline()).await?;
+                let sums = match found.what {
+                    Some(answer::What::Entry(entry)) => entry.sums.unwrap_or_default(),
+                    // The folder has not been used yet.
+                    _ => FolderSums::default(),
+                };
+                sizes.push((workspace.clone(), sums));
+            }
+        }
+        Ok(sizes)
     }
 
     async fn create_home<A: Action>(

@@ -63,6 +63,7 @@ impl UserChange {
             disabled: self.disabled.unwrap_or(was.disabled),
             display_name: self.display_name.clone().unwrap_or(was.display_name),
             email: self.email.clone().unwrap_or(was.email),
+            email_unconfirmed: was.email_unconfirmed && self.email.is_none(),
             quota_bytes: self.quota_bytes.unwrap_or(was.quota_bytes),
             quota_entries: self.quota_entries.unwrap_or(was.quota_entries),
             ..was

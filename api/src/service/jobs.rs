@@ -31,9 +31,11 @@ mod carried_notes;
 mod claimed_job;
 mod endpoints;
 mod leftovers;
+mod plan;
 mod position;
 pub mod record;
 mod remove_source;
+mod repeat;
 mod restore_job;
 mod schedule;
 mod staged_copy;
@@ -43,6 +45,7 @@ mod transfer_job;
 mod work;
 pub mod worker;
 
+pub(crate) use plan::{StepState, plan_of};
 pub use position::is_switching_over;
 
 use submitted::StoredConditions;
@@ -160,12 +163,7 @@ impl Service {
                 .filter(|from| from.is_share())
                 .try_for_each(|from| check_move(from, target.subject()))?;
         }
-        let verb = if kind == JobKind::Copy { "Copying" } else { "Moving" };
-        let label = if nodes.len() == 1 {
-            format!("{verb} 1 item")
-        } else {
-            format!("{verb} {} items", nodes.len())
-        };
+        let label = transfer_label(kind, nodes.len());
         let submitted = StoredConditions::of(&context.conditions);
         let parameters = TransferParameters {
             nodes,
@@ -361,6 +359,11 @@ impl Service {
         let proposed = self.propose(proof, GroupId::SYSTEM, what, context).await?;
         Ok(proposed.done.job.unwrap_or(job))
     }
+}
+
+fn transfer_label(kind: JobKind, items: usize) -> String {
+    let verb = if kind == JobKind::Copy { "Copying" } else { "Moving" };
+    if items == 1 { format!("{verb} 1 item") } else { format!("{verb} {items} items") }
 }
 
 /// Converts a failed job into the failure for the request that waits on it. Rejected commands were

@@ -277,6 +277,7 @@ impl FolderReader {
             count_total,
             at: self.proof.subject().instant(),
             user: if self.request.with_meta { self.proof.actor().user } else { Bytes::new() },
+            with_author: false,
         };
         let answer = self
             .service

@@ -412,7 +412,7 @@ pub(crate) mod tests {
         }
     }
 
-    fn place(folder_per_user: bool, path: &str) -> Place {
+    pub(crate) fn place(folder_per_user: bool, path: &str) -> Place {
         let path = path.parse().expect("a path");
         Place::in_workspace(workspace("files", folder_per_user), &SignedIn::operator(), path)
             .expect("a place")

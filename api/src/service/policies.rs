@@ -32,6 +32,10 @@ pub struct PrunePreview {
     pub bytes: u64,
     /// The size of the contents that would become unreferenced.
     pub bytes_freed: u64,
+    /// The stamp at which the oldest remaining version was made, not counting current versions.
+    pub oldest_kept: Option<u64>,
+    /// The number of files with an old version that is too recent to be pruned.
+    pub files_protected: u64,
 }
 
 /// Sums the pages of a preview. A content is freed only if all versions that reference it are
@@ -48,6 +52,9 @@ impl PreviewTally {
         self.preview.versions += page.versions;
         self.preview.bytes += page.bytes;
         self.preview.bytes_freed += page.bytes_freed;
+        self.preview.files_protected += page.files_protected;
+        let oldest = (page.oldest_kept != 0).then_some(page.oldest_kept);
+        self.preview.oldest_kept = self.preview.oldest_kept.into_iter().chain(oldest).min();
         for PartlyDropped { content, dropped, references, bytes } in &page.partly {
             let all = self.partly.entry(*content).or_default();
             *all += dropped;
@@ -198,6 +205,15 @@ mod tests {
     use skep_metadata::wire::meta::v1::{PartlyDropped, PruneAnswer};
 
     use super::PreviewTally;
+
+    #[test]
+    fn the_oldest_remaining_version_is_that_of_all_pages() {
+        let mut tally = PreviewTally::default();
+        for oldest_kept in [0, 7, 5, 0, 9] {
+            tally.add(&PruneAnswer { oldest_kept, ..PruneAnswer::default() });
+        }
+        assert_eq!(tally.preview.oldest_kept, Some(5));
+    }
 
     #[test]
     fn a_content_counts_as_freed_once_its_last_version_is_pruned() {

@@ -1,11 +1,15 @@
-//! Restores a file or folder to a past instant in one command. Changed files get a new version that
-//! shares the old content, deleted entries are recreated, and newer entries are removed. No bytes
-//! are copied.
+//! Restores a file or folder to a past instant, in place. Changed files get a new version that
+//! shares the old content, moved entries are moved back, deleted entries are recreated, and newer
+//! entries are removed. No bytes are copied.
 //!
-//! Invariant: the restore is atomic, and afterwards the path shows what it showed at that instant.
-//! If the path did not exist then, nothing is changed. If the subtree changes after planning, the
-//! command is rejected and planned again. An entry whose past is hidden from the caller is never
-//! deleted.
+//! Invariants:
+//! - Every change that a restore makes is planned by [`Service::plan`] from a complete comparison,
+//!   whatever the size of the folder. If the comparison has a gap, the restore is refused.
+//! - An entry that does not differ from its past is not touched, and neither is one whose past is
+//!   hidden from the caller.
+//! - What is removed goes to the recycle bin, if the workspace has one.
+//! - A step is one command. If the subtree changes after planning, the command is rejected and
+//!   planned again. Only a job takes several steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,22 +17,22 @@ use bytes::Bytes;
 use skep_metadata::state::rights;
 use skep_metadata::undo::{UndoPlan, undo};
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind, HoldsStill, Precondition,
+    BatchStep, DiffPage, DiffQuery, Difference, HoldsStill, Precondition, RestoreOptions,
     TreeBatch, answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use super::recycle::note_of_place;
+use super::recycle::{bin_root, note_of_place};
 use super::tree::absent_or_fault;
 use super::{Service, id_bytes};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
-use crate::service::place::{Place, RECYCLE_BIN};
+use crate::service::place::Place;
 
-/// The maximum number of attempts while the subtree keeps changing.
+/// The maximum number of attempts at a step while the subtree keeps changing.
 const TRIES: usize = 8;
 
 /// The changes that a restore made, or would make.
@@ -44,10 +48,32 @@ pub struct Restored {
     pub removed: u64,
     /// The number of names compared.
     pub looked_at: u64,
+    /// The number of differences that remain for later steps, or 0 if this was the last step.
+    pub left: u64,
+}
+
+/// The settings of a restore, which last from one step to the next.
+pub(super) struct RestoreSettings {
+    at: u64,
+    dry_run: bool,
+    /// False once it has proved impossible to move entries back.
+    moves: bool,
+    /// True if a step may leave differences for later steps.
+    pub(super) in_steps: bool,
+    /// The maximum number of differences in a step.
+    pub(super) step_size: usize,
+}
+
+impl RestoreSettings {
+    /// Returns the settings for restoring the stamp `at` in one step.
+    pub(super) fn new(at: u64) -> Self {
+        Self { at, dry_run: false, moves: true, in_steps: false, step_size: limits::BATCH_STEPS }
+    }
 }
 
 impl Service {
-    /// Restores a place to the stamp `at`. With `dry_run`, only reports what would change.
+    /// Restores a place to the stamp `at` atomically. With `dry_run`, only reports what would
+    /// change.
     ///
     /// # Errors
     /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if a content was pruned,
@@ -55,85 +81,108 @@ impl Service {
     /// [`ErrorCode::Conflict`] if the subtree keeps changing; [`ErrorCode::Unknown`].
     pub async fn restore(
         &self,
-        proof: Authorized<WriteTree, Place>,
-        at: u64,
-        dry_run: bool,
-        context: &RequestContext,
-    ) -> Result<Restored, Failure> {
-        self.restore_confirmed(proof, at, dry_run, context, || std::future::ready(Ok(()))).await
-    }
-
-    /// Like [`Service::restore`], but applies a plan only if `confirm` succeeds after it was made.
-    pub(super) async fn restore_confirmed<F: Future<Output = Result<(), Failure>>>(
-        &self,
         mut proof: Authorized<WriteTree, Place>,
         at: u64,
         dry_run: bool,
         context: &RequestContext,
-        confirm: impl Fn() -> F,
     ) -> Result<Restored, Failure> {
-        super::instant::check_past(at, self.now_micros())?;
+        let mut settings = RestoreSettings { dry_run, ..RestoreSettings::new(at) };
+        let confirm = |_planned| std::future::ready(Ok(()));
+        self.restore_step(&mut proof, &mut settings, context, confirm).await.map_err(unrestored)
+    }
+
+    /// Takes the next step of a restore, if `confirm` succeeds after the step was planned.
+    pub(super) async fn restore_step<F: Future<Output = Result<(), Failure>>>(
+        &self,
+        proof: &mut Authorized<WriteTree, Place>,
+        settings: &mut RestoreSettings,
+        context: &RequestContext,
+        confirm: impl Fn(Restored) -> F,
+    ) -> Result<Restored, Failure> {
+        super::instant::check_past(settings.at, self.now_micros())?;
         let place = proof.subject().clone();
         let context = context.at_most_once(RecordId(self.draw_id()));
-        let mut moves = true;
-        // The result of an attempt with an unknown outcome. The next comparison shows whether it
+        // The result of a last step with an unknown outcome. The next comparison shows whether it
         // was applied.
         let mut maybe_applied = None;
+        let why = "it kept changing during the restore; try again";
+        let mut failure = Failure::new(ErrorCode::Conflict, why);
         for _ in 0..TRIES {
-            let context = context.continued();
-            let question =
-                DiffQuery { path: Some(place.entry()), at, moves, ..DiffQuery::default() };
-            let page = self.differences(&mut proof, question, &context.once()).await?;
-            let (steps, restored) = self.plan(&place, &page).map_err(|it| unstaged(it, &page))?;
+            let page = self.differences(proof, settings, &context.continued().once()).await;
+            let (steps, restored) = match page.and_then(|it| self.plan(&place, settings, &it)) {
+                Ok(planned) => planned,
+                Err(refusal) => {
+                    failure = refusal;
+                    break;
+                }
+            };
             // The first step is only a precondition.
-            if dry_run || steps.len() <= 1 {
+            if settings.dry_run || steps.len() <= 1 {
                 return Ok(maybe_applied.unwrap_or(restored));
             }
-            confirm().await?;
+            confirm(restored).await?;
             // Restart the deadline, because comparing a large folder may have used it up. It is
             // short even for a job, so that the command is not sent long after it was authorized.
             let context = context.until(Instant::now() + limits::METADATA_WAIT);
+            // The idempotency key stands for the whole restore, so only the last step uses it up.
+            let is_last = restored.left == 0;
+            let context = if is_last { context } else { context.once() };
             let what = tree_command::What::Batch(TreeBatch { steps });
-            match self.propose_tree(&proof, what, &context).await {
+            match self.propose_tree(proof, what, &context).await {
                 // An earlier attempt was applied, and this plan only found later changes.
                 Ok(proposed) if proposed.done.replayed => {
                     return Ok(maybe_applied.unwrap_or_default());
                 }
                 Ok(_done) => return Ok(restored),
-                Err(failure) if failure.code == ErrorCode::PreconditionFailed => {}
-                Err(failure) if failure.code == ErrorCode::Unknown => {
-                    tracing::info!(%failure, "a restore may have been applied; comparing again");
-                    maybe_applied = Some(restored);
+                Err(changed) if changed.code == ErrorCode::PreconditionFailed => {}
+                // If this step was not applied, the next one finds the same differences.
+                Err(lost) if lost.code == ErrorCode::Unknown && !is_last => {
+                    return Ok(restored);
                 }
-                // If entries cannot be moved back, or that takes too many steps, recreate them
-                // instead.
-                Err(failure) if moves && may_be_caused_by_moves(failure.code) => moves = false,
-                Err(failure) => return Err(unstaged(failure, &page).at(&place.path().to_string())),
+                Err(lost) if lost.code == ErrorCode::Unknown => {
+                    tracing::info!(%lost, "a restore may have been applied; comparing again");
+                    (maybe_applied, settings.in_steps) = (Some(restored), false);
+                }
+                // If entries cannot be moved back, recreate them instead. Only the last step may do
+                // that: an earlier one could succeed just by putting off an unrelated fault.
+                Err(refusal)
+                    if settings.moves && is_last && may_be_caused_by_moves(refusal.code) =>
+                {
+                    settings.moves = false;
+                }
+                Err(refusal) => {
+                    failure = refusal;
+                    break;
+                }
             }
         }
         if maybe_applied.is_some() {
-            return Err(Failure::new(
-                ErrorCode::Unknown,
-                format!("{}: the outcome of the restore is unknown; try again", place.path()),
-            ));
+            failure = unknown_outcome();
         }
-        let why = format!(
-            "{}: it kept changing during the restore; nothing was restored. Try again.",
-            place.path()
-        );
-        Err(Failure::new(ErrorCode::Conflict, why))
+        Err(failure.at(&place.path().to_string()))
     }
 
     /// Queries the differences in the subtree of the proof's place.
-    pub(super) async fn differences(
+    async fn differences(
         &self,
         proof: &mut Authorized<WriteTree, Place>,
-        question: DiffQuery,
+        settings: &RestoreSettings,
         context: &RequestContext,
     ) -> Result<DiffPage, Failure> {
-        let question =
-            DiffQuery { limit: u32::try_from(limits::BATCH_STEPS).unwrap_or(u32::MAX), ..question };
-        let at = question.at;
+        let view = self.metadata().system(context.deadline()).await?;
+        let restricted = rights::restrictions(&view)?.entries;
+        drop(view);
+        let RestoreSettings { at, moves, in_steps, step_size, .. } = *settings;
+        // The recycle bin is never restored with its workspace.
+        let without_bin = proof.subject().is_workspace_root();
+        let question = DiffQuery {
+            path: Some(proof.subject().entry()),
+            at,
+            moves,
+            limit: u32::try_from(step_size).unwrap_or(u32::MAX),
+            restore: Some(RestoreOptions { restricted, without_bin, in_steps }),
+            ..DiffQuery::default()
+        };
         match self.query_creating_home(proof, query::What::Diff(question), context).await?.what {
             Some(answer::What::Diff(page)) => {
                 self.refuse_exposure(proof.subject(), &page, context).await?;
@@ -168,14 +217,31 @@ impl Service {
         }
         let why = format!(
             "{}: a file or folder with restricted access has been replaced by another one of the \
-             same name; nothing was restored. Rename or delete the newer one first",
+             same name; rename or delete the newer one first",
             place.path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Plans the batch that undoes the differences.
-    fn plan(&self, place: &Place, page: &DiffPage) -> Result<(Vec<BatchStep>, Restored), Failure> {
+    /// Plans the batch that undoes the listed differences.
+    fn plan(
+        &self,
+        place: &Place,
+        settings: &RestoreSettings,
+        page: &DiffPage,
+    ) -> Result<(Vec<BatchStep>, Restored), Failure> {
+        if let Some(difference) = &page.first_pruned {
+            let mut failure = self.pruned(place);
+            failure.detail =
+                format!("{}; the file is {}", failure.detail, difference.names.join("/"));
+            return Err(failure);
+        }
+        let left = differences_left(settings, page)?;
+        let differences: Vec<&Difference> = page.differences.iter().collect();
+        let UndoPlan { mut steps, made, reverted, moved, removed } =
+            undo(&place.entry(), &differences, &mut || self.draw_id());
+        check_spared(page, &steps)?;
+        self.recycle_removed(place, page, &mut steps);
         let as_compared = match &page.folder {
             Some(folder) => {
                 Precondition { etags_any: vec![folder.etag.clone()], ..Precondition::default() }
@@ -187,135 +253,72 @@ impl Service {
             condition: Some(as_compared),
             ..HoldsStill::default()
         };
-        let differences: Vec<&Difference> = page
-            .differences
-            .iter()
-            .filter(|difference| !is_bin(place, &difference.names))
-            .collect();
-        if let Some(difference) = differences.iter().find(|difference| difference.pruned) {
-            return Err(self.pruned_at(place, &difference.names));
-        }
-        if page.total > u64::try_from(page.differences.len()).unwrap_or(u64::MAX) {
-            let why = format!(
-                "{}: {} entries differ from that instant, more than the {} that one change may \
-                 touch; start a restore-instant job instead (`skep restore` does so with --as)",
-                place.path(),
-                page.total,
-                limits::BATCH_STEPS
-            );
-            return Err(Failure::new(ErrorCode::TooLarge, why));
-        }
-        let mut restored = Restored { looked_at: page.looked_at, ..Restored::default() };
-        let UndoPlan { mut steps, .. } = self.undo(place, &differences, &mut restored);
-        check_spared(place, page, &steps)?;
-        self.return_to_bin(place, page, &mut steps)?;
         let steps = std::iter::once(batch_step::What::HoldsStill(still)).chain(steps);
+        let restored = Restored { made, reverted, moved, removed, looked_at: page.looked_at, left };
         Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
     }
 
-    /// Changes `steps` so that entries which were in the recycle bin at the instant go back to the
-    /// bin instead of being destroyed. The bin itself is not restored, so they would otherwise be
-    /// lost.
-    fn return_to_bin(
-        &self,
-        place: &Place,
-        page: &DiffPage,
-        steps: &mut [batch_step::What],
-    ) -> Result<(), Failure> {
-        let mut spared: BTreeSet<&Bytes> = BTreeSet::new();
-        let mut paths: BTreeMap<&Bytes, &[String]> = BTreeMap::new();
-        for difference in &page.differences {
-            if is_bin(place, &difference.names) {
-                spared.extend(difference.was.as_ref().map(|was| &was.entry));
-                // The entry may now be inside a newer folder, which must not be destroyed either.
-                spared.extend(difference.above.iter());
-            } else if let Some(is) = &difference.is {
-                paths.insert(&is.entry, difference.names.as_slice());
-            }
-        }
-        for step in steps {
-            let batch_step::What::DeleteEntry(delete) = step else { continue };
-            let entry = delete.path.as_ref().map(|path| path.base.clone()).unwrap_or_default();
-            if spared.contains(&entry)
-                && let Some(&names) = paths.get(&entry)
-            {
-                let origin = place.with_path(place.path().descendant(names)?);
-                delete.permanently = false;
-                delete.recycle_root = Some(place.root());
-                delete.bin = id_bytes(self.draw_entry().0);
-                delete.recycle_note_json = note_of_place(&origin);
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the steps that undo differences under a place, and adds their counts to `restored`.
-    pub(super) fn undo(
-        &self,
-        place: &Place,
-        differences: &[&Difference],
-        restored: &mut Restored,
-    ) -> UndoPlan {
-        let mut undoing = undo(&place.entry(), differences, &mut || self.draw_id());
-        restored.made += undoing.made;
-        restored.reverted += undoing.reverted;
-        restored.moved += undoing.moved;
-        restored.removed += undoing.removed;
-        let paths: BTreeMap<&Bytes, &[String]> = differences
+    /// Makes the deletions among `steps` use the recycle bin. What was moved in from elsewhere, or
+    /// written since the instant, would otherwise be lost when the history expires.
+    fn recycle_removed(&self, place: &Place, page: &DiffPage, steps: &mut [batch_step::What]) {
+        let Some(root) = bin_root(place) else { return };
+        let bin = id_bytes(self.draw_entry().0);
+        let paths: BTreeMap<&Bytes, &[String]> = page
+            .differences
             .iter()
             .filter_map(|one| Some((&one.is.as_ref()?.entry, one.names.as_slice())))
             .collect();
-        for step in &mut undoing.steps {
-            if let batch_step::What::DeleteEntry(delete) = step
-                && place.is_share()
+        for step in steps {
+            let batch_step::What::DeleteEntry(delete) = step else { continue };
+            delete.permanently = false;
+            (delete.recycle_root, delete.bin) = (Some(root.clone()), bin.clone());
+            if let Some(&names) = delete.path.as_ref().and_then(|path| paths.get(&path.base))
+                && let Ok(path) = place.path().descendant(names)
             {
-                delete.permanently = false;
-                delete.recycle_root = Some(place.root());
-                delete.bin = id_bytes(self.draw_entry().0);
-                if let Some(&names) = delete.path.as_ref().and_then(|path| paths.get(&path.base))
-                    && let Ok(path) = place.path().descendant(names)
-                {
-                    delete.recycle_note_json = note_of_place(&place.with_path(path));
-                }
+                delete.recycle_note_json = note_of_place(&place.with_path(path));
             }
         }
-        undoing
-    }
-
-    pub(super) fn pruned_at(&self, place: &Place, names: &[String]) -> Failure {
-        let mut failure = self.pruned(place);
-        failure.detail =
-            format!("{}; the file is {}; nothing was restored", failure.detail, names.join("/"));
-        failure
     }
 }
 
+/// Returns the number of differences that the page leaves for later steps. Fails if the listed ones
+/// cannot be undone on their own.
+fn differences_left(settings: &RestoreSettings, page: &DiffPage) -> Result<u64, Failure> {
+    if page.is_incomplete {
+        let why = "it cannot be compared with its past, because its folders are nested too deeply \
+                   or too much of it is restricted; restore the folders in it one by one";
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    let left = page.total.saturating_sub(u64::try_from(page.differences.len()).unwrap_or(u64::MAX));
+    if left == 0 || page.is_step {
+        return Ok(left);
+    }
+    if settings.in_steps {
+        let why = "too many entries have been moved, or have taken each other's names; restore the \
+                   folders in it one by one";
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    let why = format!(
+        "{} entries differ from that instant, more than one change may touch; start a \
+         restore-instant job instead (`skep restore` does so with --as)",
+        page.total
+    );
+    Err(Failure::new(ErrorCode::TooLarge, why))
+}
+
 /// Fails if a step would delete an entry whose past is hidden from the caller.
-fn check_spared(place: &Place, page: &DiffPage, steps: &[batch_step::What]) -> Result<(), Failure> {
+fn check_spared(page: &DiffPage, steps: &[batch_step::What]) -> Result<(), Failure> {
     let spared: BTreeSet<&Bytes> = page.spared.iter().collect();
     for step in steps {
         if let batch_step::What::DeleteEntry(delete) = step
             && delete.path.as_ref().is_some_and(|path| spared.contains(&path.base))
         {
-            let why = format!(
-                "{}: the restore would delete something whose past is hidden from you; nothing was \
-                 restored. Restore the entries in it one by one, or ask an administrator",
-                place.path()
-            );
+            let why = "the restore would delete something whose past is hidden from you; restore \
+                       the entries in it one by one, or ask an administrator";
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
     }
     Ok(())
-}
-
-/// Keeps a job from rebuilding a folder if the rebuilt one would lack entries that must be spared.
-fn unstaged(failure: Failure, page: &DiffPage) -> Failure {
-    if failure.code != ErrorCode::TooLarge || page.spared.is_empty() {
-        return failure;
-    }
-    let why = "too much has changed, and a part of the past is hidden from you; nothing was \
-               restored. Restore the folders in it one by one, or ask an administrator";
-    Failure::new(ErrorCode::Conflict, why)
 }
 
 /// Returns true if a batch's move steps may have caused this error.
@@ -323,22 +326,19 @@ fn may_be_caused_by_moves(code: ErrorCode) -> bool {
     use ErrorCode as E;
     matches!(
         code,
-        E::IntoItself
-            | E::NotFound
-            | E::AlreadyExists
-            | E::IsAFolder
-            | E::NotAFolder
-            | E::TooLarge
-            | E::Conflict
+        E::IntoItself | E::NotFound | E::AlreadyExists | E::IsAFolder | E::NotAFolder | E::Conflict
     )
 }
 
-/// Returns true for a path into the recycle bin, which is never restored with its workspace.
-pub(super) fn is_bin(place: &Place, names: &[String]) -> bool {
-    place.is_workspace_root() && names.first().is_some_and(|name| name == RECYCLE_BIN)
+/// Returns the failure of a restore whose last step may have been applied.
+pub(super) fn unknown_outcome() -> Failure {
+    Failure::new(ErrorCode::Unknown, "the outcome of the restore is unknown; try again")
 }
 
-/// Returns true if the record describes a folder.
-pub(super) fn is_folder(record: &CurrentRecord) -> bool {
-    record.kind == i32::from(EntryKind::Folder)
+/// Adds to the failure of a first step that it has changed nothing, if that is certain.
+pub(super) fn unrestored(mut failure: Failure) -> Failure {
+    if failure.code != ErrorCode::Unknown {
+        failure.detail.push_str(". Nothing was restored");
+    }
+    failure
 }

@@ -1,17 +1,18 @@
-//! Tells a datasource which restrictions must survive a command that replaces an entry. Only the
-//! system group knows them, and the caller's reach contains only those on the caller.
+//! Tells a datasource which restrictions and shares must survive a command that replaces an entry.
+//! Only the system group knows them, and the caller's reach contains only the caller's own.
 
 use std::collections::BTreeSet;
 
+use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, EntryPath, LocateManyQuery, Query, Restrictions, answer, batch_step, query,
+    BatchStep, Entry, EntryPath, LocateManyQuery, Query, Restrictions, answer, batch_step, query,
 };
 
-use super::Service;
 use super::place::Place;
-use super::tree::is_folder;
+use super::tree::{entry_id, is_folder};
+use super::{Service, required};
 use crate::error_code::Failure;
 use crate::request_context::RequestContext;
 
@@ -23,46 +24,86 @@ impl Service {
         what: &What,
         context: &RequestContext,
     ) -> Result<Option<Restrictions>, Failure> {
-        let target = match what {
-            What::MoveEntry(command) if command.overwrite => command.to.as_ref(),
-            What::CopyEntry(command) if command.overwrite => command.to.as_ref(),
-            What::Batch(batch) if batch.steps.iter().any(may_replace) => None,
-            _ => return Ok(None),
-        };
+        let Some(ends) = overwrites(what) else { return Ok(None) };
+        let ends = self.entries_at(place, &ends, context).await?;
         let view = self.metadata().system(context.deadline()).await?;
         let mut restrictions = rights::restrictions(&view)?;
-        drop(view);
-        if let What::Batch(batch) = what {
-            let kept: BTreeSet<&[u8]> = batch.steps.iter().filter_map(created_lineage).collect();
-            restrictions.entries.retain(|named| !kept.contains(lineage::of(named)));
+        for file in ends.iter().flatten().filter(|entry| !is_folder(entry)) {
+            if !view.workspaces_at(place.datasource(), entry_id(file))?.is_empty() {
+                restrictions.shared.push(file.entry.clone());
+            }
         }
+        let is_named = |entry: &Entry| {
+            restrictions.entries.iter().any(|named| lineage::are_related(named, &entry.entry))
+        };
         // The list can be long, so an ordinary rename or save goes without it.
-        if let Some(target) = target.filter(|_| !restrictions.entries.is_empty())
-            && !self.may_be_restricted(place, target, &restrictions, context).await?
-        {
-            restrictions.entries = Vec::new();
+        let needs_list = |target: &Entry| {
+            is_folder(target)
+                || is_named(target)
+                || !restrictions.namespaces.is_empty()
+                || !restrictions.shared.is_empty()
+        };
+        match (what, ends.as_slice()) {
+            (What::Batch(batch), _) => {
+                let kept: BTreeSet<_> = batch.steps.iter().filter_map(created_lineage).collect();
+                restrictions.entries.retain(|named| !kept.contains(lineage::of(named)));
+            }
+            (_, [_, target]) if !target.as_ref().is_some_and(needs_list) => {
+                restrictions.entries.clear();
+            }
+            // The source's restrictions live on in a target that has them too.
+            (What::MoveEntry(_), [Some(source), Some(target)])
+                if !is_folder(target)
+                    && is_named(source)
+                    && !lineage::are_related(&source.entry, &target.entry)
+                    && rights::restricts_alike(&view, source, target)? =>
+            {
+                restrictions.entries.retain(|named| !lineage::are_related(named, &source.entry));
+            }
+            _ => {}
         }
         Ok((restrictions != Restrictions::default()).then_some(restrictions))
     }
 
-    /// Returns true if a path leads to a folder, or to a file that may be restricted.
-    async fn may_be_restricted(
+    /// Returns the entry at each path, even if it is hidden from the caller.
+    async fn entries_at(
         &self,
         place: &Place,
-        path: &EntryPath,
-        restrictions: &Restrictions,
+        paths: &[EntryPath],
         context: &RequestContext,
-    ) -> Result<bool, Failure> {
-        let what = Some(query::What::LocateMany(LocateManyQuery { paths: vec![path.clone()] }));
-        let question = Query { what, reach: None };
-        let answer = self.metadata().query(place.group(), question, context.deadline()).await?;
-        let Some(answer::What::LocateMany(located)) = answer.what else { return Ok(true) };
-        Ok(located.found.iter().filter_map(|found| found.entry.as_ref()).any(|entry| {
-            is_folder(entry)
-                || !restrictions.namespaces.is_empty()
-                || restrictions.entries.iter().any(|it| lineage::are_related(it, &entry.entry))
-        }))
+    ) -> Result<Vec<Option<Entry>>, Failure> {
+        let mut entries = Vec::with_capacity(paths.len());
+        for some in paths.chunks(PAGE_MAX) {
+            let wanted = LocateManyQuery { paths: some.to_vec(), ..LocateManyQuery::default() };
+            let what = Some(query::What::LocateMany(wanted));
+            let question = Query { what, reach: None };
+            let answer = self.metadata().query(place.group(), question, context.deadline()).await?;
+            let found = match answer.what {
+                Some(answer::What::LocateMany(located)) => Some(located.found),
+                _ => None,
+            };
+            entries.extend(required(found, "entries")?.into_iter().map(|found| found.entry));
+        }
+        Ok(entries)
     }
+}
+
+/// Returns the source and then the target of each move or copy that may overwrite, or `None` if the
+/// command can replace nothing.
+fn overwrites(what: &What) -> Option<Vec<EntryPath>> {
+    let ends = match what {
+        What::MoveEntry(command) if command.overwrite => vec![&command.from, &command.to],
+        What::CopyEntry(command) if command.overwrite => vec![&command.from, &command.to],
+        What::Batch(batch) if batch.steps.iter().any(may_replace) => {
+            let moves = batch.steps.iter().filter_map(|step| match &step.what {
+                Some(batch_step::What::MoveEntry(command)) if command.overwrite => Some(command),
+                _ => None,
+            });
+            moves.flat_map(|command| [&command.from, &command.to]).collect()
+        }
+        _ => return None,
+    };
+    Some(ends.into_iter().map(|path| path.clone().unwrap_or_default()).collect())
 }
 
 /// Returns the lineage of the entry that a step creates. Restrictions on it stay in force.

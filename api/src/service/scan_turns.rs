@@ -15,6 +15,7 @@ pub(crate) enum ScanKind {
     Search,
     Activity,
     RecentChanges,
+    Usage,
     JobBacklog,
     SocketAccount,
     SocketFeed(DatasourceId),

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1::Entry;
+use skep_placement::ids::DatasourceId;
 
 use super::collected_size::CollectedSize;
 use super::place::Place;
@@ -16,6 +17,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::search::{SearchHit, SearchTerms, limits};
 
 mod folder;
+pub(crate) mod past;
 
 use folder::SearchedFolder;
 
@@ -25,6 +27,29 @@ pub(crate) struct SearchOutcome {
     pub(crate) found: Vec<(Entry, Place)>,
     /// True if the index was behind or a datasource did not answer, so that entries may be missing.
     pub(crate) is_incomplete: bool,
+    /// True if a part of the past was not searched, and trying again will not help.
+    pub(crate) is_cut_short: bool,
+    /// The datasources that did not answer, with the slugs of the workspaces that lack results.
+    pub(crate) silent: BTreeMap<DatasourceId, BTreeSet<String>>,
+}
+
+impl SearchOutcome {
+    /// Records that the datasource of a place did not answer. Any other failure is returned.
+    fn tolerate<T>(
+        &mut self,
+        place: &Place,
+        read: Result<T, Failure>,
+    ) -> Result<Option<T>, Failure> {
+        match read {
+            Err(failure) if failure.code == ErrorCode::Unavailable => {
+                let slug = place.workspace().slug.clone();
+                self.silent.entry(place.datasource()).or_default().insert(slug);
+                self.is_incomplete = true;
+                Ok(None)
+            }
+            other => other.map(Some),
+        }
+    }
 }
 
 /// Returns the best `count` entries in the given folders.
@@ -36,14 +61,12 @@ pub(crate) async fn search(
     memory: &mut CollectedSize,
 ) -> Result<SearchOutcome, Failure> {
     let index = caller.app().search();
+    let places: Vec<Place> = proofs.iter().map(|proof| proof.subject().clone()).collect();
     let (is_current, located) = tokio::join!(index.catch_up(&terms), locate_all(caller, proofs));
-    let mut outcome = SearchOutcome { found: Vec::new(), is_incomplete: !is_current };
+    let mut outcome = SearchOutcome { is_incomplete: !is_current, ..SearchOutcome::default() };
     let mut folders = Vec::new();
-    for folder in located {
-        match folder {
-            Err(failure) if failure.code == ErrorCode::Unavailable => outcome.is_incomplete = true,
-            other => folders.extend(other?),
-        }
+    for (place, folder) in places.into_iter().zip(located) {
+        folders.extend(outcome.tolerate(&place, folder)?.flatten());
     }
     let mut examined = BTreeSet::new();
     // The first, small round is enough unless security policies hide many of the candidates.
@@ -53,7 +76,7 @@ pub(crate) async fn search(
         let are_all = hits.len() < wanted;
         hits.retain(|hit| examined.insert(hit.key));
         for some in hits.chunks(limits::LOCATED_AT_ONCE) {
-            let seen = verify(caller, &mut folders, some).await?;
+            let seen = verify(caller, &mut folders, some, &terms).await?;
             for (entry, place) in &seen {
                 memory.add_entry(entry, place.path().names())?;
             }
@@ -91,14 +114,33 @@ async fn verify(
     caller: &Caller,
     folders: &mut [SearchedFolder],
     hits: &[SearchHit],
+    terms: &SearchTerms,
 ) -> Result<Vec<(Entry, Place)>, Failure> {
     let mut seen = BTreeMap::new();
     for folder in folders {
         let mut open: Vec<&SearchHit> = hits.iter().collect();
         open.retain(|hit| folder.held(hit) && !seen.contains_key(&hit.key));
         if !open.is_empty() {
-            seen.append(&mut folder.read(caller, &open).await?);
+            seen.append(&mut folder.read(caller, &open, terms).await?);
         }
     }
     Ok(hits.iter().filter_map(|hit| seen.remove(&hit.key)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BTreeMap, BTreeSet, ErrorCode, Failure, SearchOutcome};
+    use crate::service::place::tests::place;
+
+    #[test]
+    fn only_a_silent_datasource_is_tolerated_and_it_names_its_workspaces() {
+        let (mut outcome, place) = (SearchOutcome::default(), place(false, "files/a"));
+        let failed = |code| Err::<(), _>(Failure::new(code, "why"));
+        assert!(outcome.tolerate(&place, failed(ErrorCode::Internal)).is_err());
+        assert!(outcome.silent.is_empty() && !outcome.is_incomplete);
+        assert_eq!(outcome.tolerate(&place, failed(ErrorCode::Unavailable)).unwrap(), None);
+        let slugs = BTreeSet::from([place.workspace().slug.clone()]);
+        assert_eq!(outcome.silent, BTreeMap::from([(place.datasource(), slugs)]));
+        assert!(outcome.is_incomplete);
+    }
 }

@@ -14,6 +14,7 @@ mod downloads;
 pub(crate) mod hand_over;
 pub(crate) mod icons;
 pub(crate) mod links;
+pub(crate) mod recipients;
 pub(crate) mod roots;
 pub(crate) mod sweep;
 pub(crate) mod uploads;
@@ -196,8 +197,12 @@ impl Share {
         let proof = authorize(caller, ShareOperation::Manage(self.id()))?;
         let delete = DeleteShare { workspace: self.record.id.clone(), is_link: self.is_link() };
         propose(caller, proof, workspace_command::What::DeleteShare(delete)).await?;
-        if self.is_link() {
-            caller.service().forget_downloads(&self.record, caller.context()).await;
+        if let Some(link) = &self.record.link {
+            caller
+                .service()
+                .forget_downloads(&self.record, &self.record.id, caller.context())
+                .await;
+            recipients::forget(caller, &self.record, &link.recipients).await;
         }
         Ok(())
     }

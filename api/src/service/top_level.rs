@@ -35,6 +35,7 @@ impl Service {
                 with_meta: list.with_meta,
                 at: list.at,
                 user: list.user.clone(),
+                with_author: list.with_author,
             },
             query::What::Locks(_) => return Ok(answer::What::Locks(LocksPage::default())),
             _ => {

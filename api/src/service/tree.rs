@@ -226,6 +226,7 @@ impl Service {
             with_meta: request.with_meta,
             at: proof.subject().instant(),
             user,
+            with_author: false,
         };
         let answer = self.query_creating_home(proof, query::What::Stat(question), context).await?;
         match answer.what {

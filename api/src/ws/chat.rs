@@ -34,8 +34,11 @@ struct ChatRequest {
     kind: String,
     room: SentRoom,
     message: SentChatMessage,
-    /// JOIN delivers everything after this position. Without it, delivery starts now.
+    /// JOIN delivers everything after this position. Without it, delivery starts now. READ marks
+    /// everything up to it as read.
     position: Option<ChatPosition>,
+    /// JOIN also delivers READ whenever the user has read further, through any client.
+    with_reads: bool,
     /// HISTORY sends the messages before this position. Without it, it sends the newest.
     before: Option<ChatPosition>,
 }
@@ -87,8 +90,18 @@ struct JoinedRoom {
     /// The value that the room's signal (a stamp that grows with each new message) had before the
     /// room was last read to its end.
     signal: u64,
+    /// The user's read mark as it was last delivered, or `None` if the client does not want it.
+    read_until: Option<u64>,
     /// Keeps the user online in a cell's chat. Comments do not show who reads them.
     _attendance: Option<Arc<Attendance>>,
+}
+
+impl JoinedRoom {
+    /// Returns the message that tells the client about a later read mark.
+    fn advance_mark(&mut self, until: u64) -> Option<Value> {
+        *self.read_until.as_mut().filter(|known| **known < until)? = until;
+        Some(json!({"@type": "READ", "RoomUuid": self.uuid, "Position": until.to_string()}))
+    }
 }
 
 /// The state of an authenticated chat socket.
@@ -148,12 +161,16 @@ impl ChatSession {
                 let message = NewMessage { text, client_id: request.client_id().to_owned() };
                 self.joined(uuid)?.post(&self.caller, message).await?;
             }
+            "READ" => {
+                let until = request.position.map_or(0, ChatPosition::stamp);
+                self.joined(uuid)?.mark_read(&self.caller, until).await?;
+            }
             "DELETE_MSG" => {
                 self.joined(uuid)?.delete(&self.caller, parse_id(&request.message.uuid)?).await?;
             }
             _ => {
                 return Err(malformed(
-                    "@type: send JOIN, LEAVE, POST, HISTORY, ONLINE or DELETE_MSG",
+                    "@type: send JOIN, LEAVE, POST, HISTORY, READ, ONLINE or DELETE_MSG",
                 ));
             }
         }
@@ -162,7 +179,8 @@ impl ChatSession {
 
     async fn join(&mut self, request: &ChatRequest) -> Result<Value, Failure> {
         let (uuid, open) = (request.room_uuid(), self.open(request).await?);
-        let end = open.read(&mut self.caller, MessagesQuery::default()).await?.room_changed_at;
+        let page = open.read(&mut self.caller, MessagesQuery::default()).await?;
+        let (end, read_until) = (page.room_changed_at, page.read_until);
         let before =
             self.rooms.iter().find(|room| room.uuid == uuid && room.open.room == open.room);
         let before = before.map(|room| room.position);
@@ -177,9 +195,20 @@ impl ChatSession {
             Room::Cell(cell) => Some(presence.enter(Attendance { cell, user })),
             Room::Entry(_) => None,
         };
-        let uuid = uuid.to_owned();
-        self.rooms.push(JoinedRoom { uuid, open, position, signal: 0, _attendance: attendance });
-        Ok(json!({"@type": "ROOM_UPDATE", "Room": room, "Position": position.to_string()}))
+        self.rooms.push(JoinedRoom {
+            uuid: uuid.to_owned(),
+            open,
+            position,
+            signal: 0,
+            read_until: request.with_reads.then_some(read_until),
+            _attendance: attendance,
+        });
+        Ok(json!({
+            "@type": "ROOM_UPDATE",
+            "Room": room,
+            "Position": position.to_string(),
+            "ReadUntil": read_until.to_string(),
+        }))
     }
 
     async fn online(&mut self, uuid: &str) -> Result<Value, Failure> {
@@ -220,8 +249,9 @@ impl ChatSession {
                 room.position = page.messages.last().map_or(room.position, |last| last.stamp);
                 room.signal = if page.more { room.signal } else { signal };
                 let replies = messages_json(&self.caller, &room.uuid, page.messages);
+                let mark = room.advance_mark(page.read_until);
                 self.rooms.push(room);
-                replies
+                Ok(mark.into_iter().chain(replies?).collect())
             }
             Err(failure) if is_transient(&failure) => {
                 self.rooms.push(room);

@@ -156,3 +156,33 @@ async fn each_new_member_of_a_cell_gets_one_mail() {
     assert_eq!(summaries(&node, &bob, json!({})).await, ["ana added you to A"]);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_watch_for_reads_reports_each_download_once_and_names_only_contacts() {
+    let node = Node::start().await;
+    let (worker, ana) = (node.start_worker(), node.person("ana").await);
+    let (guest, bob) = (node.external(&ana, "guest").await, node.person("bob").await);
+    node.mkdir("common-files/a").await;
+    let cell = node.create_cell(&ana.token, "A", &["common-files/a"], &[(&guest.id, "r")]).await;
+    watch(&node, &bob, "common-files/a", &["read"]).await;
+    watch(&node, &guest, &cell.slug, &["read"]).await;
+    for name in ["outside", "a/plan", "a/last"] {
+        node.write(&format!("common-files/{name}"), "text").await;
+    }
+    let download = async |name: &str| node.read(&format!("common-files/{name}")).await.unwrap();
+    download("outside").await;
+    download("a/plan").await;
+    assert!(inbox_below(&node, &bob, "admin opened plan").await.is_empty());
+    download("a/plan").await;
+    download("a/last").await;
+    assert_eq!(inbox_below(&node, &bob, "admin opened last").await, ["admin opened plan"]);
+    assert_eq!(inbox_below(&node, &guest, "Somebody opened last").await.len(), 2);
+
+    watch(&node, &bob, "common-files/a", &["read", "change"]).await;
+    let watches = node.call_as(&bob, "POST", "/a/activity/subscriptions", json!({})).await;
+    assert_eq!(watches["subscriptions"][0]["Events"], json!(["change", "read"]));
+    node.write("common-files/a/plan", "again").await;
+    assert_eq!(inbox_below(&node, &bob, "admin changed plan").await.len(), 2);
+    worker.stop().await;
+    node.stop().await;
+}

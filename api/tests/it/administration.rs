@@ -224,12 +224,16 @@ async fn check_previews(node: &Node, token: &str) {
         assert_eq!(answer.status, 200, "{}", answer.text());
         answer.json()
     };
-    let expected = json!({"Files": "3", "Versions": "9", "Bytes": "90009", "BytesFreed": "90009"});
+    let counts = |said: &Value| {
+        ["Files", "Versions", "Bytes", "BytesFreed", "FilesProtected"]
+            .map(|name| said[name].clone())
+    };
+    let expected = ["3", "9", "90009", "90009", "0"];
     let limit = tokio::time::Instant::now() + Duration::from_secs(20);
     // Versions that were current within the last second are protected, so wait for them to age.
     loop {
         let said = preview(&json!({"Datasource": "pydiods1"})).await;
-        if said == expected {
+        if counts(&said) == expected {
             break;
         }
         assert!(tokio::time::Instant::now() < limit, "{said}");
@@ -238,18 +242,10 @@ async fn check_previews(node: &Node, token: &str) {
     let mut other = strict();
     other["KeepPeriods"] = json!([{"IntervalStart": "0", "MaxNumber": -1}]);
     let nothing = preview(&json!({"Datasource": "pydiods1", "Policy": other})).await;
-    assert_eq!(
-        nothing,
-        json!({"Files": "3", "Versions": "0", "Bytes": "0", "BytesFreed": "0"}),
-        "nothing is pruned"
-    );
+    assert_eq!(counts(&nothing), ["3", "0", "0", "0", "0"], "nothing is pruned");
     other["MaxTotalSize"] = json!("25000");
     let two_of_five = preview(&json!({"Datasource": "pydiods1", "Policy": other})).await;
-    assert_eq!(
-        two_of_five,
-        json!({"Files": "3", "Versions": "9", "Bytes": "90009", "BytesFreed": "90009"}),
-        "two versions fit, including the current one"
-    );
+    assert_eq!(counts(&two_of_five), expected, "two versions fit, including the current one");
     let bad =
         json!({"Datasource": "pydiods1", "Policy": {"KeepPeriods": [{"IntervalStart": "x"}]}});
     assert_eq!(

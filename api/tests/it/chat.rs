@@ -242,3 +242,40 @@ async fn the_chat_of_a_deleted_cell_is_removed() {
     assert_eq!(kept.history().await, ["kept"]);
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reading_reaches_the_other_sockets_of_the_same_user_that_ask_for_it() {
+    let scene = ChatScene::start().await;
+    let mut ana = scene.join(&scene.ana).await;
+    let position = ana.post("first").await["Position"].clone();
+    let (mut here, mut there) = (scene.join(&scene.guest).await, scene.join(&scene.guest).await);
+    for chatter in [&mut there, &mut ana] {
+        let join = json!({"@type": "JOIN", "Room": chatter.room, "WithReads": true});
+        send(&mut chatter.socket, &join).await;
+        assert_eq!(chatter.next().await["ReadUntil"], "0");
+    }
+    let read = json!({"@type": "READ", "Room": here.room, "Position": position});
+    send(&mut here.socket, &read).await;
+    let told = json!({"@type": "READ", "RoomUuid": scene.cell, "Position": position});
+    assert_eq!(there.next().await, told);
+    assert_eq!(ana.post("second").await, here.next().await, "nobody else is told");
+    assert_eq!(scene.join(&scene.guest).await.joined["ReadUntil"], position);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_card_of_a_cell_says_when_each_member_got_access() {
+    let scene = ChatScene::start().await;
+    let (node, url) = (&scene.node, format!("/a/share/cell/{}", scene.cell));
+    let card = async || node.call_as(&scene.guest, "GET", &url, Value::Null).await;
+    let (before, bob) = (card().await, node.person("bob").await);
+    let add = json!({"Add": [crate::shares::member(&bob.id, "r")]});
+    let members = format!("/a/skep/share/cell/{}/members", scene.cell);
+    node.call_as(&scene.ana, "PATCH", &members, add).await;
+    let after = card().await;
+    let since = |card: &Value, who: &Person| card["ACLs"][&who.id]["GrantedAt"].as_u64().unwrap();
+    assert_eq!(since(&after, &scene.ana), 0);
+    assert_eq!(since(&after, &scene.guest), since(&before, &scene.guest));
+    assert!(since(&after, &bob) > since(&after, &scene.guest));
+    scene.stop().await;
+}

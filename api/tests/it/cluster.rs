@@ -1,11 +1,17 @@
 //! The cluster overview and its estimate of the failures that the cluster survives.
 
+use std::sync::Arc;
+
 use serde_json::{Value, json};
+use skep_api::drain_estimate::DrainEstimate;
 use skep_api::growth::{StorageGrowth, UsageHistory};
 use skep_api::ports::{
-    ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, NodeStatus, PoolStatus,
+    ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, NodeSetup, NodeStatus, PoolStatus,
+    TransferStatus, WorkerStatus,
 };
+use skep_api::protocols::ProtocolMeters;
 use skep_api::tolerance::Tolerance;
+use skep_raft::workers::WorkerName;
 
 use crate::harness::{FakePort, Node};
 
@@ -67,6 +73,48 @@ fn only_voters_count_towards_the_quorum() {
     assert_eq!([voters(&[4, 5]), voters(&[0]), voters(&[0, 1])], [Some(1), Some(0), None]);
 }
 
+#[test]
+fn a_drain_lasts_as_long_as_the_busiest_leader_needs() {
+    let estimate = |leaders: [u64; 2], limit_per_second, bytes| {
+        let group = |(id, node)| GroupStatus { id, leader: Some(node), ..GroupStatus::default() };
+        let datasource =
+            |(id, stored_bytes)| DatasourceStatus { id, stored_bytes, ..Default::default() };
+        let worker = WorkerStatus { limit_per_second, ..WorkerStatus::silent(0, WorkerName::Move) };
+        let status = ClusterStatus {
+            groups: (1..).zip(leaders).map(group).collect(),
+            datasources: [(1, 3_000), (2, 1_000)].map(datasource).into(),
+            workers: vec![worker],
+            ..ClusterStatus::default()
+        };
+        DrainEstimate::of(&status, bytes).map(|estimate| estimate.seconds)
+    };
+    assert_eq!(estimate([1, 1], Some(10), 400), Some(Some(40)));
+    assert_eq!(estimate([1, 2], Some(10), 400), Some(Some(30)), "two nodes share the work");
+    assert_eq!(estimate([1, 2], None, 400), Some(None));
+    assert_eq!(estimate([1, 2], Some(10), 0), None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_protocol_counts_its_requests_and_only_failures_of_the_server() {
+    let port = Arc::new(FakePort::default());
+    let node = Node::start_behind(Arc::clone(&port)).await;
+    assert_eq!(node.dav("GET", "/dav/common-files/none", &[], "").await.status, 404);
+    for group in ["1/1000000", "1/x", "99/0"] {
+        let path = format!("/a/skep/cluster/placement/{group}");
+        assert_eq!(node.dav("GET", &path, &[], "").await.status, 404, "{group}");
+    }
+    let counts = || -> Vec<_> {
+        let rows = port.protocols.report(1).into_iter();
+        rows.map(|row| (row.requests, row.open, row.errors)).collect()
+    };
+    assert_eq!(counts(), [(3, 0, 0), (1, 0, 0), (0, 0, 0)]);
+
+    node.metadata.close().await;
+    assert_eq!(node.dav("GET", "/dav/common-files/none", &[], "").await.status, 503);
+    assert_eq!(counts()[1], (2, 0, 1));
+    assert!(port.protocols.report(1)[1].last_error.is_some());
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_administrators_see_and_change_the_cluster() {
     let node = Node::start().await;
@@ -107,12 +155,20 @@ async fn the_overview_of_a_large_cluster_is_small() {
         ..DeviceStatus::default()
     };
     let (nodes, devices) = ((0..64).map(node).collect(), (0..64 * 12).map(device).collect());
-    let status = Some(ClusterStatus { nodes, devices, ..cluster("node", &[]) });
+    let status = Some(ClusterStatus {
+        nodes,
+        devices,
+        protocols: (0..64).flat_map(ProtocolMeters::silent).collect(),
+        setups: vec![NodeSetup::default(); 64],
+        transfers: TransferStatus { sources: (0..768).collect(), targets: (0..768).collect() },
+        ..cluster("node", &[])
+    });
     let node = Node::start_behind(FakePort { status, ..FakePort::default() }.into()).await;
     let sent =
         node.dav("GET", "/a/skep/cluster", &[("accept-encoding", "gzip, br")], "").await.body;
     assert!(sent.len() <= 100_000, "{} bytes", sent.len());
     let overview: Value = serde_json::from_reader(flate2::read::GzDecoder::new(&*sent)).unwrap();
     assert_eq!(overview["status"]["devices"][767]["node"], 63);
+    assert_eq!([&overview["status"]["protocols"], &overview["status"]["setups"]], [&json!([]); 2]);
     node.stop().await;
 }

@@ -17,6 +17,7 @@ use crate::harness::Node;
 use crate::shortcuts::COMMON;
 
 mod fairness;
+mod repeating;
 mod staging;
 
 /// Starts a job and polls it until it finishes, as clients do.

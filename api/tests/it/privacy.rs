@@ -1,5 +1,5 @@
-//! Tests that only users with rights on a workspace can see its files, regardless of how it was
-//! created and which protocol they use.
+//! Tests that a workspace's files are visible only to users with rights on it. This must hold for
+//! every protocol, however the workspace was created.
 
 use axum::body::Body;
 use base64::Engine;

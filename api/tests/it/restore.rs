@@ -1,18 +1,14 @@
-//! Tests that a folder can be restored atomically to a past instant, after any kind of change.
+//! Tests that a folder can be restored to a past instant, after any kind of change.
 
 use axum::body::Body;
-use bytes::Bytes;
 use serde_json::{Value, json};
 use skep_api::service::jobs::parse_job_name;
-use skep_metadata::wire::meta::v1::{
-    ContentCommand, CreateJob, JobCommand, PruneJobs, PurgeDeleted, command, content_command,
-    job_command,
-};
+use skep_metadata::wire::meta::v1::{CreateJob, JobCommand, PruneJobs, command, job_command};
 use skep_placement::ids::GroupId;
 
 use crate::harness::Node;
 use crate::jobs::{begin, end_of, run};
-use crate::shortcuts::{COMMON, now, now_plus};
+use crate::shortcuts::{now, now_plus};
 
 async fn move_to(node: &Node, from: &str, to: &str) {
     let destination = format!("/dav/{to}");
@@ -29,21 +25,6 @@ async fn move_to(node: &Node, from: &str, to: &str) {
 
 async fn restore(node: &Node, token: &str, path: &str, at: &str) -> Value {
     run(node, token, "restore-instant", &json!({"node": path, "at": at})).await
-}
-
-/// Checks that full disks would not cost any version.
-async fn check_nothing_is_purged(node: &Node) {
-    let mut after = Bytes::new();
-    loop {
-        let purge = PurgeDeleted { after: after.clone(), bytes: u64::MAX, limit: 500 };
-        let content = ContentCommand { what: Some(content_command::What::PurgeDeleted(purge)) };
-        let done = node.propose_command(COMMON, command::What::Content(content)).await.done;
-        assert_eq!(done.count, 0, "a replaced folder keeps its versions");
-        if done.cursor == after {
-            return;
-        }
-        after = done.cursor;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -270,50 +251,21 @@ async fn failed_restore_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn large_restore_rebuilds_the_folder_and_swaps_it_atomically() {
+async fn restore_recycles_what_was_moved_in() {
     let node = Node::start().await;
-    let worker = node.start_worker();
-    let token = node.token().await;
+    let (worker, token) = (node.start_worker(), node.token().await);
     node.mkdir("common-files/d").await;
-    node.mkdir("common-files/d/sub").await;
-    node.write("common-files/d/kept", "one").await;
-    node.write("common-files/d/sub/inside", "i").await;
-    let noted = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": "\"blue\""}]});
-    assert_eq!(
-        node.rest(&token, "POST", "/a/meta/set/common-files/d/kept", &noted).await.status,
-        200
-    );
+    node.write("common-files/only", "copy").await;
     let then = now();
-    node.write("common-files/d/kept", &"two".repeat(2_000)).await;
-    for half in 0..2 {
-        let folder = |number: usize| {
-            json!({
-                "Type": "CREATE_FOLDER",
-                "Path": format!("common-files/d/new-{half}-{number}"),
-            })
-        };
-        let steps = json!({"Operations": (0..5_001).map(folder).collect::<Vec<Value>>()});
-        assert_eq!(node.rest(&token, "POST", "/a/tree/batch", &steps).await.status, 200);
-    }
-    let task = restore(&node, &token, "common-files/d", &then).await;
-    assert_eq!(task["Status"], "Finished", "{task}");
-    assert_eq!(node.names(&token, "common-files/d").await, ["kept", "sub"]);
-    assert_eq!(node.read("common-files/d/kept").await, Ok("one".to_owned()));
-    assert_eq!(node.read("common-files/d/sub/inside").await, Ok("i".to_owned()));
-    assert_eq!(
-        node.stat(&token, "common-files/d/kept").await["MetaStore"]["usermeta-tags"],
-        "\"blue\""
-    );
-    let after = now();
-    let listed = node.names(&token, &format!("common-files@{after}/d")).await;
-    assert_eq!(listed, ["kept", "sub"], "the restored state is visible in the history");
-    check_nothing_is_purged(&node).await;
+    move_to(&node, "common-files/only", "common-files/d/only").await;
+    assert_eq!(restore(&node, &token, "common-files/d", &then).await["Status"], "Finished");
+    assert_eq!(node.read("common-files/recycle_bin/only").await, Ok("copy".to_owned()));
     worker.stop().await;
     node.stop().await;
 }
 
 /// Creates `count` subfolders in `folder`, in batches.
-async fn fill(node: &Node, token: &str, folder: &str, count: usize) {
+pub(crate) async fn fill(node: &Node, token: &str, folder: &str, count: usize) {
     for begin in (0..count).step_by(5_000) {
         let made = |number: usize| {
             json!({
@@ -330,110 +282,34 @@ async fn fill(node: &Node, token: &str, folder: &str, count: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn workspace_is_restored_in_parts_and_keeps_its_root() {
+async fn large_restore_takes_steps_and_keeps_all_ids() {
     let node = Node::start().await;
-    let worker = node.start_worker();
-    let token = node.token().await;
-    for folder in ["d", "small", "gone", "gone/sub", "theirs", "theirs/much"] {
-        node.mkdir(&format!("common-files/{folder}")).await;
+    let (worker, token) = (node.start_worker(), node.token().await);
+    let files = ["d/changed", "d/same", "gone/inside", "z"].map(|it| format!("common-files/{it}"));
+    for folder in ["common-files/d", "common-files/gone"] {
+        node.mkdir(folder).await;
     }
-    for name in ["d/kept", "small/changed", "gone/sub/inside", "theirs/much/f", "top"] {
-        node.write(&format!("common-files/{name}"), "one").await;
+    let mut ids = Vec::new();
+    for file in &files {
+        node.write(file, "one").await;
+        ids.push(node.stat(&token, file).await["Uuid"].take());
     }
-    let id = async |path: &str| node.stat(&token, path).await["Uuid"].clone();
-    let (d, theirs, much) = (
-        id("common-files/d").await,
-        id("common-files/theirs").await,
-        id("common-files/theirs/much").await,
-    );
-    node.workspace_of("team", theirs.as_str().expect("an id")).await;
     let then = now();
-    fill(&node, &token, "common-files/d", 2_000).await;
-    fill(&node, &token, "common-files/theirs/much", 10_002).await;
-    node.write("common-files/theirs/much/large", &"new".repeat(2_000)).await;
-    for name in ["d/kept", "small/changed", "top"] {
-        node.write(&format!("common-files/{name}"), "two").await;
-    }
-    for name in ["gone", "theirs/much/f"] {
-        assert_eq!(
-            node.dav("DELETE", &format!("/dav/common-files/{name}"), &[], Body::empty())
-                .await
-                .status,
-            204
-        );
-    }
-    node.mkdir("common-files/new").await;
-    let binned = node.names(&token, "common-files/recycle_bin").await;
-    let before = now();
+    fill(&node, &token, "common-files/d", 10_001).await;
+    node.write("common-files/d/changed", "two").await;
+    // The newer folder comes first, and the file that it holds is beyond the first step.
+    node.mkdir("common-files/a").await;
+    move_to(&node, "common-files/z", "common-files/a/z").await;
+    assert_eq!(node.dav("DELETE", "/dav/common-files/gone", &[], Body::empty()).await.status, 204);
     let task = restore(&node, &token, "common-files", &then).await;
     assert_eq!(task["Status"], "Finished", "{task}");
-    assert!(
-        task["StatusMessage"].as_str().is_some_and(|said| said.starts_with("2 folders rebuilt")),
-        "{task}"
-    );
-    check_restored_contents(&node, &token).await;
-    assert_eq!(id("common-files/d").await, d, "small differences are undone in place");
-    assert_eq!(id("common-files/theirs").await, theirs, "a workspace's root keeps its id");
-    assert_ne!(id("common-files/theirs/much").await, much, "a heavily changed folder is replaced");
-    assert_eq!(
-        node.read("team/much/f").await,
-        Ok("one".to_owned()),
-        "the other workspace is restored too"
-    );
-    assert_eq!(
-        node.names(&token, "common-files/recycle_bin").await,
-        binned,
-        "the recycle bin is not restored"
-    );
-    assert_eq!(
-        node.read(&format!("common-files@{before}/top")).await,
-        Ok("two".to_owned()),
-        "the state before the restore is still readable"
-    );
-    let of_before =
-        node.stat(&token, &format!("common-files@{before}/theirs/much/new-10001")).await;
-    assert_eq!(of_before["Type"], "COLLECTION", "{of_before}");
-    check_nothing_is_purged(&node).await;
-    worker.stop().await;
-    node.stop().await;
-}
-
-/// Checks that the workspace has its original names and file contents again.
-async fn check_restored_contents(node: &Node, token: &str) {
-    assert_eq!(
-        node.names(token, "common-files").await,
-        ["d", "gone", "recycle_bin", "small", "theirs", "top"],
-        "top-level names"
-    );
-    assert_eq!(node.names(token, "common-files/d").await, ["kept"], "names in d");
-    assert_eq!(node.names(token, "common-files/theirs/much").await, ["f"], "names in much");
-    for name in ["d/kept", "small/changed", "gone/sub/inside", "theirs/much/f", "top"] {
-        assert_eq!(
-            node.read(&format!("common-files/{name}")).await,
-            Ok("one".to_owned()),
-            "{name}"
-        );
+    assert_eq!(node.names(&token, "common-files").await, ["d", "gone", "recycle_bin", "z"]);
+    assert_eq!(node.names(&token, "common-files/d").await, ["changed", "same"]);
+    for (file, id) in files.iter().zip(ids) {
+        assert_eq!(node.read(file).await, Ok("one".to_owned()), "{file}");
+        assert_eq!(node.stat(&token, file).await["Uuid"], id, "{file}");
     }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn restore_fails_if_too_many_top_level_names_differ() {
-    let node = Node::start().await;
-    let worker = node.start_worker();
-    let token = node.token().await;
-    node.write("common-files/top", "one").await;
-    let then = now();
-    node.write("common-files/top", "two").await;
-    fill(&node, &token, "common-files", 10_001).await;
-    let task = restore(&node, &token, "common-files", &then).await;
-    assert_eq!(task["Status"], "Error", "{task}");
-    assert!(
-        task["StatusMessage"]
-            .as_str()
-            .is_some_and(|why| why.contains("10002 of its direct members differ")),
-        "{task}"
-    );
-    assert_eq!(node.read("common-files/top").await, Ok("two".to_owned()));
+    node.stat(&token, "common-files/recycle_bin/new-10000").await;
     worker.stop().await;
     node.stop().await;
 }

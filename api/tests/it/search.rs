@@ -10,6 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::harness::Node;
 
+mod facets;
+mod past;
 mod pdf;
 
 /// Runs `test` while the node keeps its index in `folder`.

@@ -5,6 +5,7 @@ mod cells;
 mod hand_over;
 mod links;
 mod members;
+mod recipients;
 mod visitors;
 
 use serde_json::{Value, json};

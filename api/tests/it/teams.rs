@@ -162,6 +162,30 @@ async fn a_member_leaves_a_team_unless_a_policy_restricts_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_administrators_change_a_team_that_a_policy_names() {
+    let node = Node::start().await;
+    let (admin, ana, bob) =
+        (node.admin().await, node.person("ana").await, node.person("bob").await);
+    let team = node.team(&ana, "Bound", &[&bob]).await;
+    let group = json!({"Uuid": "test", "ResourceGroup": "acl", "Policies": [{
+        "id": "rule", "effect": "deny", "subjects": [format!("role:{team}")],
+        "resources": ["acl"], "actions": ["download"],
+    }]});
+    node.call_as(&admin, "PUT", "/a/policy", group).await;
+    let members = format!("/a/skep/team/{team}/members");
+    for (method, path, body) in [
+        ("PATCH", members.as_str(), json!({"Add": ["ana"]})),
+        ("PATCH", &members, json!({"Remove": ["bob"]})),
+        ("PUT", "/a/user/roles/bob", json!({"Roles": []})),
+        ("DELETE", &format!("/a/role/{team}"), Value::Null),
+    ] {
+        assert_eq!(node.status_as(&ana, method, path, body).await, 403, "{method} {path}");
+    }
+    node.call_as(&admin, "PATCH", &members, json!({"Remove": ["bob"]})).await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_owner_cannot_use_up_the_teams_of_a_user() {
     let node = Node::start().await;
     let (admin, ana, bob) =

@@ -1,5 +1,6 @@
 //! An operator drains, removes and replaces hardware, and controls the background work.
 
+mod console;
 mod copies;
 mod disks;
 mod queues;

@@ -71,7 +71,7 @@ fn groups_roles_and_teams(operator: &Operator) {
     for line in ["group delete /staff/sales", "user move nobody /staff", "role add Design bob"] {
         assert!(operator.try_run(line).is_err(), "skep {line} must fail");
     }
-    assert_eq!(operator.json("user list").as_array().map(Vec::len), Some(3), "nobody was created");
+    assert_eq!(operator.json("user list").as_array().map(Vec::len), Some(3), "no user was added");
     operator.run("role remove Auditors bob");
     assert_eq!(operator.json("role members Auditors"), json!([]), "bob lost the role");
     operator.shows("team members Design", &["bob"]);

@@ -3,13 +3,14 @@
 use skep_api::ports::NewDatasource;
 use skep_api::service::datasources::DatasourceChange;
 use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::DatasourceId;
 use skep_placement::profile::Code;
 use tonic::Status;
 
 use super::wire::{
     ChangeDatasourceReply, ChangeDatasourceRequest, CreateDatasourceReply, CreateDatasourceRequest,
     Datasource, ListDatasourcesReply, ListDatasourcesRequest, ListPoliciesReply,
-    ListPoliciesRequest, Policy,
+    ListPoliciesRequest, ListUnreadableReply, ListUnreadableRequest, Policy, UnreadableVersion,
 };
 use super::{AdminCall, AdminParts, status};
 
@@ -50,6 +51,31 @@ impl AdminParts {
         Ok(ListDatasourcesReply { datasources: datasources.collect() })
     }
 
+    pub(super) async fn list_unreadable(
+        &self,
+        _call: AdminCall,
+        request: ListUnreadableRequest,
+    ) -> Result<ListUnreadableReply, Status> {
+        let ListUnreadableRequest { datasource, after_entry, after_number } = request;
+        let id = DatasourceId(datasource);
+        if self.actions.totals(id).await.map_err(status)?.unreadable_chunks == 0 {
+            return Ok(ListUnreadableReply::default());
+        }
+        let query = meta::UnreadableQuery { after_entry, after_number, limit: 0 };
+        let answer = self.actions.ask(id, meta::query::What::Unreadable(query)).await;
+        let Some(meta::answer::What::Unreadable(page)) = answer.map_err(status)? else {
+            return Err(Status::internal("the group returned an unexpected reply type"));
+        };
+        let versions = page.versions.into_iter().map(|version| {
+            let meta::UnreadableVersion { path, number, is_current } = version;
+            UnreadableVersion { path, number, is_current }
+        });
+        let next = page.next.map(|meta::UnreadableQuery { after_entry, after_number, .. }| {
+            ListUnreadableRequest { datasource, after_entry, after_number }
+        });
+        Ok(ListUnreadableReply { versions: versions.collect(), next })
+    }
+
     pub(super) async fn create_datasource(
         &self,
         call: AdminCall,
@@ -76,6 +102,7 @@ impl AdminParts {
             recycle_seconds: request.recycle_seconds,
             recycle_bytes: request.recycle_bytes,
             degraded_writes_device: request.degraded_writes_device,
+            pruning_paused: None,
         };
         let service = self.app.service();
         let changed = service

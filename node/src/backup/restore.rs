@@ -104,12 +104,20 @@ impl StagedRestore {
     pub(crate) fn commit(self, backup: &Backup) -> Result<(), FileError> {
         let built = self.scratch.path().join(METADATA_FOLDER);
         let metadata = self.folder.path().join(METADATA_FOLDER);
-        durable_file::sync_folder(&built)
-            .and_then(|()| fs::rename(&metadata, self.scratch.path().join("replaced")))
-            .and_then(|()| fs::rename(&built, &metadata))
+        replace_folder(&built, &metadata)
             .and_then(|()| durable_file::sync_folder(self.folder.path()))
             .map_err(FileError::at("replace", &metadata))?;
         remove_folder(&backup.inventories())
+    }
+}
+
+/// Renames `built` to `target`, and moves a folder that is already there next to `built`.
+fn replace_folder(built: &Path, target: &Path) -> std::io::Result<()> {
+    durable_file::sync_folder(built)?;
+    match fs::rename(target, built.with_file_name("replaced")) {
+        // The target is absent if an earlier attempt died between the two renames.
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _moved_now_or_before => fs::rename(built, target),
     }
 }
 
@@ -164,5 +172,25 @@ pub(super) fn remove_folder(folder: &Path) -> Result<(), FileError> {
     match fs::remove_dir_all(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         removed => removed.map_err(FileError::at("remove", folder)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restore_that_died_between_its_renames_can_be_repeated() {
+        for has_died in [false, true] {
+            let folder = tempfile::tempdir().unwrap();
+            let target = folder.path().join(METADATA_FOLDER);
+            let built = folder.path().join(SCRATCH_FOLDER).join(METADATA_FOLDER);
+            fs::create_dir_all(built.join("new")).unwrap();
+            if !has_died {
+                fs::create_dir_all(target.join("old")).unwrap();
+            }
+            replace_folder(&built, &target).unwrap();
+            assert!(target.join("new").exists() && !target.join("old").exists());
+        }
     }
 }

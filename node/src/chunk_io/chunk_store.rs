@@ -81,6 +81,8 @@ type PutsInFlight = FuturesUnordered<BoxFuture<'static, ShardPutResult>>;
 /// The state of one chunk write.
 struct ChunkWrite {
     shared: Arc<ChunkIoContext>,
+    /// The map from which the devices were chosen. The record must not claim a newer topology.
+    map: Arc<ClusterMap>,
     registered: Registered,
     datasource: DatasourceId,
     chunk: ChunkId,
@@ -154,6 +156,7 @@ async fn store_once(
     let began = shared.horizons.start_stamp(datasource);
     let writing = InstanceHeader { datasource, chunk, instance, code: plan.code(), began, pg };
     let mut storing = ChunkWrite {
+        map: Arc::clone(&map),
         registered,
         datasource,
         chunk,
@@ -338,12 +341,8 @@ impl ChunkWrite {
         let placed = ChunkRecord { code, length: u64::from(length), devices, missing };
         // If the chunk cannot be assessed, the topology version defaults to 0. That is older than
         // every real version, so the group queues the chunk for repair.
-        let (Assessment { away, below_profile, .. }, topology) = self
-            .shared
-            .maps
-            .current()
-            .assess(self.datasource, self.chunk, &placed)
-            .unwrap_or_default();
+        let (Assessment { away, below_profile, .. }, topology) =
+            self.map.assess(self.datasource, self.chunk, &placed).unwrap_or_default();
         metrics::counter!(CHUNKS_STORED).increment(1);
         metrics::counter!(CHUNK_BYTES_STORED).increment(placed.length);
         if below_profile {

@@ -196,7 +196,7 @@ fn has_write_quorum(record: &meta::ChunkRecord, gone: u32, made: usize) -> bool 
 
 /// Reads a chunk from its remaining shards and stores a new instance, with an erasure code that
 /// fits the available devices.
-async fn rewrite_chunk(
+pub(super) async fn rewrite_chunk(
     shared: &Arc<ChunkIoContext>,
     datasource: DatasourceId,
     chunk: ChunkId,

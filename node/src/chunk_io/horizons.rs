@@ -34,7 +34,9 @@ impl Horizons {
             && rejection.code() == RejectionCode::InstanceTooOld
         {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            known.insert(group, Stamp(rejection.value));
+            // A rejection for a closed device names no horizon.
+            let horizon = known.entry(group).or_insert(Stamp(0));
+            *horizon = Stamp(rejection.value).max(*horizon);
         }
     }
 }

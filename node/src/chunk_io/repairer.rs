@@ -121,7 +121,12 @@ impl Chunks {
             RepairPlan::Nothing => repair.fill(&[]).await,
             RepairPlan::Fill(shards) => repair.fill(&shards).await,
             RepairPlan::ReEncode { code, devices } => repair.reencode(code, devices).await,
-            RepairPlan::Wait(WaitReason::TooFewShards { .. }) => repair.salvage().await,
+            RepairPlan::Wait(WaitReason::TooFewShards { .. }) => {
+                match self.rescue_from_failed_devices(datasource, chunk, &record).await {
+                    Some(rescued) => Ok(rescued),
+                    None => repair.salvage().await,
+                }
+            }
             RepairPlan::Wait(reason) => Ok(Repaired::Waits(reason.to_string())),
         }
     }

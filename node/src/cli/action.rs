@@ -104,5 +104,9 @@ pub(super) async fn send(
         return Err(CliError::failed(text("Detail").unwrap_or_else(unexplained)));
     };
     output::line(if is_dry_run { format!("dry run: {message}") } else { message });
+    if let Some(seconds) = answer["estimate"]["seconds"].as_u64() {
+        let time = indicatif::HumanDuration(Duration::from_secs(seconds));
+        output::line(format!("at the speed limit of the worker move, this takes about {time}"));
+    }
     Ok(())
 }

@@ -1,10 +1,14 @@
 //! `skep device`: adds, drains, removes and replaces single disks.
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
 use skep_api::ports::ClusterAction;
 
 use super::action::{MovingArguments, RemovalArguments};
 use super::errors::CliError;
+use super::output;
+use crate::device_store::adopt;
 
 const AFTER_HELP: &str = "\
 None of these commands needs a restart. Removing or replacing a device cannot be undone, and is a
@@ -65,6 +69,11 @@ enum DeviceCommand {
     },
     /// Removes a dead device like `remove`, but fails if it still responds.
     Lost(ChosenDevice<RemovalArguments>),
+    /// Accepts a copy of a device's folder in place of the original, which must not be used again.
+    Adopt {
+        /// The copy, on this machine. Run the command as the user that the node runs as.
+        path: PathBuf,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -96,6 +105,14 @@ pub(super) fn run(arguments: &DeviceArguments) -> Result<(), CliError> {
         DeviceCommand::Replace { chosen: ChosenDevice { id, how }, path } => {
             let (device, path) = (*id, path.clone());
             how.run(&ClusterAction::ReplaceDevice { device, path, force: how.force })
+        }
+        DeviceCommand::Adopt { path } => {
+            let identity = adopt(path).map_err(|error| CliError::failed(error.to_string()))?;
+            output::line(format!(
+                "{} is now {identity}; a scrub will look for shards that the copy lacks",
+                path.display()
+            ));
+            Ok(())
         }
         DeviceCommand::Lost(ChosenDevice { id, how }) => {
             how.run(&ClusterAction::DeclareDeviceLost { device: *id, force: how.force })

@@ -3,7 +3,8 @@
 use clap::{Args, Subcommand};
 use skep_api::ports::ClusterAction;
 
-use super::action::{MovingArguments, RemovalArguments};
+use super::action::{self, MovingArguments, RemovalArguments};
+use super::client::TargetNode;
 use super::errors::CliError;
 
 const REMOVE_AFTER_HELP: &str = "\
@@ -28,6 +29,8 @@ pub(super) enum NodeCommand {
     Remove(ChosenNode<RemovalArguments>),
     /// Removes a dead node like `remove`, but fails if it still responds.
     Lost(ChosenNode<RemovalArguments>),
+    /// Takes a removed node off the list in the status. It still cannot return.
+    Forget(ChosenNode<TargetNode>),
     /// Assigns a node to another zone. The zone in its configuration counts only when it joins.
     SetZone {
         #[command(flatten)]
@@ -58,6 +61,9 @@ pub(super) fn run(command: &NodeCommand) -> Result<(), CliError> {
         }
         NodeCommand::Lost(ChosenNode { node, how }) => {
             how.run(&ClusterAction::DeclareNodeLost { node: node.clone(), force: how.force })
+        }
+        NodeCommand::Forget(ChosenNode { node, how }) => {
+            action::apply(how, &ClusterAction::ForgetNode { node: node.clone() })
         }
         NodeCommand::SetZone { chosen: ChosenNode { node, how }, zone } => {
             how.run(&ClusterAction::SetZone { node: node.clone(), zone: zone.clone() })

@@ -37,6 +37,7 @@ pub(super) struct BackgroundWork {
     pub(super) workers: Vec<WorkerStatus>,
     pub(super) answered_by: u64,
     progress: Option<ProgressStatus>,
+    unreadable_chunks: u64,
     full_redundancy: bool,
     settled: bool,
     warnings: Vec<String>,
@@ -56,6 +57,9 @@ impl BackgroundWork {
                 "all data is in its place, with the full redundancy of its profile".to_owned()
             }
             (Some(progress), true) => format!("{}; redundancy is full", describe(progress)),
+            (Some(progress), false) if self.unreadable_chunks > 0 => {
+                format!("{}; `skep unreadable` lists what cannot be repaired", describe(progress))
+            }
             (Some(progress), false) => describe(progress),
             (None, true) => "waiting for moves or removals; redundancy is full".to_owned(),
             (None, false) => match self.warnings.first() {

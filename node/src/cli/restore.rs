@@ -13,10 +13,10 @@ use crate::admin_rpc::wire::{JobProgressRequest, JobStage, RestoreReply, Restore
 
 const AFTER_HELP: &str = "\
 Everything below the path is restored at once: changed files get their old content as a new
-version, deleted entries are recreated, moved entries are moved back, and new entries are
-removed. No data is copied. To undo a restore, restore to a time just before it.
+version, deleted entries are recreated, moved entries are moved back, and new entries go to
+the recycle bin. No data is copied. To undo a restore, restore to a time just before it.
 
-If more than 10,000 entries differ, the cluster runs the restore as a background job, which
+If more than 10,000 entries differ, the cluster restores them in steps, as a job. This
 requires --as. The command then shows the job's progress; interrupting it does not stop the job.
 
 Examples:

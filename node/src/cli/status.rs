@@ -18,7 +18,7 @@ Columns:
   ON DISK              Disk usage of a device, as `du` reports it: STORED shards (LIVE or
                        CONDEMNED), space that is RECLAIMABLE by compaction, and OVERHEAD.
   REPAIR QUEUE         Chunks with a shard that is missing or on an unresponsive device. At 0,
-                       every chunk has its full redundancy.
+                       every chunk has its full redundancy. `0 so far` means that more may follow.
   BELOW PROFILE        Chunks stored with a smaller code than their pool's; repair re-encodes them.
   DELETED, STILL KEPT  Permanently deleted data that is still within the history period.
   AWAITING COLLECTION  Condemned data: no version refers to it. It is freed after the grace period.
@@ -26,7 +26,7 @@ Columns:
 Examples:
   skep status --config /etc/skep/skep.toml
   skep status --config /etc/skep/skep.toml --watch
-  skep status --config /etc/skep/skep.toml --json | jq .repair_queue";
+  skep status --config /etc/skep/skep.toml --json | jq .full_redundancy";
 
 /// Shows the current state of nodes, devices, groups, pools, repairs and jobs.
 #[derive(Debug, Args)]
@@ -297,7 +297,7 @@ fn show_repair(status: &Value) {
     let sizes = fields.map(|part| StatusRow(&status["disk"]).bytes(part));
     output::table(&parts, vec![sizes.into()], "");
     output::heading("repair and collection");
-    let mut counts = vec![whole.text("repair_queue"), below_profile(&whole)];
+    let mut counts = vec![repair_queue(&whole), below_profile(&whole)];
     counts.extend([whole.bytes("unlinked_bytes"), whole.bytes("awaiting_collection_bytes")]);
     output::table(
         &["repair queue", "below profile", "deleted, still kept", "awaiting collection"],
@@ -358,6 +358,13 @@ fn classes(status: &Value) -> Vec<Vec<String>> {
     lines.collect()
 }
 
+/// Formats the length of the repair queue. After a change of the cluster, it is empty until the
+/// scan has found the affected chunks.
+fn repair_queue(whole: &StatusRow<'_>) -> String {
+    let count = whole.text("repair_queue");
+    if count == "0" && !whole.flag("full_redundancy") { "0 so far".to_owned() } else { count }
+}
+
 /// Formats the number of chunks below their profile. For a long repair queue it is a lower bound.
 fn below_profile(whole: &StatusRow<'_>) -> String {
     let count = whole.text("below_profile");
@@ -398,92 +405,4 @@ fn ratio(above: u64, below: u64) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use skep_api::ports::{
-        ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, JobStatus, NodeStatus,
-        PoolStatus, QuotaStatus, StoredClass,
-    };
-
-    use super::*;
-
-    /// Checks that every field that the tables read exists in the status.
-    #[test]
-    fn tables_read_only_existing_fields() {
-        let status = ClusterStatus {
-            nodes: vec![NodeStatus::default()],
-            devices: vec![DeviceStatus::default()],
-            groups: vec![GroupStatus::default()],
-            pools: vec![PoolStatus::default()],
-            datasources: vec![DatasourceStatus::default()],
-            jobs: vec![JobStatus::default()],
-            quotas: vec![QuotaStatus::default()],
-            ..ClusterStatus::default()
-        };
-        let value = serde_json::to_value(&status).unwrap();
-        let source = include_str!("status.rs");
-        let shown = source.split("#[cfg(test)]").next().unwrap();
-        let names = shown.split("(\"").skip(1).filter_map(|rest| rest.split('"').next());
-        let accessed = names.filter(|name| {
-            name.contains('_') || ["alive", "zone", "rpc", "lag", "chunks"].contains(name)
-        });
-        let text = value.to_string();
-        let mut count = 0;
-        for name in accessed {
-            assert!(text.contains(&format!("\"{name}\":")), "the status has no field {name}");
-            count += 1;
-        }
-        assert!(count > 10, "the scan found too few names");
-        show(&value);
-    }
-
-    #[test]
-    fn each_class_has_a_line_with_its_ratio() {
-        let class = |logical_bytes, stored_bytes| StoredClass { logical_bytes, stored_bytes };
-        let datasource = DatasourceStatus {
-            name: "main".to_owned(),
-            inlined: class(10, 10),
-            copies: class(100, 300),
-            coded: class(1_000, 1_500),
-            ..DatasourceStatus::default()
-        };
-        let status = ClusterStatus { datasources: vec![datasource], ..ClusterStatus::default() };
-        let lines = classes(&serde_json::to_value(&status).unwrap());
-        let shown: Vec<(&str, &str)> =
-            lines.iter().map(|line| (line[1].as_str(), line[4].as_str())).collect();
-        assert_eq!(
-            shown,
-            [
-                ("inline, in the metadata", "1.00"),
-                ("small, whole copies", "3.00"),
-                ("large, erasure-coded", "1.50")
-            ]
-        );
-    }
-
-    #[test]
-    fn a_partial_count_is_shown_as_a_lower_bound() {
-        let shown = |at_least| {
-            let status = ClusterStatus {
-                below_profile: 7,
-                below_profile_at_least: at_least,
-                ..ClusterStatus::default()
-            };
-            below_profile(&StatusRow(&serde_json::to_value(&status).unwrap()))
-        };
-        assert_eq!((shown(false), shown(true)), ("7".to_owned(), "at least 7".to_owned()));
-    }
-
-    #[test]
-    fn a_clock_has_a_sign() {
-        assert_eq!(clock(Some(1500)), "+1500 ms");
-        assert_eq!(clock(Some(-3)), "-3 ms");
-        assert_eq!(clock(None), "-");
-    }
-
-    #[test]
-    fn ratios_have_two_decimals() {
-        assert_eq!(ratio(3, 2), "1.50");
-        assert_eq!(ratio(1, 0), "-");
-        assert_eq!(ratio(u64::MAX, 1), format!("{}.00", u64::MAX));
-    }
-}
+mod tests;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_metadata::wire::meta::v1::{self as meta, answer, query};
-use skep_placement::cluster_view::DeviceState;
+use skep_placement::cluster_view::{ClusterView, DeviceState};
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId};
 use tokio::time::{Instant, timeout_at};
 
@@ -63,17 +63,19 @@ impl ActionRequest<'_> {
             .map(|device| device.id)
             .partition(|id| health.answers(*id) && !abandoned.contains(id));
         let deadline = Instant::now() + CHECK_TIMEOUT;
-        let scrub_of = |group: GroupId| self.actions.metadata.scrub_record(group);
-        let loss_at = scrub_of(GroupId::SYSTEM).unwrap_or_default().loss_at;
+        let scrub = self.actions.metadata.scrub_record(GroupId::SYSTEM);
+        let loss_at = scrub.unwrap_or_default().loss_at;
         for (id, datasource) in &map.datasources {
-            if scrub_of((*id).into()).is_some_and(|record| is_unchecked(loss_at, &record)) {
+            if loss_at != 0 && self.actions.has_unchecked_loss(*id, loss_at).await? {
                 let why = "another device has lost records, so files could be lost; wait until \
                            the scrub has finished, or use --force to accept the risk";
                 return Err(conflict(why.to_owned()));
             }
             let search = async {
                 let scope = endangered(map, *id, &self.actions.totals(*id).await?, &gone);
-                let is_doomed = |chunk: &meta::ChunkRecord| is_doomed(chunk, abandoned, &usable);
+                let is_doomed = |chunk: &meta::ChunkRecord| {
+                    is_doomed(chunk, abandoned, &usable) && !is_beyond_repair(chunk, &map.view)
+                };
                 self.actions.has_chunk(*id, scope, is_doomed).await
             };
             let (name, found) = (&datasource.name, timeout_at(deadline, search).await);
@@ -101,7 +103,7 @@ impl ActionRequest<'_> {
 
     /// Checks that the data of `leaving` and of all draining devices fits on the others. Returns
     /// the bytes on `leaving`.
-    pub(super) fn check_room_without(&self, leaving: &[DeviceId]) -> Result<u64, Failure> {
+    pub(super) async fn check_room_without(&self, leaving: &[DeviceId]) -> Result<u64, Failure> {
         let (map, usage) = (self.map()?, self.actions.health.usage());
         let stored = |id: &DeviceId| usage.get(id).map_or(0, |usage| usage.live_bytes);
         let emptied = map
@@ -109,6 +111,7 @@ impl ActionRequest<'_> {
             .devices()
             .filter(|device| device.state == DeviceState::Draining || leaving.contains(&device.id));
         self.check_room(emptied.map(|device| stored(&device.id)).sum(), leaving)?;
+        self.check_domains_without(&map, leaving).await?;
         Ok(leaving.iter().map(stored).sum())
     }
 
@@ -142,6 +145,14 @@ impl ClusterActions {
         }
     }
 
+    /// Returns true if a datasource has not read all its shards since the loss at `loss_at`.
+    async fn has_unchecked_loss(&self, of: DatasourceId, loss_at: u64) -> Result<bool, Failure> {
+        match self.ask(of, query::What::Scrub(meta::ScrubQuery {})).await? {
+            Some(answer::What::Scrub(record)) => Ok(is_unchecked(loss_at, &record)),
+            _ => Err(unexpected_answer()),
+        }
+    }
+
     /// Returns true if a datasource has a chunk whose record `matches`.
     pub(crate) async fn has_chunk(
         &self,
@@ -169,7 +180,8 @@ impl ClusterActions {
         }
     }
 
-    async fn ask(
+    /// Sends a query to a datasource, without restrictions of rights.
+    pub(crate) async fn ask(
         &self,
         datasource: DatasourceId,
         what: query::What,
@@ -209,6 +221,60 @@ fn is_doomed(
     left < needed && devices.iter().any(|device| abandoned.contains(device))
 }
 
+/// Returns true if a chunk would stay unreadable even if every silent device returned, so that no
+/// removal can make it worse.
+///
+/// A shard is also marked as missing while its device is out (silent beyond its grace period), and
+/// until a repair finds it after the device's return. Such a shard may well be intact.
+pub(crate) fn is_beyond_repair(chunk: &meta::ChunkRecord, view: &ClusterView) -> bool {
+    let is_destroyed = |(shard, device): &(u32, DeviceId)| match view.state(*device) {
+        DeviceState::Lost => true,
+        DeviceState::Out => false,
+        _ => chunk.damage_reports > 0 && chunk.missing >> shard & 1 == 1,
+    };
+    let destroyed = (0..u32::BITS).zip(chunk.device_ids()).filter(is_destroyed).count();
+    destroyed > chunk.code.unwrap_or_default().parity as usize
+}
+
 fn unexpected_answer() -> Failure {
     Failure::new(ErrorCode::Internal, "the group returned an unexpected reply type")
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_placement::cluster_view::Device;
+    use skep_placement::ids::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn a_chunk_is_beyond_repair_only_if_no_returning_device_can_help() {
+        use DeviceState::{Draining, Lost, Out, Up};
+        for (states, missing, damage_reports, is_beyond) in [
+            ([Up, Draining, Up], 0b011, 1, true),
+            ([Lost, Lost, Up], 0b011, 0, true),
+            ([Lost, Up, Up], 0b011, 1, true),
+            ([Up, Up, Up], 0b001, 1, false),
+            ([Up, Out, Up], 0b011, 1, false),
+            ([Lost, Out, Up], 0b011, 0, false),
+            ([Up, Up, Up], 0b011, 0, false),
+        ] {
+            let view = ClusterView::new((1..).zip(states).map(|(id, state)| Device {
+                id: DeviceId(id),
+                node: NodeId(id),
+                zone: "z".into(),
+                weight: 1,
+                state,
+            }));
+            let (code, devices) = (Some(meta::Code { data: 2, parity: 1 }), vec![1, 2, 3]);
+            let chunk = meta::ChunkRecord {
+                code,
+                devices,
+                missing,
+                damage_reports,
+                ..meta::ChunkRecord::default()
+            };
+            assert_eq!(is_beyond_repair(&chunk, &view), is_beyond, "{states:?} {missing:#b}");
+        }
+    }
 }

@@ -34,13 +34,14 @@ impl ActionRequest<'_> {
         Ok(prepared(self.with_folder(node.id, request, command).await?, message))
     }
 
-    pub(super) fn drain_device(&self, device: u64) -> Result<PreparedAction, Failure> {
+    pub(super) async fn drain_device(&self, device: u64) -> Result<PreparedAction, Failure> {
         self.current_device(device)?;
         let set = meta::SetDeviceState { device, state: DeviceState::Draining.into() };
         self.check_command(SetDeviceState(set))?;
-        let bytes = size(self.check_room_without(&[DeviceId(device)])?);
+        let drained_bytes = self.check_room_without(&[DeviceId(device)]).await?;
+        let bytes = size(drained_bytes);
         let message = format!("device {device} is draining: {bytes} will move away");
-        Ok(prepared(SetDeviceState(set), message))
+        Ok(PreparedAction { drained_bytes, ..prepared(SetDeviceState(set), message) })
     }
 
     pub(super) fn undrain_device(&self, device: u64) -> Result<PreparedAction, Failure> {
@@ -66,12 +67,13 @@ impl ActionRequest<'_> {
         }
         let removal = self.begin_removal(id);
         self.check_command(What::RemoveDevice(removal).into())?;
-        let bytes = size(self.check_room_without(&[DeviceId(id)])?);
+        let drained_bytes = self.check_room_without(&[DeviceId(id)]).await?;
+        let bytes = size(drained_bytes);
         let message = format!(
             "device {id} is leaving: {bytes} will move away; keep it mounted until the cluster has \
              removed it"
         );
-        Ok(prepared(What::RemoveDevice(removal), message))
+        Ok(PreparedAction { drained_bytes, ..prepared(What::RemoveDevice(removal), message) })
     }
 
     pub(super) async fn declare_device_lost(&self, id: u64) -> Result<PreparedAction, Failure> {
@@ -120,7 +122,12 @@ impl ActionRequest<'_> {
             What::ReplaceDevice(replace).into()
         };
         let path = path.unwrap_or_default();
-        let request = OfferFolderRequest { path, replaces: id, dry_run: false };
+        // The data of a working device must fit, or its removal would never end. For a dead one,
+        // a small disk is better than none.
+        let usage = self.actions.health.usage().remove(&DeviceId(id));
+        let moving = usage.filter(|_| removal.step() == meta::RemovalStep::Begin);
+        let needed_bytes = moving.map_or(0, |usage| usage.live_bytes);
+        let request = OfferFolderRequest { path, replaces: id, dry_run: false, needed_bytes };
         Ok(prepared(self.with_folder(old.node, request, command).await?, message))
     }
 

@@ -12,12 +12,12 @@ use super::{ActionRequest, conflict, prepared, size};
 const QUORUM_MAX: usize = 3;
 
 impl ActionRequest<'_> {
-    pub(super) fn drain_node(&self, name: &str) -> Result<PreparedAction, Failure> {
+    pub(super) async fn drain_node(&self, name: &str) -> Result<PreparedAction, Failure> {
         let node = find(self.view, name)?;
         let set = meta::SetNodeState { node: node.id, state: NodeState::Draining.into() };
-        let bytes = self.check_departure(&node, What::SetNodeState(set))?;
+        let bytes = self.check_departure(&node, What::SetNodeState(set)).await?;
         let message = format!("{} is draining: {} will move away", title(&node), size(bytes));
-        Ok(prepared(What::SetNodeState(set), message))
+        Ok(PreparedAction { drained_bytes: bytes, ..prepared(What::SetNodeState(set), message) })
     }
 
     pub(super) fn undrain_node(&self, name: &str) -> Result<PreparedAction, Failure> {
@@ -38,13 +38,13 @@ impl ActionRequest<'_> {
             return self.abandon_node(&node).await;
         }
         let what = What::RemoveNode(self.begin_removal(node.id));
-        let bytes = size(self.check_departure(&node, what.clone())?);
-        let node = title(&node);
+        let drained_bytes = self.check_departure(&node, what.clone()).await?;
+        let (node, bytes) = (title(&node), size(drained_bytes));
         let message = format!(
             "{node} is leaving: {bytes} will move away; keep it running until the cluster has \
              removed it"
         );
-        Ok(prepared(what, message))
+        Ok(PreparedAction { drained_bytes, ..prepared(what, message) })
     }
 
     pub(super) async fn declare_node_lost(&self, name: &str) -> Result<PreparedAction, Failure> {
@@ -56,6 +56,17 @@ impl ActionRequest<'_> {
             )));
         }
         self.abandon_node(&node).await
+    }
+
+    pub(super) fn forget_node(&self, name: &str) -> Result<PreparedAction, Failure> {
+        // A current node may have taken over the name, so look among the removed ones first.
+        let listed = self.view.nodes()?.into_iter().rfind(|node| {
+            let is_named = node.name == name || node.id.to_string() == name;
+            is_named && node.state() == NodeState::Removed && !node.forgotten
+        });
+        let node = listed.map_or_else(|| find(self.view, name), Ok)?;
+        let message = format!("{} is no longer listed, and still cannot return", title(&node));
+        Ok(prepared(What::ForgetNode(meta::ForgetNode { node: node.id }), message))
     }
 
     async fn abandon_node(&self, node: &meta::NodeRecord) -> Result<PreparedAction, Failure> {
@@ -74,7 +85,7 @@ impl ActionRequest<'_> {
 
     /// Checks that the other nodes can take over a node's votes and data. Returns the size of that
     /// data in bytes.
-    fn check_departure(&self, node: &meta::NodeRecord, what: What) -> Result<u64, Failure> {
+    async fn check_departure(&self, node: &meta::NodeRecord, what: What) -> Result<u64, Failure> {
         self.check_command(what.into())?;
         let alive = self.actions.health.alive();
         let is_silent = |node: &meta::NodeRecord| alive.get(&NodeId(node.id)) == Some(&false);
@@ -91,7 +102,7 @@ impl ActionRequest<'_> {
                 title(node)
             )));
         }
-        self.check_room_without(&self.devices_on(node)?)
+        self.check_room_without(&self.devices_on(node)?).await
     }
 
     fn devices_on(&self, node: &meta::NodeRecord) -> Result<Vec<DeviceId>, Failure> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use skep_placement::ids::NodeId;
 
 use super::source::{Fault, Faults, Overrides, Source};
-use super::values::{host_port, name, network, socket, web_url};
+use super::values::{host_port, name, network, node_name, socket, web_url};
 use super::{
     ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LimitsConfig, MemoryConfig,
     NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
@@ -62,7 +62,7 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
 }
 
 fn node(source: &mut Source) -> Option<NodeConfig> {
-    let node_name = source.required("node.name", name);
+    let node_name = source.required("node.name", node_name);
     let zone = source.parsed("node.zone", name).unwrap_or_else(|| "default".to_owned());
     let data_dir = source.required_path("node.data_dir");
     let master_key_file = source.required_path("node.master_key_file");

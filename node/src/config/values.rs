@@ -255,6 +255,14 @@ pub(super) fn network(text: &str) -> Result<IpNet, String> {
     })
 }
 
+/// Validates the name of a node. Commands take a node's name or its id, so the two must differ.
+pub(super) fn node_name(text: &str) -> Result<String, String> {
+    if text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(format!("`{text}` must not be a number, which commands take for a node's id"));
+    }
+    name(text)
+}
+
 /// Validates the name of a node or a zone.
 pub(super) fn name(text: &str) -> Result<String, String> {
     let fits = text.len() <= 63
@@ -263,5 +271,15 @@ pub(super) fn name(text: &str) -> Result<String, String> {
         Ok(text.to_owned())
     } else {
         Err(format!("`{text}` must be at most 63 letters, digits, `-`, `_` and `.`"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_is_refused_as_the_name_of_a_node() {
+        assert!(node_name("2").is_err() && node_name("n2").is_ok() && name("2").is_ok());
     }
 }

@@ -26,6 +26,7 @@
 mod choice;
 mod plan;
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -40,6 +41,7 @@ use super::limits::{COMPACTION_BYTES_PER_SECOND, MOVED_BYTES_MAX};
 use super::record::{HEADER_LENGTH, Location, RecordKind};
 use super::requests::WriterRequest;
 use super::segment::{RecordBlocks, RecordFault, Segment};
+use super::segment_check;
 use super::shard::ShardRecord;
 use super::shared::DeviceContext;
 use choice::SegmentPicker;
@@ -99,6 +101,8 @@ pub(super) struct Compactor {
     pub(super) worker: WorkerHandle,
     pub(super) interval: Duration,
     pub(super) segment_bytes: u64,
+    /// The time of the last check of the open segments.
+    pub(super) checked_at: Cell<Instant>,
 }
 
 impl Compactor {
@@ -289,12 +293,19 @@ impl Compactor {
         Ok(())
     }
 
+    /// Sleeps, and checks the open segments if that is due. A long or throttled compaction thus
+    /// does not delay the check.
     fn wait(&self, time: Duration) -> Result<(), CompactionError> {
         match self.open.recv_timeout(time) {
-            Err(RecvTimeoutError::Timeout) => Ok(()),
-            Err(RecvTimeoutError::Disconnected) => Err(CompactionError::Closed),
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return Err(CompactionError::Closed),
             Ok(nothing) => match nothing {},
         }
+        if self.checked_at.get().elapsed() >= self.interval && self.shared.failure().is_none() {
+            self.checked_at.set(Instant::now());
+            segment_check::run(&self.shared);
+        }
+        Ok(())
     }
 }
 

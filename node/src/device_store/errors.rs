@@ -73,8 +73,8 @@ pub enum OpenError {
     },
     /// The folder is a copy of the original device folder.
     #[error(
-        "the folder {} is a copy of {identity}: start with the original; if the original is gone \
-         for good, empty the folder, and the cluster will refill it",
+        "the folder {} is a copy of {identity}: start with the original; if the original will \
+         never be used again, run `skep device adopt` on the copy",
         .folder.display()
     )]
     Cloned {

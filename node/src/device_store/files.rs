@@ -4,7 +4,7 @@ use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -62,6 +62,12 @@ pub trait SegmentFile: Send + Sync + fmt::Debug {
     /// # Errors
     /// Any file system error.
     fn length(&self) -> io::Result<u64>;
+
+    /// Returns true if no folder lists the file any more.
+    ///
+    /// # Errors
+    /// Any file system error.
+    fn is_unlinked(&self) -> io::Result<bool>;
 
     /// Truncates or extends the file.
     ///
@@ -207,6 +213,10 @@ impl SegmentFile for SystemFile {
 
     fn length(&self) -> io::Result<u64> {
         Ok(self.file.metadata()?.len())
+    }
+
+    fn is_unlinked(&self) -> io::Result<bool> {
+        Ok(self.file.metadata()?.nlink() == 0)
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {

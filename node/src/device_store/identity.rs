@@ -2,7 +2,8 @@
 //!
 //! `skep-device.json` records the cluster, node and device ids, and its own inode number. In a
 //! copied folder the inode differs, so the copy is rejected. Otherwise two copies of one device
-//! could both acknowledge writes, and each would lack the other's data.
+//! could both acknowledge writes, and each would lack the other's data. Only an operator can
+//! [`adopt`] a copy.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -15,7 +16,7 @@ use skep_placement::ids::{ClusterId, DeviceId, NodeId};
 
 use super::errors::OpenError;
 use super::files::sync_folder;
-use super::recovery::REBUILD_MARK;
+use super::recovery::{LOSS_MARK, REBUILD_MARK, mark_for_rebuild};
 use super::segment_set::SEGMENT_FOLDER;
 use crate::folder_format::FORMAT;
 
@@ -99,7 +100,7 @@ pub(super) fn lock(folder: &Path) -> Result<File, OpenError> {
 /// Returns whether the folder is empty, ignoring leftovers of an interrupted initialization.
 pub(crate) fn is_vacant(folder: &Path) -> io::Result<bool> {
     // A new file system has `lost+found`.
-    let ours = ["lost+found", LOCK_FILE, TEMPORARY, REBUILD_MARK];
+    let ours = ["lost+found", LOCK_FILE, TEMPORARY, REBUILD_MARK, LOSS_MARK];
     for file in std::fs::read_dir(folder)? {
         let file = file?;
         let name = file.file_name();
@@ -171,21 +172,28 @@ pub(super) fn check_owner(folder: &Path, expected: DeviceIdentity) -> Result<u64
 }
 
 /// Checks that the folder has the expected identity and is not a copy.
-pub(super) fn check(
-    folder: &Path,
-    expected: DeviceIdentity,
-    accept_moved: bool,
-) -> Result<(), OpenError> {
+pub(super) fn check(folder: &Path, expected: DeviceIdentity) -> Result<(), OpenError> {
     let written_as = check_owner(folder, expected)?;
     let path = folder.join(IDENTITY_FILE);
     let inode = std::fs::metadata(&path).map_err(|source| OpenError::io(&path, source))?.ino();
     if written_as != inode {
-        if !accept_moved {
-            return Err(OpenError::Cloned { folder: folder.to_owned(), identity: expected });
-        }
-        write(folder, expected)?;
+        return Err(OpenError::Cloned { folder: folder.to_owned(), identity: expected });
     }
     Ok(())
+}
+
+/// Makes a copied folder the original, and returns its identity.
+///
+/// The copy may be incomplete or outdated. Its index is therefore rebuilt when it is opened, which
+/// also requests a scrub.
+pub(crate) fn adopt(folder: &Path) -> Result<DeviceIdentity, OpenError> {
+    let identity = identity_of(folder)?;
+    let identity = identity.ok_or_else(|| OpenError::NotADevice { folder: folder.to_owned() })?;
+    let _lock = lock(folder)?;
+    let marked = mark_for_rebuild(folder).and_then(|()| sync_folder(folder));
+    marked.map_err(|source| OpenError::io(folder, source))?;
+    write(folder, identity)?;
+    Ok(identity)
 }
 
 /// Returns whether the folder has an identity file.

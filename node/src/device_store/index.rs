@@ -100,6 +100,8 @@ pub(super) struct ShardIndex {
     backend: Box<dyn IndexBackend>,
     identity: DeviceIdentity,
     ledger: Mutex<Ledger>,
+    /// True if nothing was stored when the index was opened.
+    pub(super) is_new: bool,
 }
 
 impl ShardIndex {
@@ -111,7 +113,7 @@ impl ShardIndex {
     ) -> Result<Option<Self>, IndexError> {
         let is_new = backend.scan(Bound::Unbounded, &[0xff], 1)?.is_empty();
         if is_new {
-            return Ok(Some(Self { backend, identity, ledger: Mutex::default() }));
+            return Ok(Some(Self { backend, identity, ledger: Mutex::default(), is_new }));
         }
         let Some(stored) = backend.get(ledger::META_KEY)? else { return Ok(None) };
         let Some(mut ledger) = Ledger::decode_meta(&stored, identity) else { return Ok(None) };
@@ -124,7 +126,7 @@ impl ShardIndex {
                 ledger.load_segment(key, value).ok_or(IndexError::Damaged)?;
             }
         }
-        Ok(Some(Self { backend, identity, ledger: Mutex::new(ledger) }))
+        Ok(Some(Self { backend, identity, ledger: Mutex::new(ledger), is_new }))
     }
 
     pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {

@@ -115,6 +115,10 @@ impl SegmentFile for ReadOnlyFile {
         Ok(self.0.metadata()?.len())
     }
 
+    fn is_unlinked(&self) -> io::Result<bool> {
+        Ok(std::os::unix::fs::MetadataExt::nlink(&self.0.metadata()?) == 0)
+    }
+
     fn set_length(&self, _length: u64) -> io::Result<()> {
         read_only()
     }

@@ -35,7 +35,7 @@ pub const INDEX_FLUSH_BYTES: u64 = 1 << 30;
 /// The maximum number of index changes per batch during recovery.
 pub const RECOVERY_BATCH_MAX: usize = 4096;
 
-/// The interval between checks for segments to compact.
+/// The interval between checks for segments to compact, and for damage to open segments.
 pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a segment is left alone after its compaction has failed.

@@ -26,8 +26,6 @@ pub struct DeviceOptions {
     /// Allows initializing an empty folder. Set only when the device is added, never on a normal
     /// start.
     pub initialize: bool,
-    /// Accepts a copied folder as the new original. An operator sets this for a single start.
-    pub accept_moved: bool,
     /// The storage backend of the index.
     pub index: Arc<dyn IndexProvider>,
     /// The channel for events. The device also works without a receiver.
@@ -86,7 +84,6 @@ impl DeviceOptions {
             folder: folder.into(),
             identity,
             initialize: false,
-            accept_moved: false,
             index,
             events: None,
             segment_bytes: SEGMENT_BYTES,

@@ -103,11 +103,12 @@ pub(super) fn recover(
     let [large, small] = appender.positions();
     let positions = [large.or(read_to[0]), small.or(read_to[1])];
     index.commit(&[], Some(positions)).map_err(index_failed)?;
+    // The saved index must name the active segments, so that their loss is noticed after a crash.
+    let space = options.files.space(folder).map_err(|source| OpenError::io(folder, source))?;
+    if space.free_bytes >= FLUSH_BYTES_FREE {
+        index.flush().map_err(index_failed)?;
+    }
     if is_rebuild {
-        let space = options.files.space(folder).map_err(|source| OpenError::io(folder, source))?;
-        if space.free_bytes >= FLUSH_BYTES_FREE {
-            index.flush().map_err(index_failed)?;
-        }
         let shards = index.ledger().total.records;
         if shards > 0 {
             events.send(DeviceEvent::IndexRebuilt { device: events.device, shards });
@@ -126,6 +127,8 @@ fn ignore_full(appended: Result<(), AppendError>, folder: &Path) -> Result<(), O
 
 /// Opens the index, or creates an empty one if it does not match the segments. Also returns whether
 /// the index has to be rebuilt.
+///
+/// Only the index knows which segments there were, so a device without it must assume a loss.
 fn open_index(
     options: &DeviceOptions,
     segments: &SegmentSet,
@@ -140,13 +143,13 @@ fn open_index(
             provider.open(&index_folder).and_then(|backend| ShardIndex::open(backend, *identity));
         match opened {
             Ok(Some(index)) if fits(&index, segments, events) => {
+                if index.is_new && !options.initialize {
+                    mark_loss(folder);
+                }
                 let is_empty = index.ledger().segments.is_empty();
                 return Ok((index, is_empty && segments.count() > 0));
             }
-            Ok(outdated) => {
-                if outdated.is_some() {
-                    mark_loss(folder);
-                }
+            Ok(_outdated) => {
                 tracing::warn!(
                     folder = %folder.display(),
                     "the device's index does not match its segments; rebuilding it"
@@ -162,6 +165,7 @@ fn open_index(
         }
     }
     let failed = |source| OpenError::Index { folder: folder.clone(), source };
+    mark_loss(folder);
     provider.destroy(&index_folder).map_err(failed)?;
     let opened =
         provider.open(&index_folder).and_then(|backend| ShardIndex::open(backend, *identity));
@@ -265,7 +269,7 @@ fn read_newest(
 }
 
 /// Records that records are gone, before the index forgets them. A full disk must still open.
-fn mark_loss(folder: &Path) {
+pub(super) fn mark_loss(folder: &Path) {
     let marked = std::fs::write(folder.join(LOSS_MARK), b"")
         .and_then(|()| std::fs::File::open(folder)?.sync_all());
     if let Err(error) = marked {

@@ -218,6 +218,26 @@ impl Segment {
         Ok(Segment { header, file })
     }
 
+    /// Returns true if the file still has a copy of the header.
+    pub(super) fn has_header(&self) -> io::Result<bool> {
+        let mut copy = [0; LENGTH];
+        for at in COPIES_AT {
+            match self.file.read_exact_at(&mut copy, at) {
+                Ok(()) if SegmentHeader::decode(&copy) == Some(self.header) => return Ok(true),
+                Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => return Err(error),
+                Ok(()) | Err(_) => {}
+            }
+        }
+        Ok(false)
+    }
+
+    /// Writes both copies of the header again, durably.
+    pub(super) fn rewrite_header(&self) -> io::Result<()> {
+        let encoded = self.header.encode();
+        COPIES_AT.into_iter().try_for_each(|at| self.file.write_all_at(&encoded, at))?;
+        self.file.sync_data()
+    }
+
     pub(super) fn seed(&self, offset: u64) -> ChecksumSeed {
         ChecksumSeed {
             salt: self.header.salt,

@@ -142,6 +142,11 @@ impl SegmentSet {
         Ok(self.keep(Arc::new(segment)))
     }
 
+    /// Returns the segments whose files are open, which include the active ones.
+    pub(super) fn open(&self) -> Vec<Arc<Segment>> {
+        self.state().open.values().map(|open| Arc::clone(&open.segment)).collect()
+    }
+
     /// Makes sure that no segment created later gets this number or a lower one.
     pub(super) fn retire_number(&self, number: u64) {
         let mut state = self.state();
@@ -216,7 +221,7 @@ impl SegmentSet {
     }
 
     /// Returns the path of a segment's file.
-    fn path(&self, number: u64) -> Option<PathBuf> {
+    pub(super) fn path(&self, number: u64) -> Option<PathBuf> {
         let class = self.class(number)?;
         Some(self.folder.join(segment_name(class, number)))
     }
@@ -246,15 +251,16 @@ impl SegmentSet {
 
     fn keep(&self, segment: Arc<Segment>) -> Arc<Segment> {
         let mut state = self.state();
-        if state.open.len() >= self.open_max {
+        while state.open.len() >= self.open_max {
+            // Dropping a segment that is in use would close no file.
             let oldest = state
                 .open
                 .iter()
+                .filter(|(_number, open)| Arc::strong_count(&open.segment) == 1)
                 .min_by_key(|(_number, open)| open.last_use)
                 .map(|(number, _open)| *number);
-            if let Some(oldest) = oldest {
-                state.open.remove(&oldest);
-            }
+            let Some(oldest) = oldest else { break };
+            state.open.remove(&oldest);
         }
         if !state.known.contains_key(&segment.header.number) {
             // The segment was just removed. Caching its handle would keep the space allocated.
@@ -262,9 +268,8 @@ impl SegmentSet {
         }
         state.uses += 1;
         let last_use = state.uses;
-        state
-            .open
-            .insert(segment.header.number, OpenSegment { segment: Arc::clone(&segment), last_use });
-        segment
+        // If two threads have opened the file at once, both use the first handle.
+        let open = state.open.entry(segment.header.number);
+        Arc::clone(&open.or_insert(OpenSegment { segment, last_use }).segment)
     }
 }

@@ -5,6 +5,7 @@ mod device;
 mod faults;
 mod folder;
 mod format;
+mod loss;
 mod model;
 mod recovery;
 mod rocks;

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use super::appender::{AppendError, Appender};
 use super::batch::{PendingReply, WriterBatch};
 use super::errors::{ChangeError, PutError};
-use super::index::{IndexChange, IndexEntry};
+use super::index::{IndexChange, IndexEntry, IndexedPosition};
 use super::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
 use super::metrics;
 use super::options::DeviceOptions;
@@ -317,7 +317,11 @@ impl DeviceWriter {
                 .increment(refused as u64);
             index.commit(&[], Some(positions)).map_err(failed)?;
         }
-        if self.unflushed_bytes >= self.index_flush_bytes || batch.is_last {
+        // The saved index must name every segment with an acknowledged record. Otherwise the loss
+        // of that segment would go unnoticed after a crash.
+        let segment = |position: IndexedPosition| position.map(|position| position.segment);
+        let has_new_segment = positions.map(segment) != before.map(segment);
+        if has_new_segment || self.unflushed_bytes >= self.index_flush_bytes || batch.is_last {
             self.shared.flush_index().map_err(failed)?;
             self.unflushed_bytes = 0;
         }

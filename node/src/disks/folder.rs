@@ -4,6 +4,8 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
+use indicatif::HumanBytes;
+
 use crate::device_folders::{DeviceFolder, DeviceFoldersError};
 use crate::device_store::{DeviceIdentity, OpenError, identity_of, is_vacant};
 use crate::durable_file::FileError;
@@ -20,8 +22,8 @@ pub(crate) enum FolderRefusal {
     )]
     Overlaps { folder: PathBuf, taken: PathBuf },
     #[error(
-        "the folder {} holds {found} or a copy of it, and a disk cannot serve twice; empty the \
-         folder or choose another, and the cluster will fill it",
+        "the folder {} holds {found} or a copy of it, and a disk cannot serve twice; choose \
+         another folder, or run `skep device adopt` if this copy is to replace the original",
         .folder.display()
     )]
     Copied { folder: PathBuf, found: DeviceIdentity },
@@ -31,6 +33,12 @@ pub(crate) enum FolderRefusal {
         .folder.display(), .mount_point.display()
     )]
     NotMounted { folder: PathBuf, mount_point: PathBuf },
+    #[error(
+        "the data needs {}, but {} has only {} free; choose a larger disk, or spread the data with \
+         `skep device add` and `skep device remove`",
+        HumanBytes(*.needed_bytes), .folder.display(), HumanBytes(*.free_bytes)
+    )]
+    TooSmall { folder: PathBuf, needed_bytes: u64, free_bytes: u64 },
     #[error(transparent)]
     Device(#[from] OpenError),
     #[error(transparent)]
@@ -75,6 +83,22 @@ pub(super) fn check_place(folder: &Path, taken: &[PathBuf]) -> Result<(), Folder
     }
 }
 
+/// Checks that the file system that holds a folder, or would hold it, has this much free space.
+pub(super) fn check_room(folder: &Path, needed_bytes: u64) -> Result<(), FolderRefusal> {
+    let existing = folder.ancestors().find(|path| path.exists()).unwrap_or(folder);
+    let found = rustix::fs::statvfs(existing)
+        .map_err(|error| FileError::at("measure", existing)(error.into()))?;
+    let free_bytes = found.f_bavail.saturating_mul(found.f_frsize);
+    if free_bytes < needed_bytes {
+        return Err(FolderRefusal::TooSmall {
+            folder: folder.to_owned(),
+            needed_bytes,
+            free_bytes,
+        });
+    }
+    Ok(())
+}
+
 /// Checks that a folder is below the same mount point as before.
 ///
 /// A new disk and an unmounted one both leave an empty folder. But the folder of an unmounted disk
@@ -102,4 +126,17 @@ fn resolved(path: &Path) -> PathBuf {
         (Some(parent), Some(name)) => resolved(parent).join(name),
         _ => path.to_owned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_needs_room_for_the_data_that_is_to_move_there() {
+        let parent = tempfile::tempdir().unwrap();
+        let folder = parent.path().join("new");
+        check_room(&folder, 1).unwrap();
+        assert!(matches!(check_room(&folder, u64::MAX), Err(FolderRefusal::TooSmall { .. })));
+    }
 }

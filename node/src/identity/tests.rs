@@ -70,12 +70,12 @@ fn another_cluster_another_format_and_damage_are_refused() {
     assert!(message(data.check_vacant()).contains("already"));
     let path = folder.path().join(IDENTITY_FILE);
     let text = fs::read_to_string(&path).unwrap();
-    fs::write(&path, text.replace("\"format\": 3", "\"format\": 4, \"new\": true")).unwrap();
-    assert!(message(data.identity()).contains("has format 4; this version of skep knows format 3"));
-    fs::write(&path, text.replace("\"format\": 3", "\"format\": 2")).unwrap();
+    fs::write(&path, text.replace("\"format\": 4", "\"format\": 5, \"new\": true")).unwrap();
+    assert!(message(data.identity()).contains("has format 5; this version of skep knows format 4"));
+    fs::write(&path, text.replace("\"format\": 4", "\"format\": 2")).unwrap();
     let old = format!(
         "the data folder {} has format 2, from a development version of skep. This version \
-         needs format 3 and cannot convert it. Copy the files out with the version that \
+         needs format 4 and cannot convert it. Copy the files out with the version that \
          wrote them, then start with an empty folder.",
         folder.path().display()
     );

@@ -11,12 +11,13 @@ use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::{
     ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, PreparedAction,
 };
+use skep_api::protocols::ProtocolMeters;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
 
 use crate::cluster_actions::ClusterActions;
 use crate::master_key::MasterKey;
-use crate::status::StatusSource;
+use crate::status::{DetailsSource, StatusSource};
 use crate::tasks::Tasks;
 use crate::telemetry::Metrics;
 
@@ -126,6 +127,10 @@ impl Port {
         let (recent, tasks) = (tokio::sync::Mutex::default(), Arc::downgrade(tasks));
         Self { readiness, metrics, status, recent, actions, tasks, master }
     }
+
+    pub(super) fn details(&self) -> &DetailsSource {
+        &self.status.details
+    }
 }
 
 impl NodePort for Port {
@@ -177,6 +182,10 @@ impl NodePort for Port {
             *recent = Some((Instant::now(), status.clone()));
             status
         })
+    }
+
+    fn protocols(&self) -> &ProtocolMeters {
+        &self.status.details.protocols
     }
 
     fn tasks(&self) -> Vec<String> {

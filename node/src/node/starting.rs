@@ -28,7 +28,7 @@ use crate::disks::Disks;
 use crate::disks::watch::DiskWatcher;
 use crate::join::service::JoinService;
 use crate::rpc_server::{RpcRouter, RpcServer};
-use crate::status::StatusSource;
+use crate::status::{DetailsSource, StatusSource};
 use crate::storage::{Storage, StorageOptions};
 use crate::tasks::Tasks;
 use crate::workers::removal::RemovalWorker;
@@ -174,6 +174,7 @@ impl StartingNode {
             metadata: self.metadata.clone(),
             app: app.clone(),
             actions: port.actions.clone(),
+            details: port.details().clone(),
             port,
             maps: storage.maps.clone(),
             transport: storage.transport.clone(),
@@ -192,6 +193,7 @@ impl StartingNode {
             health: storage.health.clone(),
             peers: base.peers.clone(),
             growth: watch::Sender::new(None),
+            details: DetailsSource::new(base.identity.node, &base.config, base.tls.clone()),
         };
         let data_dir = base.config.node.data_dir.clone();
         self.tasks.spawn("growth", status.clone().measure_growth(data_dir, self.tasks.stopping()));

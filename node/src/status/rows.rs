@@ -9,7 +9,7 @@ use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::chunk::PgCount;
 use skep_placement::ids::{DatasourceId, RecordId};
 use skep_placement::profile::{Code, Profile};
-use skep_raft::wire::raft::v1::ReplicaStatus;
+use skep_raft::wire::raft::v1::{ElectionReason, ReplicaStatus};
 
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 use crate::cluster_map::{ClusterMap, DatasourceMap, code};
@@ -43,7 +43,8 @@ pub(super) fn is_below_profile(placed: &meta::PlacedChunk, profile: Profile) -> 
 
 pub(super) fn removed_nodes(system: &SystemView) -> Vec<String> {
     let newest_first = system.nodes().unwrap_or_default().into_iter().rev();
-    let removed = newest_first.filter(|node| node.state() == meta::NodeState::Removed);
+    let removed =
+        newest_first.filter(|node| node.state() == meta::NodeState::Removed && !node.forgotten);
     removed.map(|node| node.name).take(REMOVED_NODES_MAX).collect()
 }
 
@@ -69,6 +70,7 @@ pub(super) fn node_row(node: meta::NodeRecord, alive: bool) -> NodeStatus {
         version: node.version,
         clock_offset_ms: None,
         silent_seconds: None,
+        certificate_expires_at: None,
     }
 }
 
@@ -152,6 +154,9 @@ pub(super) fn group_row(
         named.chain(recorded).find(|(id, _)| id == raft_id).map_or(0, |(_, node)| node)
     };
     let leads = own.any(|replica| replica.state == "leader");
+    let lags = report.into_iter().flat_map(|report| &report.lags);
+    let slowest = lags.filter(|lag| lag.entries > 0).max_by_key(|lag| lag.entries);
+    let elected = report.filter(|report| report.election_reason() != ElectionReason::Unspecified);
     GroupStatus {
         id: group.id,
         name,
@@ -168,6 +173,16 @@ pub(super) fn group_row(
         lag: report
             .map(|report| report.lags.iter().map(|lag| lag.entries).max().unwrap_or(report.lag))
             .unwrap_or_default(),
+        lag_ms: slowest.map_or(0, |lag| lag.lag_ms),
+        lagging_node: slowest.map(|lag| node_of(&lag.raft_id)),
+        committed: report.map_or(0, |report| report.commit_index),
+        log_bytes: report.map_or(0, |report| report.log_bytes),
+        snapshot_age_seconds: report.and_then(|report| report.snapshot_age_seconds),
+        election_reason: elected.map(|report| {
+            let name = report.election_reason().as_str_name();
+            name.trim_start_matches("ELECTION_REASON_").to_lowercase()
+        }),
+        election_seconds_ago: elected.map(|report| report.leading_seconds),
         term: report.map_or(0, |report| report.term),
         entries_since_snapshot: report
             .map_or(0, |report| report.last_log_index.saturating_sub(report.snapshot_index)),
@@ -196,6 +211,7 @@ pub(super) fn datasource_row(
         quota_entries: record.quota_entries,
         policy,
         frozen: record.frozen,
+        pruning_paused: record.pruning_paused,
         ..row
     }
 }
@@ -243,6 +259,10 @@ pub(super) fn counted_row(row: DatasourceStatus, totals: &meta::GroupTotals) -> 
         stored_bytes: totals.stored_bytes,
         chunks: totals.chunks,
         versions: totals.versions,
+        old_version_bytes: totals
+            .version_bytes
+            .saturating_sub(totals.logical_bytes)
+            .saturating_sub(totals.unlinked_bytes),
         condemned_bytes: awaiting_collection(totals),
         unlinked_bytes: totals.unlinked_bytes,
         locks: totals.locks,
@@ -315,6 +335,17 @@ mod tests {
             total_bytes: 1_800,
         };
         assert_eq!(disk_usage(&vec![device; 3], awaiting_collection(&totals)), expected);
+    }
+
+    #[test]
+    fn old_versions_are_neither_current_nor_just_deleted() {
+        let totals = meta::GroupTotals {
+            version_bytes: 1_000,
+            logical_bytes: 600,
+            unlinked_bytes: 100,
+            ..meta::GroupTotals::default()
+        };
+        assert_eq!(counted_row(DatasourceStatus::default(), &totals).old_version_bytes, 300);
     }
 
     #[test]

@@ -1,15 +1,17 @@
-//! Collects the reports of all nodes' workers, and sums up the state of background work.
+//! Collects the reports of all nodes and their workers, and sums up the state of background work.
 
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use skep_api::ports::{ClusterStatus, DeviceStatus, ProgressStatus, WorkerStatus};
 use skep_metadata::wire::meta::v1::NodeState;
+use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::{DeviceId, NodeId};
 use skep_raft::handle::Metadata;
 use skep_raft::workers::{WorkerName, WorkerState};
 use tokio::time::timeout;
 
+use super::details::NodeDetails;
 use super::rows::LEAVING;
 use super::{DatasourceCounters, RESPONSE_TIMEOUT, StatusSource};
 use crate::admin_rpc::wire::ListWorkersRequest;
@@ -22,26 +24,47 @@ pub(crate) fn local(metadata: &Metadata) -> Vec<WorkerStatus> {
     reports.map(|report| WorkerStatus::of(metadata.node().0, report)).collect()
 }
 
+/// A node's account of itself.
+pub(super) struct NodeReport {
+    node: NodeId,
+    workers: Vec<WorkerStatus>,
+    details: NodeDetails,
+}
+
+impl NodeReport {
+    pub(super) fn add_to(self, status: &mut ClusterStatus) {
+        status.workers.extend(self.workers);
+        self.details.add_to(status, self.node);
+    }
+}
+
 impl StatusSource {
-    /// Returns a row for each worker on each node.
-    pub(super) async fn workers(&self, map: &ClusterMap) -> Vec<WorkerStatus> {
+    /// Returns the report of each node.
+    pub(super) async fn node_reports(&self, map: &ClusterMap) -> Vec<NodeReport> {
         let nodes = map.nodes.values().filter(|node| node.state() != NodeState::Removed);
-        let asked: Vec<_> = nodes.map(|node| self.workers_of(NodeId(node.id))).collect();
-        join_all(asked).await.concat()
+        let asked: Vec<_> = nodes.map(|node| self.report_of(NodeId(node.id))).collect();
+        join_all(asked).await
     }
 
-    async fn workers_of(&self, node: NodeId) -> Vec<WorkerStatus> {
+    async fn report_of(&self, node: NodeId) -> NodeReport {
         if node == self.node {
-            return local(&self.metadata);
+            let details = self.details.report(&self.metadata);
+            return NodeReport { node, workers: local(&self.metadata), details };
         }
         let asked = async {
             let mut client = AdminClient::new(self.peers.channel(node).ok()?);
-            let reply = client.list_workers(ListWorkersRequest {}).await.ok()?;
-            serde_json::from_str(&reply.into_inner().json).ok()
+            Some(client.list_workers(ListWorkersRequest {}).await.ok()?.into_inner())
         };
-        timeout(RESPONSE_TIMEOUT, asked).await.ok().flatten().unwrap_or_else(|| {
+        let reply = timeout(RESPONSE_TIMEOUT, asked).await.ok().flatten().unwrap_or_default();
+        let workers = serde_json::from_str(&reply.json).unwrap_or_else(|_silent| {
             WorkerName::ALL.iter().map(|name| WorkerStatus::silent(node.0, *name)).collect()
-        })
+        });
+        let details = serde_json::from_str(&reply.details_json);
+        NodeReport {
+            node,
+            workers,
+            details: details.unwrap_or_else(|_silent| NodeDetails::silent(node)),
+        }
     }
 }
 
@@ -56,8 +79,11 @@ pub(super) fn sum_up(
     };
     // The count of chunks on unresponsive devices lags, so check the device states as well.
     let is_missed = |device: &DeviceStatus| {
-        matches!(&*device.state, "silent" | "failed")
-            && map.view.state(DeviceId(device.id)).keeps_places()
+        let state = map.view.state(DeviceId(device.id));
+        // The chunks on a draining device are queued for a move, so they never count as silent.
+        let is_needed =
+            state.keeps_places() || (state == DeviceState::Draining && status.repair_queue > 0);
+        is_needed && matches!(&*device.state, "silent" | "failed")
     };
     status.full_redundancy = !counted.is_empty()
         && map.datasources.keys().all(|id| counted.get(&id.0).is_some_and(is_whole))
@@ -72,6 +98,31 @@ pub(super) fn sum_up(
         if *node == status.answered_by && state == WorkerState::Paused.as_str() {
             let advice = format!("`skep worker resume {name}` lets it continue");
             status.warnings.push(format!("the worker {name} is paused; {advice}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_metadata::wire::meta::v1::GroupTotals;
+    use skep_placement::cluster_view::{ClusterView, Device};
+
+    use super::*;
+    use crate::status::BelowProfile;
+
+    #[test]
+    fn a_silent_device_is_missed_until_it_has_been_drained() {
+        let (id, state) = (DeviceId(1), DeviceState::Draining);
+        let device = Device { id, node: NodeId(1), zone: "z".into(), weight: 1, state };
+        let map = ClusterMap { view: ClusterView::new([device]), ..ClusterMap::default() };
+        for repair_queue in [0, 1] {
+            let totals = GroupTotals { repair_queue, ..GroupTotals::default() };
+            let counters = DatasourceCounters { totals, below_profile: BelowProfile::default() };
+            let row = DeviceStatus { id: 1, state: "silent".into(), ..DeviceStatus::default() };
+            let mut status =
+                ClusterStatus { repair_queue, devices: vec![row], ..ClusterStatus::default() };
+            sum_up(&mut status, &map, &BTreeMap::from([(1, counters)]));
+            assert_eq!(status.full_redundancy, repair_queue == 0);
         }
     }
 }

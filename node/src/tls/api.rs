@@ -7,8 +7,9 @@ use std::sync::Arc;
 use rustls::ServerConfig;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use time::OffsetDateTime;
 
-use super::{TlsError, provider};
+use super::{TlsError, provider, renewal};
 
 /// Builds the API listener's TLS configuration (TLS 1.2 and 1.3, HTTP/2 and HTTP/1.1).
 ///
@@ -37,4 +38,30 @@ pub fn server_config(
         .map_err(|error| at(certificate_file, &error))?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(Arc::new(config))
+}
+
+/// Returns the expiry of the first certificate in a PEM file, or `None` if it cannot be read.
+pub fn ends_at(certificate_file: &Path) -> Option<OffsetDateTime> {
+    renewal::ends_at(&CertificateDer::from_pem_file(certificate_file).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
+
+    use super::*;
+    use crate::tls::testing::{CLUSTER, authority, credentials, now};
+
+    #[test]
+    fn a_chain_expires_with_its_first_certificate() {
+        let own = credentials(&authority(), CLUSTER, 4, now());
+        let pem = [&own.certificate, &own.authority].map(|der| {
+            let text = STANDARD.encode(der);
+            format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
+        });
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, pem.concat()).unwrap();
+        assert_eq!(ends_at(file.path()), Some(renewal::ends_at(&own.certificate).unwrap()));
+    }
 }

@@ -6,13 +6,15 @@
 //!
 //! Invariant: an instance is deleted only after every voter has the command that listed it. A
 //! deletion cannot be undone, and a group that loses its quorum may be recovered from an older
-//! replica.
+//! replica. What was listed before such a recovery is deleted only once its successor was read,
+//! because the command that listed it may never have been committed.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
+use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId, Revision};
@@ -22,7 +24,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::calls::GroupCalls;
-use crate::chunk_io::{Groups, clock_stamp, instance_id, instance_record};
+use crate::chunk_io::{Chunks, Groups, clock_stamp, instance_id, instance_record};
 use crate::chunk_rpc::ShardTransport;
 use crate::cluster_map::ClusterMaps;
 use crate::device_store::ShardKey;
@@ -43,8 +45,9 @@ const WAITED_FOR_MAX: Duration = Duration::from_secs(600);
 #[derive(Clone, Debug)]
 pub struct CollectWorker {
     metadata: Arc<dyn Groups>,
-    maps: ClusterMaps,
-    transport: Arc<dyn ShardTransport>,
+    pub(super) maps: ClusterMaps,
+    pub(super) transport: Arc<dyn ShardTransport>,
+    chunks: Chunks,
     worker: WorkerHandle,
 }
 
@@ -54,9 +57,10 @@ impl CollectWorker {
         metadata: Arc<dyn Groups>,
         maps: ClusterMaps,
         transport: Arc<dyn ShardTransport>,
+        chunks: Chunks,
     ) -> Self {
         let worker = WorkerHandle::unregistered(WorkerName::Collection);
-        Self { metadata, maps, transport, worker }
+        Self { metadata, maps, transport, chunks, worker }
     }
 
     /// Runs until `stop` is cancelled, for the groups that `raft` leads.
@@ -117,7 +121,7 @@ impl CollectWorker {
             let page = self.page(group, after).await?;
             let mut deletions: Vec<BoxFuture<'_, Option<meta::InstanceId>>> = Vec::new();
             for record in page.instances.iter().filter(|record| record.index <= replicated) {
-                deletions.push(Box::pin(self.delete(record)));
+                deletions.push(Box::pin(self.delete(group, record, replicated)));
             }
             let deletions = stream::iter(deletions).buffer_unordered(CONCURRENCY);
             let gone: Vec<meta::InstanceId> =
@@ -133,8 +137,18 @@ impl CollectWorker {
 
     /// Deletes all shards of an instance. Returns the instance's id once no device in service has
     /// any of its shards.
-    async fn delete(&self, record: &meta::DeleteRecord) -> Option<meta::InstanceId> {
+    async fn delete(
+        &self,
+        group: GroupId,
+        record: &meta::DeleteRecord,
+        replicated: u64,
+    ) -> Option<meta::InstanceId> {
         let stored = record.instance.as_ref()?;
+        if precedes_recovery(record.index, replicated)
+            && !self.chunks.secure_successor(DatasourceId(group.0), stored).await
+        {
+            return None;
+        }
         let instance = instance_id(stored.instance.as_ref()?);
         let mut is_gone = true;
         for (shard, device) in (0..).zip(&stored.devices) {
@@ -202,4 +216,10 @@ impl CollectWorker {
         let done = self.metadata.propose(group, command, Instant::now() + DEADLINE).await;
         done.map(|_done| ()).map_err(|error| error.to_string())
     }
+}
+
+/// Returns true if the group was recovered between two log indexes. Only a recovery advances the
+/// index that far.
+pub(super) fn precedes_recovery(listed: u64, replicated: u64) -> bool {
+    replicated.saturating_sub(listed) >= LOST_ENTRIES_MAX
 }

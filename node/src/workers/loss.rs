@@ -1,7 +1,8 @@
 //! Requests a scrub when a device of this node has lost records. The device cannot name the shards
 //! that it has lost, so only a pass over the chunk records finds them.
 //!
-//! Invariant: a device keeps its mark until the system group has recorded the request.
+//! Invariant: a device keeps its mark until the system group has recorded the request. The loss
+//! then stays open in each datasource until a pass that began after it has read every shard.
 
 use std::time::Duration;
 
@@ -39,9 +40,7 @@ pub(crate) async fn run(metadata: Metadata, local: LocalDevices) {
     }
 }
 
-/// Returns true if a datasource has not finished the pass that the loss at `loss_at` has caused.
+/// Returns true if a datasource has not read all its shards since the loss at `loss_at`.
 pub(crate) fn is_unchecked(loss_at: u64, datasource: &meta::ScrubRecord) -> bool {
-    let pass = datasource.pass.unwrap_or_default();
-    let is_under_way = pass.hurried && pass.finished_at == 0;
-    pass.request < loss_at || (pass.request == loss_at && is_under_way)
+    datasource.pass.unwrap_or_default().completed_request < loss_at
 }

@@ -128,8 +128,9 @@ async fn is_allowed(metadata: &Metadata, datasource: DatasourceId) -> bool {
     let Ok(view) = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await else {
         return false;
     };
+    let Ok(Some(record)) = view.datasource(datasource) else { return false };
     // Nobody can restore the deleted files of a frozen datasource, so they must stay.
-    if !matches!(view.datasource(datasource), Ok(Some(record)) if !record.frozen) {
+    if record.frozen || record.pruning_paused {
         return false;
     }
     if !matches!(is_past_in_use(&view), Ok(false)) {

@@ -1,7 +1,9 @@
 //! Retires leaving nodes and devices once they are empty. It runs on the system group's leader.
 //!
-//! Invariant: **nothing is retired while a chunk record or a quorum depends on it.** The worker
-//! has no durable state of its own, so the next leader simply checks again.
+//! Invariant: **nothing is retired while a chunk record or a quorum depends on it.** A paused
+//! gateway may still be about to record a shard, so every datasource closes the devices before the
+//! last search of its records. The worker has no durable state of its own, so the next leader
+//! simply checks again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,8 +16,9 @@ use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use crate::chunk_io::content_command;
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
-use crate::cluster_actions::{ChunkScope, ClusterActions};
+use crate::cluster_actions::{ChunkScope, ClusterActions, DEADLINE, is_beyond_repair};
 use crate::cluster_map::ClusterMap;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -76,11 +79,27 @@ impl RemovalWorker {
             let since = earlier.get(&leaver.since).copied().unwrap_or_else(Instant::now);
             self.unused_since.insert(leaver.since, since);
             let is_empty = since.elapsed() >= ORPHANED_AFTER || self.has_no_shards(&leaver).await;
-            if is_empty && self.worker.try_admit(1) {
+            if !is_empty || !self.worker.try_admit(1) {
+                continue;
+            }
+            self.close(&view, &leaver.devices).await?;
+            if !self.is_named(&view, &leaver.devices).await? {
                 self.actions.propose(leaver.finish.into()).await?;
                 tracing::info!(node = %leaver.node, devices = ?leaver.devices, "a removal is done");
                 self.worker.done(1);
             }
+        }
+        Ok(())
+    }
+
+    /// Makes every datasource refuse further shards on these devices.
+    async fn close(&self, view: &SystemView, devices: &[DeviceId]) -> Result<(), Failure> {
+        let devices = devices.iter().map(|device| device.0).collect();
+        let close = meta::CloseDevices { devices, topology: topology(view)? };
+        let command = content_command(meta::content_command::What::CloseDevices(close));
+        for datasource in view.datasources()? {
+            let (group, deadline) = (GroupId(datasource.id), Instant::now() + DEADLINE);
+            self.actions.metadata.propose(group, command.clone(), deadline).await?;
         }
         Ok(())
     }
@@ -100,11 +119,13 @@ impl RemovalWorker {
         }))
     }
 
-    /// Returns true if a chunk record may still name one of these draining devices.
+    /// Returns true if a chunk record may still name one of these draining devices. A chunk that is
+    /// beyond repair does not count, because it would never move.
     async fn is_named(&self, view: &SystemView, devices: &[DeviceId]) -> Result<bool, Failure> {
         let Ok(map) = ClusterMap::build(view) else { return Ok(true) };
         let names = |chunk: &meta::ChunkRecord| {
             chunk.device_ids().iter().any(|device| devices.contains(device))
+                && !is_beyond_repair(chunk, &map.view)
         };
         for pool in map.datasources.values().filter_map(|source| map.pools.get(&source.pool)) {
             // A placement group keeps a device that has no substitute, and still writes to it.
@@ -132,10 +153,15 @@ impl RemovalWorker {
     }
 }
 
+fn topology(view: &SystemView) -> Result<u64, Failure> {
+    Ok(view.cluster()?.map_or(0, |cluster| cluster.topology))
+}
+
 fn leavers(view: &SystemView) -> Result<Vec<Leaver>, Failure> {
+    let topology_was = Some(topology(view)?);
     let finish = |id, leaving_since_was| {
         let step = meta::RemovalStep::Finish.into();
-        meta::Removal { id, step, leaving_since_was, ..meta::Removal::default() }
+        meta::Removal { id, step, leaving_since_was, topology_was, ..meta::Removal::default() }
     };
     let (mut nodes, mut devices) = (view.nodes()?, view.devices()?);
     nodes.retain(|node| node.leaving_since != 0 && node.state() != meta::NodeState::Removed);

@@ -17,7 +17,7 @@ use skep_metadata::wire::meta::v1::query::What;
 use skep_placement::ids::{ChunkId, DatasourceId};
 use skep_placement::repair_plan::{RepairPlan, WaitReason};
 use skep_raft::handle::Metadata;
-use skep_raft::workers::{WorkerHandle, WorkerName};
+use skep_raft::workers::{Transfers, WorkerHandle, WorkerName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -169,7 +169,8 @@ impl RepairWorker {
         if (self.lane == Lane::Move && record.missing != 0) || !leads().await {
             return Ok(None);
         }
-        let receiver = match self.chunks.plan_repair(datasource, chunk, &record)? {
+        let plan = self.chunks.plan_repair(datasource, chunk, &record)?;
+        let receiver = match &plan {
             RepairPlan::Fill(shards) => shards.first().map(|(_, device)| *device),
             RepairPlan::ReEncode { devices, .. } => devices.first().copied(),
             RepairPlan::Nothing | RepairPlan::Wait(WaitReason::TooFewShards { .. }) => None,
@@ -181,6 +182,7 @@ impl RepairWorker {
             return Ok(None);
         }
         let _busy = self.worker.busy();
+        self.worker.begin_transfers(transfers_of(&plan, &record));
         let repaired = match receiver {
             Some(to) if self.nodes.delegate_repair(to, datasource, chunk).await => Repaired::Done,
             // This node may reach devices that the receiver cannot.
@@ -190,5 +192,22 @@ impl RepairWorker {
             self.worker.done(bytes);
         }
         Ok(Some(repaired))
+    }
+}
+
+/// Returns the devices whose shards a plan replaces, and those that get the new shards.
+fn transfers_of(plan: &RepairPlan, record: &meta::ChunkRecord) -> Transfers {
+    let old = record.device_ids();
+    match plan {
+        RepairPlan::Fill(shards) => {
+            let replaced = shards.iter().filter_map(|(shard, _)| old.get(usize::from(*shard)));
+            let targets = shards.iter().map(|(_, device)| *device).collect();
+            Transfers { sources: replaced.copied().collect(), targets }
+        }
+        RepairPlan::ReEncode { devices, .. } => Transfers {
+            sources: old.into_iter().collect(),
+            targets: devices.iter().copied().collect(),
+        },
+        RepairPlan::Nothing | RepairPlan::Wait(_) => Transfers::default(),
     }
 }

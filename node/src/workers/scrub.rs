@@ -123,11 +123,13 @@ impl ScrubWorker {
         if !self.metadata.is_leader(group).await {
             return None;
         }
+        let system = self.metadata.scrub_record(GroupId::SYSTEM)?;
         let schedule = ScrubSchedule {
             now: clock_stamp().0,
             period: u64::try_from(self.period.as_micros()).ok()?,
             created_at: self.metadata.system_stale().cluster().ok()??.created_at,
-            request: self.metadata.scrub_record(GroupId::SYSTEM)?.requested_at,
+            request: system.requested_at,
+            loss_at: system.loss_at,
         };
         Some((schedule, self.metadata.scrub_record(group)?))
     }
@@ -174,7 +176,7 @@ impl ScrubWorker {
             }
         }
         if !page.more {
-            (pass.finished_at, pass.total_bytes) = (clock_stamp().0, pass.done_bytes);
+            schedule::finish(&mut pass, clock_stamp().0);
             tracing::info!(%datasource, ?pass, "the scrub has finished a pass");
         }
         Ok(pass)

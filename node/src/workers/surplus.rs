@@ -6,6 +6,8 @@
 //!   recovery from any voter finds its shards.
 //! - A deletion names that command's index, and the device keeps a copy that was written for a
 //!   higher revision. So a deletion may arrive at any time, even after the shard has moved back.
+//! - A copy that was listed before a recovery is kept until the recorded device has the shard. The
+//!   move may never have been committed, and the lost majority may have freed its new copy.
 
 use futures_util::{StreamExt, stream};
 use skep_metadata::wire::meta::v1 as meta;
@@ -14,7 +16,7 @@ use skep_placement::ids::{DeviceId, Revision};
 use skep_raft::errors::ProposeError;
 
 use super::calls::{GroupCallError, GroupCalls};
-use super::collect::{CONCURRENCY, CollectWorker, PAGE};
+use super::collect::{CONCURRENCY, CollectWorker, PAGE, precedes_recovery};
 use crate::chunk_rpc::{ShardTransport, TransportError};
 use crate::device_store::{ShardHeader, ShardKey};
 
@@ -33,7 +35,8 @@ impl CollectWorker {
             };
             after = page.copies.last().filter(|_| page.more).and_then(|record| record.copy);
             page.copies.retain(|record| record.index <= replicated);
-            let deletions = stream::iter(page.copies).map(|record| self.free(record));
+            let deletions =
+                stream::iter(page.copies).map(|record| self.free(group, record, replicated));
             let copies: Vec<_> = deletions
                 .buffer_unordered(CONCURRENCY)
                 .filter_map(std::future::ready)
@@ -50,12 +53,54 @@ impl CollectWorker {
         }
     }
 
-    async fn free(&self, record: meta::SurplusRecord) -> Option<meta::SurplusRecord> {
+    async fn free(
+        &self,
+        group: GroupCalls<'_>,
+        record: meta::SurplusRecord,
+        replicated: u64,
+    ) -> Option<meta::SurplusRecord> {
         let copy = record.copy?;
         let key = ShardKey { instance: copy.instance?.into(), shard: copy.shard.try_into().ok()? };
+        if precedes_recovery(record.index, replicated) {
+            self.confirm_move(group, DeviceId(copy.device), key).await?;
+        }
         fail::fail_point!("move-before-free");
         let up_to = Revision(record.index);
         self.delete_shard(DeviceId(copy.device), key, up_to, record.since).await.then_some(record)
+    }
+
+    /// Returns `None` if the chunk may still need the copy on `device`. If the recorded copy is
+    /// absent, the chunk is queued for repair.
+    async fn confirm_move(
+        &self,
+        group: GroupCalls<'_>,
+        device: DeviceId,
+        key: ShardKey,
+    ) -> Option<()> {
+        if self.maps.current().view.state(device).is_gone() {
+            return Some(());
+        }
+        let chunk = match self.transport.stat(device, key).await {
+            Err(TransportError::NotFound(_)) => return Some(()),
+            found => Some(found.ok()?.chunk.0.into()),
+        };
+        let query = meta::query::What::Chunk(meta::ChunkQuery { chunk });
+        let instance = Some(key.instance.into());
+        let record = match group.ask(query).await.ok()? {
+            meta::answer::What::Chunk(record) if record.instance == instance => record,
+            _replaced_or_released => return Some(()),
+        };
+        let (missing, revision) = (1 << key.shard, Some(record.revision));
+        if record.missing & missing != 0 {
+            return None;
+        }
+        let recorded = DeviceId(*record.devices.get(usize::from(key.shard))?);
+        let found = self.transport.stat(recorded, key).await;
+        if matches!(found, Err(TransportError::NotFound(_))) {
+            let report = meta::ReportDamage { chunk, instance, missing, revision };
+            group.propose(What::ReportDamage(report)).await.ok()?;
+        }
+        found.ok().map(|_header| ())
     }
 }
 

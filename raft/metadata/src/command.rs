@@ -72,7 +72,7 @@ use crate::state::GroupKind;
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::topology;
 use crate::state::transaction::Transaction;
-use crate::state::{audit, idempotent, reach, root};
+use crate::state::{audit, closed_devices, idempotent, reach, root};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
@@ -171,6 +171,7 @@ fn content(transaction: &mut Transaction<'_>, command: &ContentCommand) -> Resul
         What::AdvanceHorizon(command) => repair::advance_horizon(transaction, command),
         What::BeginScan(command) => scan::begin(transaction, command),
         What::ContinueScan(command) => scan::advance(transaction, command),
+        What::CloseDevices(command) => closed_devices::close(transaction, command),
         What::ReleaseCopy(command) => surplus::release(transaction, command),
         What::SurplusDeleted(command) => surplus::deleted(transaction, command),
         What::TakeContentsApart(command) => collect::take_apart(transaction, command),

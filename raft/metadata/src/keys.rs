@@ -83,7 +83,7 @@ pub use by_id::ByIdKey;
 pub use change::ChangeKey;
 pub use chat::{
     ActivityPositionKey, DeletedMessageKey, InboxKey, MailDueKey, MessageByIdKey, MessageKey,
-    ParticipantKey, Room, RoomKey, SignalKey, WatchByUserKey, WatchKey,
+    ParticipantKey, ReadMarkKey, Room, RoomKey, SignalKey, WatchByUserKey, WatchKey,
 };
 pub use chunk::ChunkKey;
 pub use cluster::ClusterKey;
@@ -134,8 +134,8 @@ pub use security::{AuditArchiveKey, AuditSettingsKey, PolicyDigestKey, PolicyGro
 pub use session::SessionKey;
 pub use sign_in::{FactorsKey, OidcKey, SignInRulesKey};
 pub use singleton::{
-    AppliedIndexKey, ChecksumKey, FeedBeginKey, FormatKey, HistoryHorizonKey, HorizonKey,
-    LimitsKey, RightsIndexKey, RightsRevisionKey, StampKey, TotalsKey, applied,
+    AppliedIndexKey, ChecksumKey, ClosedDevicesKey, FeedBeginKey, FormatKey, HistoryHorizonKey,
+    HorizonKey, LimitsKey, RightsIndexKey, RightsRevisionKey, StampKey, TotalsKey, applied,
 };
 pub use sums::SumsKey;
 pub use surplus::SurplusKey;
@@ -204,6 +204,7 @@ pub enum KeyKind {
     Scrub = 47,
     Damaged = 62,
     Surplus = 63,
+    ClosedDevices = 140,
     Inline = 48,
     Room = 49,
     Message = 50,
@@ -216,6 +217,7 @@ pub enum KeyKind {
     ActivityPosition = 57,
     Signal = 58,
     MailDue = 59,
+    ReadMark = 135,
     DownloadCount = 60,
     Pause = 61,
     Cluster = 64,

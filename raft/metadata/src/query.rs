@@ -18,6 +18,7 @@ mod past;
 mod people;
 mod prune;
 mod queues;
+mod unreadable;
 mod versions;
 mod visible;
 mod walk;
@@ -25,7 +26,8 @@ mod walk;
 use skep_placement::ids::{ChunkId, EntryId};
 
 use crate::keys::{
-    AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, StampKey, TotalsKey,
+    AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, ScrubKey, StampKey,
+    TotalsKey,
 };
 use crate::state::path::{Located, Lookup};
 use crate::state::reach::{self, Sight, Trail};
@@ -71,11 +73,23 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
     match &query.what {
         None => Ok(absent(0)),
         Some(What::Stat(query)) => stat(sight, query),
-        Some(What::List(query)) => list::list(sight, query),
+        Some(What::List(query)) => {
+            let mut found = list::list(sight, query)?;
+            if let Found::List(page) = &mut found
+                && query.with_author
+                && query.at == 0
+            {
+                page.entries.iter_mut().try_for_each(|shown| entry::add_author(state, shown))?;
+            }
+            Ok(found)
+        }
         Some(What::Versions(query)) => versions::versions(sight, query),
         Some(What::Content(query)) => content::content(sight, query),
         Some(What::Totals(_)) => {
             Ok(Found::Totals(read::get(state, &TotalsKey {})?.unwrap_or_default()))
+        }
+        Some(What::Scrub(_)) => {
+            Ok(Found::Scrub(read::get(state, &ScrubKey {})?.unwrap_or_default()))
         }
         Some(What::Downloads(query)) => Ok(match query.link.as_ref().try_into() {
             Ok(link) => {
@@ -90,6 +104,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::LocateMany(query)) => locate::many(sight, query),
         Some(What::Walk(query)) => walk::walk(sight, query),
         Some(What::Damaged(query)) => queues::damaged(state, query),
+        Some(What::Unreadable(query)) => unreadable::versions(state, query),
         Some(What::Surplus(query)) => queues::surplus(state, query),
         Some(What::Placed(query)) => queues::placed(state, query),
         Some(What::Condemned(query)) => queues::delete_list(state, query),
@@ -129,6 +144,9 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
     if query.with_meta {
         shown.meta = entry::notes(state, located.entry, by_id.as_ref())?;
         shown.meta.extend(entry::own_note(state, located.entry, &query.user)?);
+    }
+    if query.with_author {
+        entry::add_author(state, &mut shown)?;
     }
     shown.created_at = by_id.map_or(0, |record| record.created_at);
     let mut shown = sight.present(shown, &sight.trail(&located)?);

@@ -8,6 +8,7 @@
 
 pub mod audit;
 pub(crate) mod chunk;
+pub(crate) mod closed_devices;
 pub(crate) mod cluster;
 pub(crate) mod content;
 pub(crate) mod decoded;

@@ -9,7 +9,11 @@
 //!    entry needs, and any folder that will be deleted.
 //! 2. Entries that did not exist at the instant are deleted.
 //! 3. Entries that did exist are restored, folders before their members.
+//!
+//! The first two kinds of step run from the inside out. An entry is therefore deleted where it is
+//! now, and keeps the protection of that place in a recycle bin.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -106,25 +110,33 @@ impl UndoPlanner<'_> {
             .filter(|one| one.was.is_some())
             .filter_map(|one| Some(&one.is.as_ref()?.entry))
             .collect();
+        // Each step has the depth of its entry. That of a deleted entry is known, and matters, only
+        // if it holds an entry that is moved back.
+        let mut steps = Vec::new();
+        let mut depths: BTreeMap<&Bytes, usize> = BTreeMap::new();
         for difference in differences.iter().filter(|one| one.moved) {
             let Some(was) = &difference.was else { continue };
-            if taken.contains(&was.entry)
-                || difference.above.iter().any(|folder| deleted.contains_key(folder))
-            {
+            let above = difference.above.iter().zip(0_usize..);
+            let holders: Vec<_> = above.filter(|(it, _)| deleted.contains_key(it)).collect();
+            if taken.contains(&was.entry) || !holders.is_empty() {
                 // The temporary name is never visible, because all steps share one stamp.
                 let name = EntryId((self.draw)()).to_string();
-                let to = self.path(&[name]);
-                self.plan.steps.push(moving(&was.entry, to));
+                steps.push((difference.above.len(), moving(&was.entry, self.path(&[name]))));
             }
+            depths.extend(holders);
         }
         for (entry, was) in deleted {
-            self.plan.steps.push(What::DeleteEntry(DeleteEntry {
+            let delete = DeleteEntry {
                 path: Some(by_id(entry)),
                 permanently: true,
                 replaced_by: was.map(|was| was.entry.clone()).unwrap_or_default(),
                 ..DeleteEntry::default()
-            }));
+            };
+            let depth = depths.get(entry).copied().unwrap_or(usize::MAX);
+            steps.push((depth, What::DeleteEntry(delete)));
         }
+        steps.sort_by_key(|(depth, _)| Reverse(*depth));
+        self.plan.steps.extend(steps.into_iter().map(|(_, step)| step));
         self.plan.removed +=
             count(differences.iter().filter(|one| one.was.is_none() && self.must_delete(one)));
     }

@@ -59,6 +59,12 @@ impl meta::v1::ChunkRecord {
         self.missing != 0 || self.away != 0 || self.below_profile
     }
 
+    /// Returns true if the chunk lacks more shards than it has parity.
+    #[must_use]
+    pub fn is_unreadable(&self) -> bool {
+        self.missing.count_ones() > self.code.unwrap_or_default().parity
+    }
+
     /// Returns the size of the chunk's next repair step: the shards to rebuild or else to move, or
     /// the plaintext to re-encode.
     #[must_use]

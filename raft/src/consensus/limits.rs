@@ -268,3 +268,8 @@ pub const LEADER_MOVE_PAUSE: Duration = Duration::from_secs(60);
 /// The maximum lag in entries of a voter that is made leader to balance the load. Commands wait
 /// while it catches up.
 pub const SUCCESSOR_LAG_MAX: u64 = 16;
+
+/// The period whose log entries share one arrival time, from which a member's lag is computed.
+pub const APPEND_TIME_RESOLUTION: Duration = Duration::from_millis(10);
+/// The number of such times that a replica keeps.
+pub const APPEND_TIMES_MAX: usize = 256;

@@ -7,6 +7,6 @@
 pub(crate) mod directory;
 pub(crate) mod groups;
 pub(crate) mod membership;
-mod plan;
+pub(crate) mod plan;
 pub(crate) mod reconciler;
 pub(crate) mod system_placement;

@@ -3,6 +3,7 @@
 //! `start` assembles a replica. Commands enter through the `batcher`, and the `state_machine`
 //! applies committed entries to the `replica_state`, which is stored in `rocks` or [`memory`].
 
+mod append_times;
 pub(crate) mod batcher;
 mod checkpoint_slot;
 mod config;
@@ -19,6 +20,7 @@ pub(crate) mod start;
 mod state_checksum;
 pub(crate) mod state_machine;
 pub(crate) mod status;
+mod timeline;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -40,6 +42,7 @@ use tokio::time::Instant;
 use self::batcher::Batcher;
 use self::replica_state::ReplicaState;
 use self::state_machine::{LatestSnapshot, StateMachine};
+use self::timeline::ReplicaTimeline;
 use super::integrity::damage::DamageAlarm;
 use super::limits;
 use super::requests::read_id::ReadIds;
@@ -58,6 +61,7 @@ pub(crate) struct Replica {
     pub(crate) batcher: Batcher,
     pub(crate) read_ids: ReadIds,
     pub(crate) alarm: DamageAlarm,
+    pub(crate) timeline: ReplicaTimeline,
     /// The hash of the state at the last comparison.
     pub(crate) hash: Mutex<Option<StateHash>>,
     /// Set while a snapshot is being received.

@@ -12,10 +12,11 @@ use std::sync::Arc;
 use super::error::LogError;
 use super::files::LogFile;
 use super::limits;
-use super::memory::{EntrySlot, GroupMemory, LogMemory, OnDurable, RecordLocation};
+use super::memory::{GroupMemory, LogMemory, OnDurable};
 use super::record::{GroupKey, LogEntry, LogPosition, Record, StoredVote, take_record};
 use super::segment;
 use super::shared::LogShared;
+use super::slot::{EntrySlot, RecordLocation};
 use crate::format::fields::Fields;
 
 /// A handle to one group's log. Clones refer to the same log.

@@ -18,26 +18,10 @@ use super::files::LogFile;
 use super::header::HardState;
 use super::limits;
 use super::record::{GroupKey, LogEntry, LogPosition, Record};
+use super::slot::{EntrySlot, RecordLocation};
 
 /// A callback that runs when a request is durable or has failed.
 pub type OnDurable = Box<dyn FnOnce(Result<(), LogError>) + Send>;
-
-/// The storage state of an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum EntrySlot {
-    /// The entry is queued for the writer with this sequence number.
-    Queued(u64),
-    /// The entry is stored in a segment.
-    At(RecordLocation),
-}
-
-/// The segment and byte range of a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecordLocation {
-    pub(crate) segment: u64,
-    pub(crate) offset: u32,
-    pub(crate) length: u32,
-}
 
 /// Consecutive entries from one leader, from index `start` up to the next run.
 #[derive(Clone, Copy, Debug)]
@@ -54,6 +38,8 @@ pub(crate) struct GroupMemory {
     /// The log index of the first element of `places`.
     first: u64,
     places: VecDeque<EntrySlot>,
+    /// The bytes that the entries take on disk.
+    pub(crate) stored_bytes: u64,
     leaders: VecDeque<LeaderRun>,
     /// Payloads of the last entries.
     cached: VecDeque<Bytes>,
@@ -138,6 +124,7 @@ impl GroupMemory {
             position.index
         );
         self.places.push_back(place);
+        self.stored_bytes += place.stored_bytes();
         match payload {
             Some(payload) => self.cached.push_back(payload),
             None => assert!(self.cached.is_empty(), "cached payloads must be a suffix of the log"),
@@ -147,7 +134,10 @@ impl GroupMemory {
     /// Removes the entries at and after `from`. Returns the cached bytes freed.
     pub(crate) fn truncate(&mut self, from: u64) -> usize {
         let mut freed = 0;
-        while self.range().end > from && self.places.pop_back().is_some() {
+        while self.range().end > from
+            && let Some(place) = self.places.pop_back()
+        {
+            self.stored_bytes -= place.stored_bytes();
             freed += self.cached.pop_back().map_or(0, |payload| payload.len());
         }
         while self.leaders.back().is_some_and(|run| run.start >= self.range().end) {
@@ -159,7 +149,10 @@ impl GroupMemory {
     /// Removes the entries up to and including `upto`. Returns the cached bytes freed.
     pub(crate) fn purge(&mut self, upto: LogPosition) -> usize {
         let mut freed = 0;
-        while self.first <= upto.index && self.places.pop_front().is_some() {
+        while self.first <= upto.index
+            && let Some(place) = self.places.pop_front()
+        {
+            self.stored_bytes -= place.stored_bytes();
             self.first += 1;
             if self.cached.len() > self.places.len() {
                 freed += self.cached.pop_front().map_or(0, |payload| payload.len());
@@ -181,6 +174,7 @@ impl GroupMemory {
             && *place == EntrySlot::Queued(sequence)
         {
             *place = EntrySlot::At(location);
+            self.stored_bytes += place.stored_bytes();
         }
     }
 

@@ -16,9 +16,10 @@ use super::error::LogError;
 use super::files::{LogFile, LogFiles};
 use super::header::{HardState, LogSegmentHeader};
 use super::limits;
-use super::memory::{EntrySlot, GroupMemory, RecordLocation};
+use super::memory::GroupMemory;
 use super::record::{GroupKey, Record};
 use super::segment;
+use super::slot::{EntrySlot, RecordLocation};
 
 /// The bytes read to decode a header. This covers a header with the maximum number of groups.
 const HEADER_BYTES_MAX: u64 = 1024 * 1024;

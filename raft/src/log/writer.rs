@@ -18,11 +18,12 @@ use super::durable::{DurableState, SegmentUse};
 use super::error::LogError;
 use super::files::{LogFile, LogFiles, write_with_space};
 use super::header::LogSegmentHeader;
-use super::memory::{OnDurable, QueuedWrite, RecordLocation};
+use super::memory::{OnDurable, QueuedWrite};
 use super::record::{GroupKey, Record};
 use super::recovery::LogOwner;
 use super::segment::{self, OpenLogSegment};
 use super::shared::{LogShared, Pressure};
+use super::slot::RecordLocation;
 use super::{Salt, limits, metrics as names};
 
 /// The writer thread's next action.

@@ -8,6 +8,7 @@ use skep_metadata::wire::meta::v1::WorkerSettings;
 use tokio::sync::Notify;
 
 use super::pace::{RateMeter, Throttle};
+use super::transfers::{RecentTransfers, Transfers};
 use super::{Progress, WorkerName, WorkerReport, WorkerState};
 
 /// The length at which the text of an error is cut.
@@ -34,6 +35,7 @@ struct WorkerFacts {
     queue_parts: usize,
     done: u64,
     progress: Progress,
+    transfers: RecentTransfers,
     errors: u64,
     last_error: Option<(String, Instant)>,
 }
@@ -162,6 +164,21 @@ impl WorkerHandle {
     /// Reports the progress of a worker that keeps track of it by itself.
     pub fn set_progress(&self, progress: Progress) {
         self.facts().progress = progress;
+    }
+
+    /// Reports that shards are about to be rebuilt or moved.
+    pub fn begin_transfers(&self, transfers: Transfers) {
+        self.facts().transfers.add(transfers, Instant::now());
+    }
+
+    /// Returns the recent transfers. There are none once the queue is empty.
+    #[must_use]
+    pub fn transfers(&self) -> Transfers {
+        let mut facts = self.facts();
+        if facts.queue == 0 {
+            facts.transfers = RecentTransfers::default();
+        }
+        facts.transfers.current(Instant::now())
     }
 
     /// Reports a failure. The caller still has to log it.

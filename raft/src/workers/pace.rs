@@ -36,12 +36,13 @@ impl Throttle {
 
 /// The amounts of recent work, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct RateMeter {
+pub struct RateMeter {
     samples: VecDeque<(Instant, u64)>,
 }
 
 impl RateMeter {
-    pub(super) fn add(&mut self, amount: u64, now: Instant) {
+    /// Counts work that was done at `now`.
+    pub fn add(&mut self, amount: u64, now: Instant) {
         match self.samples.back_mut() {
             Some((at, sum)) if now - *at < SAMPLE => *sum = sum.saturating_add(amount),
             _ => {
@@ -57,7 +58,8 @@ impl RateMeter {
     }
 
     /// Returns the recent amount per second, rounded up.
-    pub(super) fn per_second(&self, now: Instant) -> u64 {
+    #[must_use]
+    pub fn per_second(&self, now: Instant) -> u64 {
         let recent = || self.samples.iter().filter(|(at, _)| now - *at < WINDOW);
         let period = recent().next().map_or(WINDOW, |(at, _)| now - *at).max(SAMPLE);
         let sum: u128 = recent().map(|(_, amount)| u128::from(*amount)).sum();

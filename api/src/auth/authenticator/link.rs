@@ -35,13 +35,16 @@ pub(crate) struct LinkSession {
     pub(crate) revision: u64,
     /// The stamp after which the token is refused. A running download may outlast it.
     pub(crate) expires_at: u64,
+    /// The named recipient through whose address the visitor came.
+    pub(crate) recipient: Option<RecordId>,
 }
 
 impl LinkSession {
     /// Seals the session into a token for a cookie or a Bearer header.
     pub(crate) fn token(&self, service: &Service) -> Secret {
         let (revision, expires_at) = (self.revision.to_be_bytes(), self.expires_at.to_be_bytes());
-        let plain = [&self.link.0[..], &self.visitor, &revision, &expires_at].concat();
+        let mut plain = [&self.link.0[..], &self.visitor, &revision, &expires_at].concat();
+        plain.extend(self.recipient.iter().flat_map(|recipient| recipient.0));
         let sealed = URL_SAFE_NO_PAD.encode(service.seal(PURPOSE, &plain));
         Secret::new(format!("{TOKEN_PREFIX}{sealed}"))
     }
@@ -64,12 +67,14 @@ impl LinkSession {
         let plain = service.unseal(PURPOSE, &sealed)?;
         let (link, rest) = plain.split_first_chunk()?;
         let (visitor, rest) = rest.split_first_chunk()?;
-        let (revision, expires_at) = rest.split_first_chunk()?;
+        let (revision, rest) = rest.split_first_chunk()?;
+        let (expires_at, recipient) = rest.split_first_chunk()?;
         Some(Self {
             link: RecordId(*link),
             visitor: *visitor,
             revision: u64::from_be_bytes(*revision),
-            expires_at: u64::from_be_bytes(expires_at.try_into().ok()?),
+            expires_at: u64::from_be_bytes(*expires_at),
+            recipient: RecordId::try_from(recipient).ok(),
         })
     }
 }

@@ -43,7 +43,7 @@ pub(crate) async fn propfind(
     } else {
         MultistatusStream::new(writer, vec![ListedEntry::folder(String::new())], None)
     };
-    listing.link_hash = Some(visit.link.settings.hash.clone());
+    listing.link_hash = Some(visit.link.address.clone());
     Ok(listing.into_response())
 }
 

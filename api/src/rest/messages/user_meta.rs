@@ -16,7 +16,7 @@ pub(crate) struct PolicyMessage {
     pub action: String,
     /// `*`, `profile:<name>`, `user:<login or id>` or `role:<id>`.
     pub subject: String,
-    /// `allow` or `deny`. A denial takes precedence.
+    /// `allow` or `deny` (the default). A denial takes precedence.
     pub effect: String,
     /// Conditions on the request, as in security policies. Only administrators can set them.
     #[serde(skip_serializing_if = "String::is_empty")]

@@ -22,9 +22,10 @@ use crate::rest::wire::{RestRequest, RestResult, answer, log, seconds};
 use crate::service::listing::{FolderReader, ListRequest};
 use crate::service::metadata::VisibleNotes;
 use crate::service::people::malformed;
-use crate::service::recent_changes::RecentChanges;
+use crate::service::recent_changes::{RecentChanges, recent_changes};
 use crate::service::scan_turns::ScanKind;
 use crate::service::tree::{entry_id, is_folder};
+use crate::service::usage::FolderUsage;
 
 /// The query parameters of a listing.
 #[derive(Debug, Default, Deserialize)]
@@ -136,5 +137,17 @@ fn line(value: &impl Serialize) -> Vec<u8> {
 pub(crate) async fn recent(Path(path): Path<String>, request: RestRequest) -> RestResult {
     let (caller, _turn) = request.caller().await?.in_turn(ScanKind::RecentChanges).await?;
     let proof = caller.at::<ReadTree>(&path.parse()?)?;
-    Ok(answer(Box::pin(caller.service().recent_changes(proof, caller.context())).await?))
+    Ok(answer(Box::pin(recent_changes(&caller, proof)).await?))
+}
+
+/// Adds up the sizes of the files in and below a folder by their extensions.
+#[utoipa::path(
+    get, path = "/a/skep/usage/{path}", tag = "page", operation_id = "folder_usage",
+    params(("path" = String, Path, description = "slug/dir")),
+    responses((status = 200, body = FolderUsage), (status = 404, body = RestError))
+)]
+pub(crate) async fn usage(Path(path): Path<String>, request: RestRequest) -> RestResult {
+    let (caller, _turn) = request.caller().await?.in_turn(ScanKind::Usage).await?;
+    let proof = caller.at::<ReadTree>(&path.parse()?)?;
+    Ok(answer(Box::pin(FolderUsage::of(&caller, proof)).await?))
 }

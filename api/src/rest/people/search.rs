@@ -365,7 +365,7 @@ fn names(path: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Matches a text against a pattern that may start or end with `*`, ignoring case.
-fn is_like(pattern: &str, text: &str) -> bool {
+pub(crate) fn is_like(pattern: &str, text: &str) -> bool {
     let (word, text) = (pattern.trim_matches('*').to_lowercase(), text.to_lowercase());
     match (pattern.starts_with('*'), pattern.ends_with('*')) {
         (true, true) => text.contains(&word),

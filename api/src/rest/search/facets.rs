@@ -3,13 +3,18 @@
 //! Invariant: only results that were read with the caller's rights are counted. Counts from the
 //! index would reveal hidden files.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use skep_metadata::state::people::label_of;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::Entry;
+use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
-use crate::search::limits;
+use crate::error_code::Failure;
+use crate::search::{limits, tags_of};
 use crate::service::place::Place;
 use crate::service::tree::is_folder;
 
@@ -35,12 +40,38 @@ pub(crate) struct SearchCounts {
     sizes: BTreeMap<String, usize>,
     /// The results that were modified within this many days.
     days: BTreeMap<String, usize>,
+    /// The most frequent tags, in that order.
+    tags: Vec<CountedValue>,
+    /// The most frequent authors of the files' current versions, in that order.
+    authors: Vec<CountedValue>,
+}
+
+/// A tag or an author, with the number of its results.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepCountedValue)]
+pub(crate) struct CountedValue {
+    /// The tag, or the login.
+    value: String,
+    /// The name for people.
+    label: String,
+    count: usize,
 }
 
 impl SearchCounts {
-    pub(super) fn of(found: &[(Entry, Place)], now_micros: u64) -> Self {
+    pub(super) fn of(
+        found: &[(Entry, Place)],
+        now_micros: u64,
+        view: &SystemView,
+    ) -> Result<Self, Failure> {
         let mut counts = Self { has_more: found.len() > limits::COUNTED_MAX, ..Self::default() };
+        let (mut tags, mut authors) = (Vec::new(), Vec::new());
         for (entry, place) in found.iter().take(limits::COUNTED_MAX) {
+            let text = tags_of(entry);
+            let own: BTreeSet<_> =
+                text.split(',').map(str::trim).filter(|it| !it.is_empty()).collect();
+            tags.extend(own.into_iter().take(limits::COUNTED_TAGS_MAX).map(str::to_owned));
+            authors.extend(RecordId::try_from(entry.author.as_ref()).ok());
             counts.all += 1;
             *counts.workspaces.entry(place.workspace().slug.clone()).or_default() += 1;
             let age_micros = now_micros.saturating_sub(entry.mtime);
@@ -58,6 +89,25 @@ impl SearchCounts {
                 *counts.sizes.entry(bytes.to_string()).or_default() += 1;
             }
         }
-        counts
+        for (tag, count) in most_frequent(tags) {
+            counts.tags.push(CountedValue { label: tag.clone(), value: tag, count });
+        }
+        for (id, count) in most_frequent(authors) {
+            let Some(user) = view.user(id)? else { continue };
+            let label = label_of(&user).to_owned();
+            counts.authors.push(CountedValue { value: user.login, label, count });
+        }
+        Ok(counts)
     }
+}
+
+fn most_frequent<T: Ord>(values: Vec<T>) -> Vec<(T, usize)> {
+    let mut counts: BTreeMap<T, usize> = BTreeMap::new();
+    for value in values {
+        *counts.entry(value).or_default() += 1;
+    }
+    let mut counts: Vec<_> = counts.into_iter().collect();
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    counts.truncate(limits::FACET_VALUES_MAX);
+    counts
 }

@@ -37,6 +37,8 @@ pub(crate) struct LogMessage {
     profile: String,
     remote_address: String,
     user_agent: String,
+    /// `rest`, `webdav`, `socket`, `link`, `web`, or `none` if there was no HTTP request.
+    protocol: &'static str,
     http_protocol: String,
     request_method: String,
     #[serde(rename = "RequestURI")]
@@ -55,6 +57,7 @@ impl From<FoundLine> for LogMessage {
     fn from(line: FoundLine) -> Self {
         let FoundLine { group, position: (index, sub), record } = line;
         let (message_id, level) = (event::message_id(&record), event::level(&record));
+        let protocol = event::protocol(&record);
         let (actor, origin) = (record.actor.unwrap_or_default(), record.origin.unwrap_or_default());
         let facts = origin.facts.unwrap_or_default();
         Self {
@@ -74,6 +77,7 @@ impl From<FoundLine> for LogMessage {
             profile: origin.profile,
             remote_address: record.from,
             user_agent: facts.user_agent,
+            protocol,
             http_protocol: facts.protocol,
             request_method: facts.method,
             request_uri: facts.path,

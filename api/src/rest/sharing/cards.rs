@@ -3,6 +3,8 @@
 //! Invariant: only the owner and administrators get the address of a link, because the address
 //! alone gives access.
 
+use std::collections::BTreeMap;
+
 use serde_json::json;
 use skep_metadata::state::people::{RoleHolder, is_internal, profile_name, profile_of, role_text};
 use skep_metadata::state::resource_policy::ObjectAction;
@@ -11,7 +13,9 @@ use skep_placement::ids::RecordId;
 
 use super::cells::ACTIONS;
 use super::links::PERMISSIONS;
-use super::messages::{CellMember, CellMessage, LinkMessage, MemberAction, ShareCard, SharePerson};
+use super::messages::{
+    CellMember, CellMessage, LinkMessage, MemberAction, RecipientMessage, ShareCard, SharePerson,
+};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::rest::messages::TreeNode;
@@ -22,16 +26,18 @@ use crate::rest::wire::seconds;
 use crate::service::identity::record_id;
 use crate::service::people::Viewer;
 use crate::service::sharing::links::broken_rules;
-use crate::service::sharing::{Share, roots, viewer};
+use crate::service::sharing::{Share, recipients, roots, viewer};
 
 pub(super) async fn cell(caller: &Caller, cell: &Share) -> Result<CellMessage, Failure> {
     let (viewer, card) = (viewer(caller)?, card(caller, cell).await?);
     let mut message = CellMessage { card, chat: cell.record.chat != 0, ..CellMessage::default() };
     for (role, rights) in cell.members.iter().chain([(&cell.owner(), &bits::ALL)]) {
+        let grant = caller.view().grant(*role, cell.id())?;
         if *rights != 0 {
-            message.acls.insert(role_text(*role), member(&viewer, *role, *rights)?);
+            let granted_at = grant.map_or(0, |grant| grant.granted_at);
+            let member = CellMember { granted_at, ..member(&viewer, *role, *rights)? };
+            message.acls.insert(role_text(*role), member);
         } else if message.card.can_manage {
-            let grant = caller.view().grant(*role, cell.id())?;
             let left = grant.map(|grant| grant.granted_by == grant.user);
             message.excluded.push(SharePerson { left, ..person(&viewer, *role)? });
         }
@@ -43,9 +49,10 @@ pub(super) async fn link(caller: &Caller, share: &Share) -> Result<LinkMessage, 
     let (card, record) = (card(caller, share).await?, &share.record);
     let link = record.link.clone().unwrap_or_default();
     let downloads = caller.service().downloads_of(record, &caller.context().continued()).await?;
-    let site = caller.app().options().public_url.as_deref().unwrap_or_default();
+    let target_users =
+        if card.can_manage { Some(target_users(caller, share).await?) } else { None };
     let hash = Some(link.hash).filter(|_| card.can_manage);
-    let url = hash.as_ref().map(|hash| format!("{}/public/{hash}", site.trim_end_matches('/')));
+    let url = hash.as_ref().map(|hash| link_url(caller, hash));
     let now = caller.facts().now_micros;
     Ok(LinkMessage {
         link_hash: hash.unwrap_or_default(),
@@ -57,6 +64,8 @@ pub(super) async fn link(caller: &Caller, share: &Share) -> Result<LinkMessage, 
         current_downloads: downloads.to_string(),
         quota_bytes: record.quota_bytes.to_string(),
         view_template_name: link.template,
+        target_users,
+        restrict_to_target_users: link.only_recipients,
         user_login: card.uuid.clone(),
         user_uuid: card.uuid.clone(),
         ended: (1..=now).contains(&record.access_end)
@@ -64,6 +73,30 @@ pub(super) async fn link(caller: &Caller, share: &Share) -> Result<LinkMessage, 
         broken_rules: broken_rules(record, &caller.view().sharing_rules()?, now),
         card,
     })
+}
+
+async fn target_users(
+    caller: &Caller,
+    share: &Share,
+) -> Result<BTreeMap<String, RecipientMessage>, Failure> {
+    let (link, context) =
+        (share.record.link.clone().unwrap_or_default(), caller.context().continued());
+    let mut users = BTreeMap::new();
+    for recipient in &link.recipients {
+        let count = caller.service().downloads_by(&share.record, &recipient.id, &context).await?;
+        let message = RecipientMessage {
+            display: recipient.name.clone(),
+            download_count: count,
+            link_url: link_url(caller, &recipients::address_of(&link, recipient)),
+        };
+        users.insert(recipient.name.clone(), message);
+    }
+    Ok(users)
+}
+
+fn link_url(caller: &Caller, address: &str) -> String {
+    let site = caller.app().options().public_url.as_deref().unwrap_or_default();
+    format!("{}/public/{address}", site.trim_end_matches('/'))
 }
 
 pub(super) async fn card(caller: &Caller, share: &Share) -> Result<ShareCard, Failure> {

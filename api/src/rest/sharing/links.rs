@@ -127,10 +127,6 @@ pub(crate) async fn visitor_session(request: &RestRequest) -> RestResult {
 
 fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
     let link = sent.share_link;
-    if link.restrict_to_target_users || !link.target_users.is_empty() {
-        let why = "TargetUsers: a link cannot be restricted to named people; use a cell";
-        return Err(Failure::new(ErrorCode::Unsupported, why));
-    }
     let choose = || bad("Permissions: choose from Preview, Download and Upload");
     let mut rights = 0;
     for permission in &link.permissions {
@@ -160,6 +156,8 @@ fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
         template: link.view_template_name,
         hash: secret(sent.update_custom_hash),
         password,
+        recipients: link.target_users.map(|users| users.into_keys().collect()),
+        only_recipients: link.restrict_to_target_users,
     })
 }
 

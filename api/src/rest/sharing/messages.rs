@@ -169,6 +169,9 @@ pub(crate) struct CellMember {
     pub is_user_role: bool,
     /// True for an external user.
     pub external: bool,
+    /// The time at which the member got these rights, in microseconds since the Unix epoch. The
+    /// owner has 0.
+    pub granted_at: u64,
     /// The public fields of the `idmUser`, for a person.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<serde_json::Value>,
@@ -255,13 +258,12 @@ pub(crate) struct SentLink {
     pub quota_bytes: Option<serde_json::Value>,
     /// True to keep the password.
     pub password_required: bool,
-    /// A name that is only stored for clients.
+    /// The layout: `pydio_film_strip` for a grid, `pydio_unique_dl` for files without a preview.
     pub view_template_name: String,
-    /// Named recipients, which are refused.
-    #[serde(deserialize_with = "or_empty")]
-    pub target_users: BTreeMap<String, serde_json::Value>,
-    /// Refused if true.
-    pub restrict_to_target_users: bool,
+    /// The named recipients. Only the keys are read. If absent, they are kept.
+    pub target_users: Option<BTreeMap<String, serde_json::Value>>,
+    /// True if only the addresses of the recipients open the link. If absent, it is kept.
+    pub restrict_to_target_users: Option<bool>,
 }
 
 /// The card of a public link.
@@ -288,8 +290,13 @@ pub(crate) struct LinkMessage {
     pub current_downloads: String,
     /// The size beyond which the folder takes no uploads, or 0.
     pub quota_bytes: String,
-    /// The name that a client has stored.
+    /// The name of the layout.
     pub view_template_name: String,
+    /// The recipients by name. Absent unless the caller manages the link.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub target_users: Option<BTreeMap<String, RecipientMessage>>,
+    /// True if only the addresses of the recipients open the link.
+    pub restrict_to_target_users: bool,
     /// The link's id, because a link has no user.
     pub user_login: String,
     /// The link's id, too.
@@ -298,6 +305,19 @@ pub(crate) struct LinkMessage {
     pub ended: bool,
     /// A sentence for each sharing rule that the link breaks.
     pub broken_rules: Vec<String>,
+}
+
+/// A named recipient of a public link.
+#[derive(Clone, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = restShareLinkTargetUser)]
+pub(crate) struct RecipientMessage {
+    /// The name or email address.
+    pub display: String,
+    /// The number of downloads through this recipient's URL.
+    pub download_count: u64,
+    /// The recipient's own URL.
+    pub link_url: String,
 }
 
 /// A request for a page of shares.

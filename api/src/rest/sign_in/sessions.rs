@@ -126,7 +126,8 @@ pub(super) async fn document_token(request: RestRequest) -> RestResult {
 #[serde(rename_all = "PascalCase")]
 #[schema(as = restRevokeRequest)]
 struct RevokeRequest {
-    /// The token's id, or the token itself.
+    /// The token's id, or the token itself. If empty, the request's own token or session ends.
+    #[serde(default)]
     token_id: String,
 }
 
@@ -139,6 +140,10 @@ pub(super) async fn revoke(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.own()?;
     let sent = Secret::new(request.json::<RevokeRequest>()?.token_id);
+    if sent.expose().is_empty() {
+        caller.service().close_session(proof, caller.view(), caller.context()).await?;
+        return Ok(done("the token was revoked"));
+    }
     let id = match caller.view().token_by_hash(&token::hash(&sent)).map_err(Failure::from)? {
         Some(record) => record_id(&record.id),
         None => sent.expose().parse().unwrap_or_default(),

@@ -89,6 +89,11 @@ impl SegmentSearch<'_> {
         if let Some(kind) = terms.kind {
             found.intersect(&self.with_word(self.fields.marks, kind.as_str_name())?);
         }
+        if let Some(author) = terms.author {
+            found.intersect(
+                &self.with_any([Term::from_field_bytes(self.fields.author, &author.0)])?,
+            );
+        }
         if !terms.extensions.is_empty() {
             let term = |extension: &String| Term::from_field_text(self.fields.extension, extension);
             found.intersect(&self.with_any(terms.extensions.iter().map(term))?);

@@ -20,6 +20,7 @@ use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::identity::record_id;
 use crate::service::lookup::datasource_named;
+use crate::service::place::RECYCLE_BIN;
 use crate::service::workspaces::WorkspaceChange;
 use crate::service::{Service, id_bytes, is_outdated};
 
@@ -118,12 +119,17 @@ impl Service {
     }
 
     /// Atomically deletes the matching rights and denials, and returns the number of their rows.
+    /// `named` is the entry that the client named, if any.
     pub(crate) async fn delete_acl(
         &self,
         proof: Authorized<Administer, Cluster>,
+        named: Option<EntryId>,
         matches: impl Fn(&AclRow) -> bool,
         context: &RequestContext,
     ) -> Result<usize, Failure> {
+        if let Some(named) = named {
+            self.refuse_rows_of_relatives(named, &matches, context).await?;
+        }
         let plan = |view: &SystemView| {
             let (rows, mut changed, mut count) = (AclRows::new(view)?, Vec::new(), 0);
             for (id, workspace) in editable_workspaces(view)? {
@@ -138,6 +144,40 @@ impl Service {
             Ok((changed, count))
         };
         self.change_grants(&proof, plan, context).await
+    }
+
+    /// Fails if a matching row was made for another entry of the lineage of `named`, and that entry
+    /// is still in use. Deleting the row would open that entry unnoticed.
+    async fn refuse_rows_of_relatives(
+        &self,
+        named: EntryId,
+        matches: impl Fn(&AclRow) -> bool,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let view = self.metadata().system(context.deadline()).await?;
+        let (rows, mut relatives) = (AclRows::new(&view)?, BTreeSet::new());
+        for (id, workspace) in editable_workspaces(&view)? {
+            for grant in view.grants_on(id)? {
+                let found = rows.of_grant(&workspace, &grant).into_iter().filter(&matches);
+                relatives.extend(found.filter_map(|row| row.inner));
+            }
+        }
+        for (datasource, entry) in relatives {
+            let entry = EntryId::try_from(entry.as_ref()).unwrap_or_default();
+            if entry != named
+                && let Some((names, _)) =
+                    self.locate(DatasourceId(datasource), entry, context).await?
+                && !names.iter().any(|name| name == RECYCLE_BIN)
+            {
+                let why = format!(
+                    "NodeID: this entry shares its restrictions with /{}, from whose past it was \
+                     made; to lift them for both, send the id {entry}",
+                    names.join("/")
+                );
+                return Err(Failure::new(ErrorCode::Conflict, why));
+            }
+        }
+        Ok(())
     }
 
     /// Stores the grants that `plan` has read and changed, and returns its count of rows.

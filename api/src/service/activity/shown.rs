@@ -13,18 +13,20 @@ use utoipa::ToSchema;
 
 use super::PeopleAnswers;
 use crate::app::Caller;
+use crate::auth::rights::if_allowed;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::by_id::entry_finder::{EntryFinder, ReadableEntry};
 use crate::service::identity::record_id;
 use crate::service::instant;
+use crate::service::people::Viewer;
 
 /// Something that somebody did.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ActivityItem {
     /// The same text on every node, by which clients recognise an activity.
     id: String,
-    /// Create, Update, Move, Delete, UpdateComment, Mention, Share or Remove.
+    /// Create, Update, Move, Delete, Read, UpdateComment, Mention, Share or Remove.
     #[serde(rename = "type")]
     kind: &'static str,
     /// A sentence in plain text.
@@ -152,7 +154,14 @@ impl NoticeReader<'_> {
     }
 
     fn actor(&self, notice: &NoticeRecord) -> Result<ActivityParty, Failure> {
-        let user = self.caller.view().user(record_id(&notice.actor))?;
+        let id = record_id(&notice.actor);
+        let mut user = self.caller.view().user(id)?;
+        // A read leaves no other trace, so it must not reveal a person who is otherwise hidden.
+        if notice.kind() == NoticeKind::Read {
+            let known = Viewer::calling(self.caller).and_then(|viewer| viewer.holder(id));
+            let is_known = if_allowed(known)?.flatten().is_some();
+            user = user.filter(|_| is_known);
+        }
         Ok(ActivityParty {
             kind: "Person",
             name: user.as_ref().map_or("Somebody", label_of).to_owned(),
@@ -179,6 +188,7 @@ fn wording(kind: NoticeKind) -> (&'static str, &'static str) {
         NoticeKind::Updated | NoticeKind::Unspecified => ("Update", "changed"),
         NoticeKind::Moved => ("Move", "moved or renamed"),
         NoticeKind::DeletedIn => ("Delete", "permanently deleted something in"),
+        NoticeKind::Read => ("Read", "opened"),
         NoticeKind::Commented => ("UpdateComment", "commented on"),
         NoticeKind::Mentioned => ("Mention", "mentioned you in"),
         NoticeKind::Shared => ("Share", "added you to"),

@@ -1,5 +1,5 @@
 //! The activity worker. For each datasource that its node leads, it turns changes into notices and
-//! removes the rows of deleted cells, entries and users.
+//! removes the rows of deleted cells, entries and users. On every node, it reports watched reads.
 //!
 //! It keeps no progress in memory, so a new leader simply continues.
 
@@ -45,7 +45,7 @@ pub(crate) async fn run(service: &Service) {
             sleep(limits::HOUSEKEEPING).await;
         }
     };
-    let ((), ()) = tokio::join!(notify, sweep);
+    let ((), (), ()) = tokio::join!(notify, sweep, super::reads::run(service));
 }
 
 pub(super) async fn led_datasources(service: &Service) -> Vec<DatasourceId> {

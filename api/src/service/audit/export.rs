@@ -24,7 +24,7 @@ use crate::service::Service;
 
 const HEADER: &str = "Time,MsgId,UserName,Action,NodePath,Outcome,Detail,Rule,Count,TransferSize,\
     RemoteAddress,UserAgent,RequestMethod,RequestURI,Profile,UserUuid,NodeUuid,WsUuid,\
-    SpanUuid,Node";
+    SpanUuid,Node,Protocol";
 /// The number of rows that fit below the header of a sheet.
 const SHEET_ROWS: u32 = 1_048_575;
 
@@ -123,8 +123,8 @@ impl Sheets {
 }
 
 /// Returns the cells of a line in the order of [`HEADER`].
-fn cells_of(record: AuditRecord) -> [String; 20] {
-    let message_id = event::message_id(&record);
+fn cells_of(record: AuditRecord) -> [String; 21] {
+    let (message_id, protocol) = (event::message_id(&record), event::protocol(&record));
     let (actor, origin) = (record.actor.unwrap_or_default(), record.origin.unwrap_or_default());
     let facts = origin.facts.unwrap_or_default();
     let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(record.stamp) * 1_000);
@@ -149,6 +149,7 @@ fn cells_of(record: AuditRecord) -> [String; 20] {
         uuid_text(&origin.workspace),
         record.request_id,
         origin.node.to_string(),
+        protocol.to_owned(),
     ]
     .map(harmless)
 }

@@ -56,7 +56,7 @@ impl AuditQueue {
         true
     }
 
-    /// Waits until a whole command's worth of reads is queued.
+    /// Waits until enough audit lines about reads are queued to fill one Raft command.
     pub(crate) async fn filling(&self) {
         self.filling.notified().await;
     }

@@ -12,7 +12,7 @@ use skep_metadata::wire::meta::v1::{AuditClause, AuditField, AuditSearch, AuditT
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-const FIELDS: [(&str, AuditField); 15] = [
+const FIELDS: [(&str, AuditField); 16] = [
     ("Msg", AuditField::Unspecified),
     ("MsgId", AuditField::MessageId),
     ("UserName", AuditField::Login),
@@ -24,6 +24,7 @@ const FIELDS: [(&str, AuditField); 15] = [
     ("Rule", AuditField::Rule),
     ("RemoteAddress", AuditField::Address),
     ("UserAgent", AuditField::UserAgent),
+    ("Protocol", AuditField::Protocol),
     ("WsUuid", AuditField::Workspace),
     ("NodeUuid", AuditField::Entry),
     ("NodePath", AuditField::Subject),

@@ -14,11 +14,11 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{GroupId, RecordId};
 
 use super::claimed_job::ClaimedJob;
+use super::job_id;
 use super::position::JobPosition;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_path;
 use super::worker::cluster_context;
-use super::{JobKind, job_id};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::{Service, command_of};
@@ -49,8 +49,7 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
     if !position.is_started() {
         return Ok(());
     }
-    // A restore stages all of its parts as the first item.
-    let item = if JobKind::of(&job) == Some(JobKind::Restore) { 0 } else { position.item };
+    let item = position.item;
     // The job's workspaces may be gone, so its paths do not tell which datasources it used.
     let mut result = Ok(());
     for datasource in view.datasources()? {

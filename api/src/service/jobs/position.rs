@@ -27,12 +27,13 @@ pub(crate) struct JobPosition {
     pub work: u64,
     /// The amount of `work` completed.
     pub work_done: u64,
-    /// True if the item is staged entry by entry in a hidden folder. For a restore, true if it is
-    /// staged in parts, and `item` then counts the finished parts.
+    /// True if the item is staged entry by entry in a hidden folder. For a restore, true if it
+    /// takes several steps.
     pub stepwise: bool,
     /// The path of the last staged entry, relative to the source.
     pub after: Vec<String>,
     /// True once the copy is complete and linked, so that only the source remains to be removed.
+    /// For a restore, true if its last step may have been applied.
     pub linked: bool,
     /// The copy's ETag when it was linked.
     pub copy_etag: Option<String>,

@@ -1,29 +1,24 @@
 //! The job that restores a file or folder to a past instant. If the differences fit into one
-//! command, the restore is atomic and safe to retry.
+//! command, the restore is atomic. Otherwise the job repeats the same restore in steps, each of
+//! which compares the folder again and undoes as many differences as fit.
 //!
-//! Otherwise the old folder is rebuilt in a hidden location, in idempotent steps. One command then
-//! swaps it in, provided that the current folder has not changed. Contents are still shared, but
-//! the entries are new: they inherit the current notes of the entries they replace, but not other
-//! users' bookmarks or locks. A workspace root is never replaced, and is restored in [`parts`]
-//! instead.
+//! The folder itself records the progress, so any node can resume the job, and a job that fails
+//! can simply be started again.
+//!
+//! Invariant: no step follows the last one, since it would undo what users have written since.
 
 use std::sync::Arc;
-
-use skep_metadata::wire::meta::v1::{Precondition, answer};
+use std::time::Duration;
 
 use super::claimed_job::ClaimedJob;
-use super::endpoints::TransferEndpoints;
+use super::position::JobPosition;
 use super::record::RestoreParameters;
-use super::staged_copy::StagedCopy;
-use parts::MultipartRestore;
-
 use crate::auth::authenticator::SignedIn;
-use crate::auth::rights::Authorized;
+use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::service::place::Place;
-use crate::service::tree::{StatRequest, absent_or_fault, entry_id};
-
-mod parts;
+use crate::service::restore::{RestoreSettings, Restored, unknown_outcome, unrestored};
 
 /// Runs the restore with the rights of the job's user.
 pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
@@ -31,113 +26,82 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
     let view = running.service().metadata().system(running.context().deadline()).await?;
     let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
     let place = Place::find(&view, &who, parameters.node.parse()?)?;
-    let endpoints = TransferEndpoints {
-        source: Authorized::decide(&view, Arc::clone(&who), place.clone().at(parameters.at))?,
-        removal: None,
-        target: Authorized::decide(&view, Arc::clone(&who), place.clone())?,
-        overwrite: false,
-        condition: None,
-        target_condition: None,
-    };
-    if running.position().is_started() {
-        return restore_staged(running, endpoints).await;
-    }
+    let mut proof = Authorized::decide(&view, who, place)?;
+    drop(view);
+    let mut settings = RestoreSettings::new(parameters.at);
+    // An earlier owner may have taken the last step. Only a last step can find that out.
+    settings.in_steps = !running.position().linked;
+    let (mut all, mut is_begun) = (Restored::default(), running.position().stepwise);
     running.show(100, "comparing".to_owned());
-    let proof = Authorized::decide(&view, who, place)?;
-    // Saving confirms that this node still has the lease. If it was paused and another node has
-    // finished the job, it must not undo what users have written since.
-    let restored = match running
-        .service()
-        .restore_confirmed(proof, parameters.at, false, &running.commit_context(), || {
-            running.save()
-        })
-        .await
-    {
-        Err(failure) if failure.code == ErrorCode::TooLarge => {
-            return restore_staged(running, endpoints).await;
+    for _ in 0..limits::RESTORE_STEPS {
+        let done = step(running, &mut proof, &mut settings).await;
+        let done = done.map_err(|it| if is_begun { partly(it) } else { unrestored(it) })?;
+        all = Restored {
+            made: all.made + done.made,
+            reverted: all.reverted + done.reverted,
+            moved: all.moved + done.moved,
+            removed: all.removed + done.removed,
+            ..done
+        };
+        show(running, all);
+        if all.left == 0 {
+            return Ok(());
         }
-        other => other?,
+        is_begun = true;
+    }
+    Err(partly(Failure::new(ErrorCode::LimitReached, "the restore needs too many steps")))
+}
+
+/// Takes one step. Waits while the group is busy, and shrinks a step that is too large.
+async fn step(
+    running: &ClaimedJob,
+    proof: &mut Authorized<WriteTree, Place>,
+    settings: &mut RestoreSettings,
+) -> Result<Restored, Failure> {
+    // Saving also confirms that this node still has the lease. If it was paused and another node
+    // has finished the job, it must not undo what users have written since.
+    let confirm = |planned: Restored| {
+        let (position, is_last) = (running.position(), planned.left == 0);
+        let stepwise = position.stepwise || !is_last;
+        running.set_position(JobPosition { stepwise, linked: is_last, ..position });
+        running.save()
+    };
+    let mut tries = 0;
+    loop {
+        let context = running.commit_context();
+        let failure = match running.service().restore_step(proof, settings, &context, confirm).await
+        {
+            Ok(done) => return Ok(done),
+            Err(failure) => failure,
+        };
+        match failure.code {
+            ErrorCode::TooLarge if !settings.in_steps => return Err(unknown_outcome()),
+            ErrorCode::TooLarge if settings.step_size > 1 => settings.step_size /= 2,
+            ErrorCode::Unavailable | ErrorCode::TooBusy if tries < limits::JOB_TRIES => {
+                tries += 1;
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            _ => return Err(failure),
+        }
+    }
+}
+
+fn show(running: &ClaimedJob, all: Restored) {
+    let Restored { made, reverted, moved, removed, looked_at, left } = all;
+    let done = made + reverted + moved + removed;
+    let (permille, rest) = match left {
+        0 => (1_000, format!("{looked_at} names compared")),
+        _ => (100 + 899 * done / (done + left), format!("{left} differences left")),
     };
     let said = format!(
-        "{} recreated, {} got an older version, {} moved back, {} removed; {} names compared",
-        restored.made, restored.reverted, restored.moved, restored.removed, restored.looked_at
+        "{made} recreated, {reverted} got an older version, {moved} moved back, {removed} removed; \
+         {rest}"
     );
-    running.show(1_000, said);
-    Ok(())
+    running.show(permille, said);
 }
 
-/// Runs a restore that does not fit into one command. A resumed job keeps its original strategy.
-async fn restore_staged(
-    running: &ClaimedJob,
-    mut endpoints: TransferEndpoints,
-) -> Result<(), Failure> {
-    let position = running.position();
-    if position.is_started() && !position.stepwise {
-        return rebuild(running, endpoints).await;
-    }
-    match MultipartRestore::of(running, &mut endpoints).await? {
-        Some(parts) => parts.restore().await,
-        None if !position.is_started() => rebuild(running, endpoints).await,
-        None => {
-            let why = format!(
-                "{}: it is no longer a workspace root; nothing was restored, try again",
-                endpoints.target.subject().path()
-            );
-            Err(Failure::new(ErrorCode::Conflict, why))
-        }
-    }
-}
-
-/// Stages the folder as it was, then replaces the current folder with it.
-async fn rebuild(running: &ClaimedJob, mut endpoints: TransferEndpoints) -> Result<(), Failure> {
-    let shown = endpoints.target.subject().path().to_string();
-    let there = running
-        .service()
-        .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
-        .await?;
-    if there.as_ref().is_some_and(|there| entry_id(there) == StagedCopy::root_entry(running, 0)) {
-        running.show(1_000, "rebuilt as it was".to_owned());
-        return Ok(());
-    }
-    let was = match running
-        .service()
-        .stat_creating_home(&mut endpoints.source, StatRequest::default(), &running.context())
-        .await?
-    {
-        Ok(was) => was,
-        Err(absence) => {
-            return Err(absent_or_fault(
-                endpoints.source.subject(),
-                Some(answer::What::Absence(absence)),
-            ));
-        }
-    };
-    let mut position = running.position();
-    if !position.is_started() {
-        position.source = Some(entry_id(&was).to_string());
-        position.source_etag = there.map(|there| there.etag);
-        running.set_position(position.clone());
-        running.save().await?;
-    }
-    let seen = match &position.source_etag {
-        Some(etag) => Precondition { etags_any: vec![etag.clone()], ..Precondition::default() },
-        None => Precondition { must_not_exist: true, ..Precondition::default() },
-    };
-    let built =
-        StagedCopy::new(running, &mut endpoints, &was).replacing(seen).build(&mut position).await;
-    built.map_err(|failure| match failure.code {
-        ErrorCode::PreconditionFailed => Failure::new(
-            ErrorCode::Conflict,
-            format!("{shown}: it was changed during the restore; nothing was restored, try again"),
-        ),
-        _ => failure,
-    })?;
-    running.show(
-        1_000,
-        format!(
-            "too many differences for one change: rebuilt as it was, {} entries",
-            position.built
-        ),
-    );
-    Ok(())
+/// Adds to a failure that earlier steps have changed the folder.
+fn partly(mut failure: Failure) -> Failure {
+    failure.detail.push_str(". Only a part was restored; restore it again to finish");
+    failure
 }

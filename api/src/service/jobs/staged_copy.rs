@@ -15,8 +15,8 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
-    CopyEntry, CreateFolder, Entry, EntryPath, OpenHidden, Precondition, StatQuery, UseVersion,
-    WalkEntry, query, tree_command,
+    CopyEntry, CreateFolder, Entry, EntryPath, JobRecord, OpenHidden, Precondition, StatQuery,
+    UseVersion, WalkEntry, query, tree_command,
 };
 use skep_placement::ids::{EntryId, RecordId};
 
@@ -37,7 +37,6 @@ mod catch_up;
 mod completeness;
 mod content;
 mod link;
-mod parts;
 mod room;
 
 /// The name of the item in the hidden folder.
@@ -50,14 +49,19 @@ pub(super) fn staged_path(job: RecordId, item: usize) -> EntryPath {
     EntryPath { base: id_bytes(derived_id(job, item, "hidden", b"")), names: vec![ITEM.to_owned()] }
 }
 
-/// Returns the id of an entry that is staged for `source`. For a move or a restore, the id keeps
-/// the source's lineage (it stays recognisable as the same entry), so all access restrictions still
-/// apply. A copy is a new entry.
-fn staged_id(running: &ClaimedJob, source: &[u8], derived: [u8; 16]) -> [u8; 16] {
-    if JobKind::of(&running.job) == Some(JobKind::Copy) {
+/// Returns the id of an entry that is staged for `source`. For a move, the id keeps the source's
+/// lineage (it stays recognisable as the same entry), so all access restrictions still apply. A
+/// copy is a new entry.
+fn staged_id(job: &JobRecord, source: &[u8], derived: [u8; 16]) -> [u8; 16] {
+    if JobKind::of(job) == Some(JobKind::Copy) {
         return derived;
     }
     lineage::successor(source, derived)
+}
+
+/// Returns the id of the staged copy of an item whose source entry is `source`.
+pub(super) fn staged_root(job: &JobRecord, item: usize, source: &[u8]) -> EntryId {
+    EntryId(staged_id(job, source, derived_id(super::job_id(job), item, "item", b"")))
 }
 
 /// Stages and links one item.
@@ -72,11 +76,6 @@ pub(super) struct StagedCopy<'a> {
     /// True if contents can be shared instead of copied.
     same_datasource: bool,
     item: usize,
-    /// If set, the copy replaces the target, provided that this condition holds. Otherwise the
-    /// target must not exist.
-    replacing: Option<Precondition>,
-    /// The path relative to the restored folder, if this is one part of a restore.
-    part: Option<Vec<String>>,
     planned: room::PlannedSize,
 }
 
@@ -104,21 +103,13 @@ impl<'a> StagedCopy<'a> {
             source_instant,
             same_datasource,
             item: position.item,
-            replacing: None,
-            part: None,
             planned: room::PlannedSize::default(),
         }
     }
 
-    /// Makes the copy replace the target, provided that `condition` holds.
-    pub(super) fn replacing(self, condition: Precondition) -> Self {
-        Self { replacing: Some(condition), ..self }
-    }
-
     /// Returns the id of a staged item's root entry.
     pub(super) fn root_entry(running: &ClaimedJob, item: usize) -> EntryId {
-        let derived = derived_id(running.id(), item, "item", b"");
-        EntryId(staged_id(running, &running.position().source_bytes(), derived))
+        staged_root(&running.job, item, &running.position().source_bytes())
     }
 
     /// Stages the missing entries and links the item.
@@ -255,20 +246,15 @@ impl<'a> StagedCopy<'a> {
     /// of the folder that it was deleted from. The Raft group applies those restrictions only
     /// inside a folder that has the name of a recycle bin.
     fn refuse_recycled(&self, names: &[String]) -> Result<(), Failure> {
-        let is_move = self.endpoints.removal.is_some();
         let folder = match names {
-            [_] if is_move || self.replacing.is_some() => self.endpoints.source.subject().name(),
-            [.., folder, _] if is_move => Some(folder.as_str()),
-            _ => None,
+            [] => None,
+            [_] => self.endpoints.source.subject().name(),
+            [.., folder, _] => Some(folder.as_str()),
         };
-        if folder != Some(RECYCLE_BIN) {
+        if self.endpoints.removal.is_none() || folder != Some(RECYCLE_BIN) {
             return Ok(());
         }
-        let why = if is_move {
-            "a recycle bin cannot move to another datasource; empty it first"
-        } else {
-            "this recycle bin is too large to be restored; restore its entries instead"
-        };
+        let why = "a recycle bin cannot move to another datasource; empty it first";
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
@@ -373,18 +359,14 @@ impl<'a> StagedCopy<'a> {
 
     fn id_for(&self, names: &[String], source: &Entry) -> [u8; 16] {
         if names.is_empty() {
-            return self.root().0;
+            return Self::root_entry(self.running, self.item).0;
         }
         let purpose = if is_folder(source) { "folder" } else { "file" };
-        staged_id(self.running, &source.entry, self.derived(purpose, names.join("/").as_bytes()))
-    }
-
-    /// Returns the id of the staged root entry.
-    fn root(&self) -> EntryId {
-        match &self.part {
-            Some(names) => Self::part_entry(self.running, names, &self.source.entry),
-            None => Self::root_entry(self.running, self.item),
-        }
+        staged_id(
+            &self.running.job,
+            &source.entry,
+            self.derived(purpose, names.join("/").as_bytes()),
+        )
     }
 
     fn hidden(&self) -> [u8; 16] {
@@ -393,16 +375,13 @@ impl<'a> StagedCopy<'a> {
 
     /// Derives an id from a name and the source instant.
     fn derived(&self, purpose: &str, about: &[u8]) -> [u8; 16] {
-        let part = self.part.as_ref().map(|part| part.join("/")).unwrap_or_default();
         // NUL is a safe separator, because names cannot contain it.
-        let about =
-            [part.as_bytes(), b"\0", about, b"\0", &self.source_instant.to_be_bytes()].concat();
+        let about = [b"\0", about, b"\0", &self.source_instant.to_be_bytes()].concat();
         derived_id(self.running.id(), self.item, purpose, &about)
     }
 
     fn built_path(&self, names: &[String]) -> EntryPath {
         let mut path = staged_path(self.running.id(), self.item);
-        path.names.extend(self.part.as_ref().map(|_| self.root().to_string()));
         path.names.extend_from_slice(names);
         path
     }

@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{
     CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, Precondition, tree_command,
 };
 use skep_placement::chunk::FileHasher;
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, RecordId};
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
@@ -218,7 +218,7 @@ async fn is_already_transferred(
     let source: EntryId =
         position.source.as_deref().unwrap_or_default().parse().unwrap_or_default();
     let there = entry_id(&there);
-    if there == source || there == copied_entry(running, position.item, source) {
+    if there == source || there == copied_entry(running.id(), position.item, source) {
         return Ok(true);
     }
     if endpoints.overwrite {
@@ -389,7 +389,7 @@ async fn copy_at_once(
         running,
         endpoints,
         tree_command::What::CopyEntry(command),
-        copied_entry(running, item, source),
+        copied_entry(running.id(), item, source),
     )
     .await
 }
@@ -424,9 +424,9 @@ async fn step_and_verify(
 /// Predicts the id that the state machine assigns to a copy made with this job's seed. It is only
 /// used for comparison: if the two derivations diverged, a finished copy would be reported as a
 /// name collision.
-fn copied_entry(running: &ClaimedJob, item: usize, source: EntryId) -> EntryId {
+pub(super) fn copied_entry(job: RecordId, item: usize, source: EntryId) -> EntryId {
     let mut hasher = FileHasher::new();
-    hasher.update(&derived_id(running.id(), item, "copy", b""));
+    hasher.update(&derived_id(job, item, "copy", b""));
     hasher.update(&source.0);
     hasher.update(b"entry");
     let hash = hasher.hash();

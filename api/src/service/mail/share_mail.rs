@@ -15,6 +15,7 @@ use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::Service;
 use crate::service::people::Viewer;
+use crate::service::sharing::recipients;
 use crate::service::sign_in::AccountProof;
 
 /// A request to announce a share.
@@ -54,18 +55,27 @@ impl Service {
         let settings = settings_of(view)?;
         let subject = format!("{} shared \"{}\" with you", sender_name(&sender.user), share.label);
         let quoted: String = request.note.lines().flat_map(|line| ["\n> ", line]).collect();
-        let path = match &share.link {
-            Some(link) => format!("/public/{}", link.hash),
-            None => format!("/f/{}", share.slug),
-        };
         let text = format!("{subject}.\n{quoted}");
-        let mut mail = Mail { to: String::new(), subject, text, path };
+        let mut mail = Mail { to: String::new(), subject, text, path: String::new() };
         let mut queue = QueueMails { sender: sender.user.id.clone(), ..QueueMails::default() };
         for recipient in request.recipients {
             mail.to = address_of(&sender, &share, recipient)?;
+            mail.path = path_for(&share, &mail.to)?;
             queue.mails.extend(self.compose(&settings, &mail));
         }
         self.propose_sign_in(&proof, What::QueueMails(queue), context).await.map(drop)
+    }
+}
+
+/// Returns the path that opens a share. A named recipient of a link gets their own.
+fn path_for(share: &WorkspaceRecord, email: &str) -> Result<String, Failure> {
+    let Some(link) = &share.link else { return Ok(format!("/f/{}", share.slug)) };
+    match link.recipients.iter().find(|recipient| recipient.name.eq_ignore_ascii_case(email)) {
+        Some(recipient) => Ok(format!("/public/{}", recipients::address_of(link, recipient))),
+        None if link.only_recipients => {
+            Err(bad_request("To: this link opens only for its recipients; add the address first"))
+        }
+        None => Ok(format!("/public/{}", link.hash)),
     }
 }
 

@@ -33,6 +33,8 @@ const QUOTA_BYTES: &str = "skep:quota_bytes";
 const QUOTA_ENTRIES: &str = "skep:quota_entries";
 const OWNER: &str = "skep:owner";
 const SIGNED_IN: &str = "skep:signed_in";
+/// The time at which the latest session began, in seconds since the Unix epoch.
+const LAST_SIGN_IN: &str = "skep:last_sign_in";
 /// The stamp of the record. It is an attribute, so that every client sends it back.
 const REVISION: &str = "skep:revision";
 
@@ -56,6 +58,8 @@ pub(crate) fn shown(
     show(sees_all || !is_internal(user), PROFILE, profile_name(profile_of(user)));
     show(edits, REVISION, &user.changed_at.to_string());
     show(sees_all || is_owner, SIGNED_IN, &(user.first_sign_in != 0).to_string());
+    let last_sign_in = user.last_sign_in / 1_000_000;
+    show(sees_all && last_sign_in != 0, LAST_SIGN_IN, &last_sign_in.to_string());
     let locks = [(user.disabled, LOCKED_OUT), (user.must_change_password, CHANGE_PASSWORD)];
     let locks: Vec<&str> = locks.iter().filter(|lock| lock.0).map(|lock| lock.1).collect();
     show(sees_all && !locks.is_empty(), LOCKS, &serde_json::json!(locks).to_string());
@@ -90,7 +94,7 @@ impl AttributeEdit<'_> {
                 continue;
             }
             match name.as_str() {
-                ADDED_BY | SIGNED_IN => {}
+                ADDED_BY | SIGNED_IN | LAST_SIGN_IN => {}
                 REVISION => {
                     let why = "the user has changed since you read it; reload it and try again";
                     return Err(Failure::new(ErrorCode::Conflict, why));
@@ -100,6 +104,9 @@ impl AttributeEdit<'_> {
                     set(&mut user, name, value)?;
                 }
             }
+        }
+        if user.email != self.was.email {
+            user.email_unconfirmed = !self.viewer.is_admin() && self.viewer.user.id != user.id;
         }
         if self.viewer.user.id == user.id && (user.disabled || user.admin != self.was.admin) {
             return Err(forbidden("you cannot disable or demote your own account"));

@@ -88,6 +88,7 @@ pub(crate) async fn delete(caller: &Caller, id: RecordId) -> Result<(), Failure>
         if !Visibility::of_role(&role).is_managed_by(&viewer.subjects) {
             return Err(forbidden("only its owner or an administrator can delete it"));
         }
+        check_not_in_policy(viewer, id)?;
         Ok(Some(What::DeleteRole(DeleteRole { role: role.id })))
     };
     change(caller, plan).await.map(drop)
@@ -100,8 +101,10 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
     }
     let plan = |viewer: &Viewer| {
         let team = record(viewer, sent.team)?;
-        let may_change = viewer.is_admin() || edits_team(viewer, &team);
-        require(may_change || is_leaving(viewer, sent)?, "the members")?;
+        if !is_leaving(viewer, sent)? {
+            require(viewer.is_admin() || edits_team(viewer, &team), "the members")?;
+            check_not_in_policy(viewer, sent.team)?;
+        }
         let find = |name: &String| viewer.user_named(name).map(|user| user.id);
         // A member who has become invisible can still be removed by id, which reveals nothing.
         let any = |name: &String| match name.parse::<RecordId>() {
@@ -168,7 +171,21 @@ pub(super) fn replacement(
         let team = viewer.view.role(*team)?.filter(|team| edits_team(viewer, team));
         set.leave.extend(team.map(|team| team.id));
     }
+    for team in set.join.iter().chain(&set.leave) {
+        check_not_in_policy(viewer, record_id(team))?;
+    }
     Ok((set != unchanged).then_some(set))
+}
+
+/// Keeps anyone but administrators from deciding whom a security policy affects.
+fn check_not_in_policy(viewer: &Viewer, team: RecordId) -> Result<(), Failure> {
+    if viewer.is_admin() || !Rules::of(&viewer.view)?.name_role(team) {
+        return Ok(());
+    }
+    Err(forbidden(
+        "a security policy names this team, so only an administrator can delete it or change its \
+         members",
+    ))
 }
 
 /// Returns the roles to show in a user's record. Anyone but that user and administrators sees only

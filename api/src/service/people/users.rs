@@ -104,7 +104,8 @@ impl UserPlan<'_> {
             user.group = groups::at(viewer, path)?.id;
         }
         let policies = self.form.policies.as_ref().filter(|rows| !is_new || !rows.is_empty());
-        viewer.set_policies(&Visibility::of_user(&was), policies, &mut user.policies)?;
+        let policies = policies.map(|rows| self.without_own_rights(rows));
+        viewer.set_policies(&Visibility::of_user(&was), policies.as_ref(), &mut user.policies)?;
         let roles = self.roles(viewer, &was)?;
         let password = if is_new { None } else { self.password(&edit)? };
         let is_changed = is_new || user != was;
@@ -116,6 +117,17 @@ impl UserPlan<'_> {
                 Some(What::SaveUser(SaveUser { user: Some(put), roles, password }))
             }
         })
+    }
+
+    /// Drops the rows that let the user, named by login, read or change their own account. Every
+    /// user may do that anyway, and the login of a new user cannot be resolved yet.
+    fn without_own_rights(&self, rows: &[ResourcePolicy]) -> Vec<ResourcePolicy> {
+        let is_implied = |row: &ResourcePolicy| {
+            row.allow
+                && matches!(row.action.as_str(), "READ" | "WRITE")
+                && row.subject.strip_prefix("user:") == Some(self.form.login.as_str())
+        };
+        rows.iter().filter(|row| !is_implied(row)).cloned().collect()
     }
 
     /// Returns a new user before any field is set.

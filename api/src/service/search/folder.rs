@@ -12,7 +12,7 @@ use skep_placement::ids::EntryId;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::Failure;
-use crate::search::{HiddenSubtrees, SearchHit, SearchScope, SubtreeKey};
+use crate::search::{HiddenSubtrees, SearchHit, SearchScope, SearchTerms, SubtreeKey};
 use crate::service::place::{Place, RECYCLE_BIN};
 use crate::service::tree::entry_id;
 use crate::service::{Service, id_bytes};
@@ -39,7 +39,7 @@ impl SearchedFolder {
         if place.is_workspace_root() {
             paths.push(place.with_path(place.path().child(RECYCLE_BIN)?).entry());
         }
-        let question = query::What::LocateMany(LocateManyQuery { paths });
+        let question = query::What::LocateMany(LocateManyQuery { paths, ..Default::default() });
         let found = located(service.query_as_cluster(datasource, question).await?);
         let chain = found.first().map(chain_of).unwrap_or_default();
         let Some(&entry) = chain.last() else { return Ok(None) };
@@ -86,10 +86,16 @@ impl SearchedFolder {
         &mut self,
         caller: &Caller,
         hits: &[&SearchHit],
+        terms: &SearchTerms,
     ) -> Result<BTreeMap<SubtreeKey, (Entry, Place)>, Failure> {
         let paths = hits.iter().map(|hit| id_bytes(hit.key.entry.0));
         let paths = paths.map(|base| EntryPath { base, names: Vec::new() }).collect();
-        let question = query::What::LocateMany(LocateManyQuery { paths });
+        let question = query::What::LocateMany(LocateManyQuery {
+            paths,
+            // The visitors of a link must not learn logins.
+            with_author: !caller.identity().link,
+            with_tags: terms.with_tags,
+        });
         let context = caller.context().continued();
         let found = located(caller.service().query(&mut self.proof, question, &context).await?);
         let pairs = hits.iter().zip(found);

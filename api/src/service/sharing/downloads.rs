@@ -41,6 +41,7 @@ impl Service {
             link: share.id.clone(),
             max: share.link.as_ref().map_or(0, |link| link.downloads_max),
             path: Some(place.entry()),
+            recipient: session.recipient.iter().flat_map(|recipient| recipient.0).collect(),
         });
         let what = command::What::Tree(TreeCommand { what: Some(take) });
         let once = Idempotency { key: key.clone(), request: key.clone(), step: key.clone() };
@@ -60,7 +61,17 @@ impl Service {
         link: &WorkspaceRecord,
         context: &RequestContext,
     ) -> Result<u64, Failure> {
-        let what = Some(query::What::Downloads(DownloadsQuery { link: link.id.clone() }));
+        self.downloads_by(link, &link.id, context).await
+    }
+
+    /// Returns the count with this id, which is that of the link or of one of its recipients.
+    pub(crate) async fn downloads_by(
+        &self,
+        link: &WorkspaceRecord,
+        id: &Bytes,
+        context: &RequestContext,
+    ) -> Result<u64, Failure> {
+        let what = Some(query::What::Downloads(DownloadsQuery { link: id.clone() }));
         let question = Query { what, ..Query::default() };
         match self.metadata().query(group_of(link), question, context.deadline()).await?.what {
             Some(answer::What::Downloads(count)) => Ok(count),
@@ -68,12 +79,17 @@ impl Service {
         }
     }
 
-    /// Removes the count of a deleted link. The command carries the new revision of rights, so a
-    /// download that was authorized before the deletion cannot start the count again.
-    pub(super) async fn forget_downloads(&self, link: &WorkspaceRecord, context: &RequestContext) {
+    /// Removes the count of a deleted link or recipient. The command carries the new revision of
+    /// rights, so a download that was authorized before the deletion cannot start the count again.
+    pub(super) async fn forget_downloads(
+        &self,
+        link: &WorkspaceRecord,
+        id: &Bytes,
+        context: &RequestContext,
+    ) {
         let context = context.aside().once().continued();
         let forgotten = async {
-            let forget = ForgetDownloads { link: link.id.clone() };
+            let forget = ForgetDownloads { link: id.clone() };
             let what = Some(tree_command::What::ForgetDownloads(forget));
             let what = command::What::Tree(TreeCommand { what });
             let mut command = command_of(Actor::default(), 0, what, &context);

@@ -4,7 +4,7 @@ use skep_metadata::wire::meta::v1::{LinkRecord, SharingRules, WorkspaceRecord, W
 use skep_placement::ids::RecordId;
 
 use super::roots::{self, Selected};
-use super::{Share, authorize, bad, draw_text, forbidden, viewer};
+use super::{Share, authorize, bad, draw_text, forbidden, recipients, viewer};
 use crate::app::Caller;
 use crate::auth::secret::Secret;
 use crate::error_code::Failure;
@@ -31,6 +31,10 @@ pub(crate) struct LinkRequest {
     /// A hash that the owner has chosen.
     pub(crate) hash: Option<Secret>,
     pub(crate) password: LinkPassword,
+    /// The names of the recipients, or `None` to keep them.
+    pub(crate) recipients: Option<Vec<String>>,
+    /// If `None`, the setting is kept.
+    pub(crate) only_recipients: Option<bool>,
 }
 
 /// The wanted password of a link.
@@ -55,10 +59,19 @@ pub(crate) async fn put(
     if !request.roots.iter().all(|sent| sent.uuid.is_empty() || is_root(sent)) {
         return Err(bad("RootNodes: a link keeps its target; create a new link instead"));
     }
-    if request.hash.is_some() && !share.is_managed_by(&viewer(caller)?.subjects) {
+    let mut link = share.record.link.clone().unwrap_or_default();
+    let changes_addresses = request.hash.is_some()
+        || request.recipients.is_some()
+        || request.only_recipients.is_some_and(|only| only != link.only_recipients);
+    if changes_addresses && !share.is_managed_by(&viewer(caller)?.subjects) {
         return Err(forbidden("only the owner and administrators can change a link's address"));
     }
-    let mut link = share.record.link.clone().unwrap_or_default();
+    let mut former = link.recipients.clone();
+    if let Some(names) = request.recipients {
+        link.recipients = recipients::named(caller, &link, names);
+    }
+    former.retain(|recipient| !link.recipients.contains(recipient));
+    link.only_recipients = request.only_recipients.unwrap_or(link.only_recipients);
     let (label, more_rights) = (request.label.trim(), request.rights & !link.rights);
     if !label.is_empty() && label != share.record.label {
         let seen = roots::seen_by(caller, &share).await?;
@@ -88,7 +101,9 @@ pub(crate) async fn put(
     if let Some(rule) = broken_rules(&share.record, &rules, now).into_iter().next() {
         return Err(forbidden(rule));
     }
-    share.store(caller, proof).await
+    let id = share.store(caller, proof).await?;
+    recipients::forget(caller, &share.record, &former).await;
+    Ok(id)
 }
 
 async fn new_link(caller: &Caller, selection: &[Selected]) -> Result<Share, Failure> {

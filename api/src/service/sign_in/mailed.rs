@@ -35,7 +35,10 @@ impl Service {
         let settings = settings_of(&view)?;
         authenticator.count_reset(context.remote)?;
         let user = view.user_by_login(login)?;
-        let user = user.filter(|user| !user.disabled && !user.password_phc.is_empty());
+        // An unconfirmed address may be that of the person who created the account.
+        let user = user.filter(|user| {
+            !user.disabled && !user.password_phc.is_empty() && !user.email_unconfirmed
+        });
         let text = format!(
             "Someone asked to reset the password of your account \"{login}\". If it was not you, \
              ignore this mail.\n\nThis link works once, within {} minutes:",

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Office, now};
-use crate::people_fixtures::{Person, column, new_uuid};
+use crate::people_fixtures::{Person, column, new_uuid, text_of};
 
 impl Office {
     /// Denies Bob an action on the files whose property `key` matches a pattern.
@@ -308,5 +308,93 @@ async fn what_a_restore_removes_from_a_cell_can_be_restored_from_its_bin() {
     let nodes = json!({"Nodes": [{"Path": format!("{cell}/recycle_bin/new.txt")}]});
     office.node.call_as(ana, "POST", "/a/tree/restore", nodes).await;
     office.play(ana, "GET ~/p/new.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_uncovers_nothing_that_was_written_in_a_denied_folder() {
+    let office = Office::with(&["common-files/d/g.txt", "common-files/d/same.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    let (same, then) = (office.id("common-files/d/same.txt").await, now());
+    office.play(ana, "MKCOL ~/hr 201").await;
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    office
+        .play(ana, "MOVE ~/d ~/hr/d 201\nPUT ~/hr/d/g.txt pay 204\nPUT ~/hr/d/n.txt pay 201")
+        .await;
+    office.restore("common-files", &then, "Finished").await;
+    assert_eq!(office.versions("common-files/d/g.txt").await.len(), 1);
+    assert_eq!(office.id("common-files/d/same.txt").await, same);
+    assert!(office.names(bob, "common-files/recycle_bin").await.is_empty());
+    office.play(ana, "GET ~/recycle_bin/hr/d/n.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_copy_that_a_save_leaves_in_the_bin_is_tested_as_the_saved_file() {
+    let office = Office::with(&["common-files/pay.txt", "common-files/a.tmp"]).await;
+    let Office { ana, bob, .. } = &office;
+    office.classify("pay.txt", "open").await;
+    office.rule("read", "NodeMeta:class", "secret").await;
+    office.play(ana, "PUT ~/a.tmp second 204\nMOVE ~/a.tmp ~/pay.txt 204").await;
+    office.play(bob, "GET ~/recycle_bin/a.tmp 200").await;
+    office.classify("pay.txt", "secret").await;
+    office.play(bob, "GET ~/recycle_bin/a.tmp 404").await;
+    office.classify("pay.txt", "open").await;
+    office.rule("read", "NodeMetaExtension", "^txt$").await;
+    office.play(bob, "GET ~/recycle_bin/a.tmp 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denied_file_replaces_one_that_is_denied_to_the_same_people() {
+    let paths = ["common-files/a.txt", "common-files/b.txt", "common-files/c.txt"];
+    let office = Office::with(&paths).await;
+    let Office { admin, ana, bob, .. } = &office;
+    for path in paths {
+        office.set(&bob.id, "deny", path).await;
+    }
+    office.set(&admin.id, "deny", "common-files/c.txt").await;
+    office.play(ana, "MOVE ~/a.txt ~/b.txt 204\nMOVE ~/c.txt ~/b.txt 403").await;
+    office.play(bob, "GET ~/b.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_is_not_replaced_while_a_policy_tests_a_note_in_it() {
+    let office = Office::with(&["common-files/p/in/pay.txt", "common-files/q/in/pay.txt"]).await;
+    office.classify("p/in/pay.txt", "secret").await;
+    office.rule("read", "NodeMeta:class", "secret").await;
+    let script = format!(
+        "MOVE ~/q ~/p 403
+        COPY ~/q ~/p 403
+        COPY ~@{}/p ~/p 204
+        COPY ~/p ~/q 204",
+        now()
+    );
+    office.play(&office.ana, &script).await;
+    office.play(&office.bob, "GET ~/p/in/pay.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn saving_by_rename_keeps_the_links_and_cells_of_a_file() {
+    let office = Office::with(&["common-files/f.txt", "common-files/pay.txt"]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let link = node.create_link(&ana.token, "common-files/f.txt", &["Download"]).await;
+    let url = format!("/public/{}/download/", text_of(&link.card["LinkHash"]));
+    let download = async || node.visit("GET", &url, &[], "").await;
+    office.play(ana, "PUT ~/part moved 201\nMOVE ~/part ~/f.txt 204\nGET ~/part 404").await;
+    assert_eq!(download().await.text(), "moved");
+    office.play(ana, "PUT ~/part copied 201\nCOPY ~/part ~/f.txt 204\nPUT ~/part batch 204").await;
+    assert_eq!(download().await.text(), "copied");
+    let (from, to) = ("common-files/part", "common-files/f.txt");
+    let step = json!({"Type": "MOVE", "Path": from, "Target": to, "Overwrite": true});
+    node.call_as(ana, "POST", "/a/tree/batch", json!({"Operations": [step]})).await;
+    assert_eq!(download().await.text(), "batch");
+    // A restricted file keeps its restriction instead, and is not published.
+    office.set(&bob.id, "deny", "common-files/pay.txt").await;
+    office.play(ana, "MOVE ~/pay.txt ~/f.txt 204").await;
+    office.play(bob, "GET ~/f.txt 404").await;
+    assert_eq!(download().await.status, 404);
     office.node.stop().await;
 }

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::{Office, now};
 use crate::jobs::run;
+use crate::restore::fill;
 
 const FILES: [&str; 4] = [
     "common-files/a/denied/in/x.txt",
@@ -72,11 +73,31 @@ async fn restrictions_survive_every_way_of_restoring() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn restrictions_survive_a_restore_that_rebuilds_the_folder() {
+async fn a_large_restore_keeps_restrictions_and_what_is_hidden() {
+    let office = Office::with(&FILES).await;
+    let (_jobs, Office { node, ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.restrict().await;
+    office.create(&["common-files/a/trip/x.txt", "common-files/a/z.txt"]).await;
+    let then = now();
+    let script = "MOVE common-files/a/trip personal-files/trip 201
+        MOVE personal-files/trip common-files/a/trip 201
+        DELETE common-files/a/denied 204
+        PUT common-files/a/part new 201
+        MOVE common-files/a/part common-files/a/z.txt 204";
+    office.expect(ana, script).await;
+    office.set(&bob.id, "deny", "common-files/a/z.txt").await;
+    fill(node, &ana.token, "common-files/a/free", 10_001).await;
+    office.restore("common-files/a", &then, "Finished").await;
+    office.expect(ana, "GET common-files/a/z.txt 200\nDELETE common-files/a/trip/x.txt 204").await;
+    office.expect(bob, "GET common-files/a/z.txt 404\nDELETE common-files/a/trip 204").await;
+    office.is_restricted().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_that_is_too_deep_to_compare_is_not_restored() {
     let office = Office::with(&FILES).await;
     let _jobs = office.node.start_worker();
-    office.restrict().await;
-    // A comparison gives up at this depth, so the restore is staged.
     let chain = "/d".repeat(60);
     office.create(&["common-files/a/free/d"]).await;
     for _ in 0..5 {
@@ -86,15 +107,11 @@ async fn restrictions_survive_a_restore_that_rebuilds_the_folder() {
             .await;
         office.expect(&office.ana, "MOVE common-files/d common-files/a/free/d 201").await;
     }
-    for path in ["common-files/a", "common-files"] {
-        let wanted = json!({"node": path, "at": now()});
-        office
-            .expect(&office.ana, "DELETE common-files/a 204\nDELETE common-files/recycle_bin 204")
-            .await;
-        let task = run(&office.node, &office.ana.token, "restore-instant", &wanted).await;
-        assert!(task.to_string().contains("rebuilt"), "{task}");
-        office.is_restricted().await;
-    }
+    let wanted = json!({"node": "common-files/a", "at": now()});
+    office.expect(&office.ana, "DELETE common-files/a/free 204").await;
+    let task = run(&office.node, &office.ana.token, "restore-instant", &wanted).await;
+    assert!(task.to_string().contains("nested too deeply"), "{task}");
+    assert_eq!(office.names(&office.ana, "common-files/a").await, ["denied", "narrow", "ruled"]);
     office.node.stop().await;
 }
 
@@ -162,6 +179,9 @@ async fn an_inherited_restriction_can_be_lifted_and_no_right_is_inherited() {
         office.set(&bob.id, action, "common-files/a/narrow").await;
     }
     let denial = json!({"RoleID": bob.id, "NodeID": office.id("common-files/a/denied").await});
+    let status = node.status_as(admin, "POST", "/a/acl/bulk/delete", denial.clone()).await;
+    assert_eq!(status, 409, "this would also open the original");
+    office.expect(ana, "DELETE common-files/old/denied 204").await;
     node.call_as(admin, "POST", "/a/acl/bulk/delete", denial).await;
     let script = "PUT common-files/a/narrow/in/x.txt new 204
         PUT common-files/old/narrow/in/x.txt new 403

@@ -13,6 +13,7 @@ use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::{
     ByteStream, ClusterAction, ClusterStatus, NodePort, NodeStatus, PreparedAction, Readiness,
 };
+use skep_api::protocols::ProtocolMeters;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
 
@@ -24,6 +25,7 @@ pub(crate) struct FakePort {
     pub(crate) status: Option<ClusterStatus>,
     /// The assets of each peer, by path. Peers fail to make thumbnails.
     pub(crate) peers: Mutex<BTreeMap<NodeId, BTreeMap<String, Bytes>>>,
+    pub(crate) protocols: ProtocolMeters,
 }
 
 impl Node {
@@ -44,6 +46,10 @@ impl Node {
 impl NodePort for FakePort {
     fn ready(&self) -> Readiness {
         Readiness { ready: true, reasons: Vec::new() }
+    }
+
+    fn protocols(&self) -> &ProtocolMeters {
+        &self.protocols
     }
 
     fn tasks(&self) -> Vec<String> {

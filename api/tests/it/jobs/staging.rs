@@ -154,3 +154,22 @@ async fn a_resumed_move_withdraws_its_copy_to_catch_up() {
     worker.stop().await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_does_not_replace_the_copy_of_another_move_of_its_source() {
+    let node = Node::start().await;
+    let (worker, token) = (node.start_worker(), node.token().await);
+    let parameters = source_folder(&node).await;
+    let back = json!({"node": "personal-files/dir", "at": now()});
+    // Afterwards the source and its copy both exist, as they do in the middle of a move.
+    for (job, parameters) in [("move", parameters), ("restore-instant", back)] {
+        assert_eq!(run(&node, &token, job, &parameters).await["Status"], "Finished");
+    }
+    let onto = [("destination", "/dav/common-files/dir")];
+    let moved = node.dav("MOVE", "/dav/personal-files/dir", &onto, "").await;
+    assert_eq!(moved.status, 409, "{}", moved.text());
+    assert!(exists(&node, "personal-files/dir/a").await);
+    assert_eq!(node.names(&token, "common-files").await, ["dir"]);
+    worker.stop().await;
+    node.stop().await;
+}

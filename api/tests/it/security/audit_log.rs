@@ -29,6 +29,7 @@ async fn lines_carry_the_facts_of_their_request() {
             "RemoteAddress": OFFICE, "UserAgent": "=tester", "RequestMethod": method,
             "NodePath": "common-files/a", "NodeUuid": office.uuid("a").await, "TransferSize": "4",
             "WsUuid": "04040404-0404-0404-0404-040404040404", "Level": "info",
+            "Protocol": "webdav",
         });
         for (field, value) in expected.as_object().unwrap() {
             assert_eq!(&line[field], value, "{field} of {line}");
@@ -88,6 +89,8 @@ async fn filters_select_exactly_their_lines() {
         ("\"my plans\"", "create-folder"),
         ("+NodePath:common*/*s +RemoteAddress:10.*", "create-folder"),
         ("+NodePath:common", ""),
+        ("+Protocol:webdav", "write-file create-folder"),
+        ("+Protocol:rest", "request"),
         ("+Ts:>1000 +Ts:<=2000", ""),
         ("+Ts:<0", ""),
     ] {

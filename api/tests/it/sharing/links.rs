@@ -61,6 +61,8 @@ async fn bad_links_are_refused_and_nothing_is_created() {
         json!({"Permissions": ["Upload"]}),
         json!({"RootNodes": [{"Path": PLAN}, {"Path": PLANS}]}),
         json!({"RestrictToTargetUsers": true}),
+        json!({"TargetUsers": {" ": {}}}),
+        json!({"TargetUsers": (0..21).map(|name| (name.to_string(), 0)).collect::<Value>()}),
         json!({"MaxDownloads": "-1"}),
         json!({"AccessStart": in_days(2), "AccessEnd": in_days(1)}),
         json!({"PasswordRequired": true}),

@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::join_all;
+use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use skep_api::limits;
 
@@ -11,7 +12,7 @@ use crate::harness::TestResponse;
 use crate::people_fixtures::{column, text_of};
 use crate::shares::TestShare;
 
-fn cookie(answer: &TestResponse) -> (&str, &str) {
+pub(super) fn cookie(answer: &TestResponse) -> (&str, &str) {
     ("cookie", answer.header("set-cookie").split(';').next().unwrap_or_default())
 }
 
@@ -48,7 +49,11 @@ async fn the_page_lists_a_folder_without_script_and_leads_nowhere_else() {
     {
         assert!(page.text().contains(shown), "{shown}: {}", page.text());
     }
-    assert!(!page.text().contains("<script") && page.body.len() < 25_000, "{}", page.text());
+    assert_eq!(page.text().matches("<script").count(), 1, "only the page's own script");
+    assert!(page.body.len() < 25_000, "{}", page.text());
+    let script = STANDARD.encode(digest(&SHA256, include_bytes!("../../../src/public/script.js")));
+    let allowed = format!("script-src 'sha256-{script}';");
+    assert!(page.header("content-security-policy").contains(&allowed));
     assert_eq!(page.header("referrer-policy"), "no-referrer");
     assert!(page.header("content-security-policy").starts_with("default-src 'none'"));
     assert!(page.header("set-cookie").contains(&format!("Path={};", link.url)));
@@ -57,6 +62,38 @@ async fn the_page_lists_a_folder_without_script_and_leads_nowhere_else() {
     for outside in ["/download/../secret.txt", "/dav/%2e%2e%2fsecret.txt"] {
         assert_eq!(office.stranger("GET", &link, outside).await.status, 400);
     }
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_owner_chooses_a_layout_and_a_visitor_can_switch() {
+    let office = Office::open().await;
+    let link = office.link(PLANS, json!({"ViewTemplateName": "pydio_film_strip"})).await;
+    let grid = office.stranger("GET", &link, "").await;
+    assert!(grid.text().contains("plan.txt") && !grid.text().contains("<table"));
+    let path = format!("{}?layout=list", link.url);
+    let switched = office.node.visit("GET", &path, &[cookie(&grid)], "").await;
+    let later = office.node.visit("GET", &link.url, &[cookie(&switched)], "").await;
+    assert!(switched.text().contains("<table") && later.text().contains("<table"));
+    for (template, has_preview) in [("pydio_unique_strip", true), ("pydio_unique_dl", false)] {
+        let link = office.link(PLAN, json!({"ViewTemplateName": template})).await;
+        let page = office.stranger("GET", &link, "").await.text();
+        assert_eq!(page.contains("View in the browser"), has_preview, "{template}");
+    }
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upload_by_the_script_gets_no_page() {
+    let office = Office::open().await;
+    let link = office.link(PLANS, json!({"Permissions": ["Upload"]})).await;
+    let field = "Content-Disposition: form-data; name=\"file\"; filename=\"offer\"";
+    let (path, body) =
+        (format!("{}/upload", link.url), format!("--b\r\n{field}\r\n\r\nx\r\n--b--"));
+    let headers =
+        [("content-type", "multipart/form-data; boundary=b"), ("prefer", "return=minimal")];
+    assert_eq!(office.node.visit("POST", &path, &headers, &body).await.status, 204);
+    assert_eq!(office.send(&office.ana, "GET", &format!("/dav/{PLANS}/offer")).await.text(), "x");
     office.close().await;
 }
 

@@ -101,6 +101,30 @@ async fn an_invitation_is_for_the_current_address_and_only_until_it_is_accepted(
     assert_eq!(submit(&node, &link_in(&mails[1]), &[NEW]).await.status, 200);
     assert_eq!(node.status_as(&ana, "POST", invite, json!({})).await, 409);
     assert_eq!(submit(&node, "/login", &[("login", "guest"), NEW]).await.status, 303);
+    forgot(&node, "guest").await;
+    assert_eq!(queued(&node), 1, "the invitation has confirmed the address");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_creator_of_an_account_keeps_no_way_into_it() {
+    let Some((_smtp, node)) = SmtpServer::with_node().await else { return };
+    let (admin, ana) = (node.admin().await, node.person("ana").await);
+    let made = json!({"Password": PASSWORD, "Attributes": {"email": "ana@example.org"}});
+    node.call_as(&ana, "PUT", "/a/user/guest", made).await;
+    forgot(&node, "guest").await;
+    assert_eq!(queued(&node), 0, "only the creator vouches for the address");
+    let page = submit(&node, "/login", &[("login", "guest"), ("password", PASSWORD)]).await;
+    answer_step(&node, &page, NEW).await;
+    let credentials = format!("guest:{}", NEW.1);
+    assert!(basic_works(&node, &credentials).await);
+    let wanted = json!({"UserLogin": "guest", "Label": "kept"});
+    let token = node.call_as(&admin, "POST", "/a/auth/token/personal", wanted).await;
+    let promotion = json!({"Attributes": {"profile": "standard"}});
+    let promoted = node.call_as(&admin, "PUT", "/a/user/guest", promotion).await;
+    assert!(!promoted.to_string().contains("ana@example.org"), "{promoted}");
+    assert!(!basic_works(&node, &credentials).await);
+    assert!(!is_accepted(&node, &text_of(&token["AccessToken"])).await);
     node.stop().await;
 }
 
@@ -190,6 +214,28 @@ async fn owners_can_mail_their_links_but_cannot_use_the_server_as_a_relay() {
     for status in [200, 200, 200, 200, 422] {
         assert_eq!(send(&ana, "x@example.org", 20).await, status);
     }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_named_recipient_is_mailed_their_own_address() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let ana = node.person("ana").await;
+    node.dav("PUT", "/dav/common-files/plan", &[], "x").await;
+    let link = json!({
+        "RootNodes": [{"Path": "common-files/plan"}], "Permissions": ["Download"],
+        "TargetUsers": {"x@example.org": {}}, "RestrictToTargetUsers": true,
+    });
+    let link = node.call_as(&ana, "PUT", "/a/share/link", json!({"ShareLink": link})).await;
+    for (address, status) in [("y@example.org", 400), ("X@example.org", 200)] {
+        let mail = json!({
+            "TemplateId": "PublicFile", "To": [{"Address": address}],
+            "TemplateData": {"ShareUuid": link["Uuid"]},
+        });
+        assert_eq!(node.status_as(&ana, "POST", "/a/mailer/send", mail).await, status);
+    }
+    let own = text_of(&link["TargetUsers"]["x@example.org"]["LinkUrl"]);
+    assert_eq!(link_in(&smtp.receive(&node).await[0]), own);
     node.stop().await;
 }
 

@@ -30,12 +30,15 @@ async fn the_scrub_repairs_damaged_and_absent_shards() {
     assert!(matches!(found, [(1..), 0, 0]), "{found:?}");
     cluster.wait_repaired(0, LIMIT).await;
 
+    run(&cluster, &["worker", "pause", "scrub"]).await;
     cluster.kill(2);
     for segment in find(&node_folder(&cluster, 2), &["/segments/"]) {
         fs::remove_file(segment).unwrap();
     }
     cluster.start_again(2).await;
-    let found = findings(&scrub(&cluster).await);
+    wait_for_status(&cluster, 0, "the report of the loss", has_loss).await;
+    run(&cluster, &["worker", "resume", "scrub"]).await;
+    let found = findings(&scrubbed(&cluster).await);
     assert!(matches!(found, [0, (1..), 0]), "{found:?}");
     cluster.wait_repaired(0, LIMIT).await;
     assert!(run(&cluster, &["scrub", "--wait"]).await.contains("EQUAL REPLICAS"));
@@ -55,14 +58,19 @@ async fn a_pass_resumes_after_a_restart_and_repeats_by_itself() {
     })
     .await;
     cluster.stop(0).await;
-    flip(&cluster, 0, &["/index/", ".sst"], 12);
     cluster.start_again(0).await;
     run(&cluster, &["worker", "throttle", "scrub", "none"]).await;
     let status = scrubbed(&cluster).await;
     assert_eq!(status["scrubs"][FILES]["done_bytes"], 4 * COUNT * LENGTH);
-    assert_eq!(findings(&status), [0, 0, 0], "the device has rebuilt its index");
+    assert_eq!(findings(&status), [0, 0, 0]);
     let read = cluster.client(0).counter("skep_scrub_shards_total").await.unwrap();
     assert!((1..4 * COUNT as u64).contains(&read), "{read} shards were read after the restart");
+
+    cluster.stop(0).await;
+    flip(&cluster, 0, &["/index/", ".sst"], 12);
+    cluster.start_again(0).await;
+    let status = scrub(&cluster).await;
+    assert_eq!(findings(&status), [0, 0, 0], "the device has rebuilt its index");
 
     cluster.stop(0).await;
     cluster.set_environment(&[("SKEP_SCRUB_PERIOD_SECONDS", "2")]);
@@ -86,15 +94,32 @@ async fn a_device_that_has_lost_a_segment_requests_a_scrub() {
     }
     run(&cluster, &["worker", "pause", "scrub"]).await;
     cluster.start_again(2).await;
-    wait_for_status(&cluster, 0, "a warning that nobody asked for", |status| {
-        status["warnings"].to_string().contains("has lost records")
-            && status["full_redundancy"] == false
-    })
-    .await;
+    wait_for_status(&cluster, 0, "a warning that nobody asked for", has_loss).await;
     run(&cluster, &["worker", "resume", "scrub"]).await;
     let found = findings(&scrubbed(&cluster).await);
     assert!(matches!(found, [0, (1..), 0]), "{found:?}");
     cluster.wait_repaired(0, LIMIT).await;
     cluster.kill(0);
     oracle.check(&cluster.client(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_beyond_repair_is_named_and_does_not_block_the_removal_of_a_dead_node() {
+    let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
+    store(&cluster, 0, &mut oracle, 1, LENGTH).await;
+    cluster.wait_repaired(0, LIMIT).await;
+    for node in [1, 2] {
+        flip(&cluster, node, &["/segments/"], IN_FIRST_SHARD);
+    }
+    scrub(&cluster).await;
+    wait_for_status(&cluster, 0, "the count", |status| status["unreadable_chunks"] == 1).await;
+    let listed = run(&cluster, &["unreadable"]).await;
+    assert!(listed.contains("pydiods1 \"/common-files/0\", current version 1"), "{listed}");
+    cluster.kill(2);
+    assert!(run(&cluster, &["node", "remove", "n3", "--yes"]).await.contains("declared lost"));
+}
+
+fn has_loss(status: &Value) -> bool {
+    status["warnings"].to_string().contains("has lost records")
+        && status["full_redundancy"] == false
 }

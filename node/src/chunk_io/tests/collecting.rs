@@ -6,12 +6,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use skep_api::ports::{ChunkIo, ReadRequest};
+use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_placement::ids::{BootNumber, ChunkId, DatasourceId, NodeId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use super::local_group::{LocalGroup, put};
-use super::rig::{DATASOURCE, Rig, Settings, chunk_of, large, map, read_to_end};
+use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, chunk_of, large, map, read_to_end};
 use crate::chunk_io::{Chunks, ChunksOptions, Repaired, Times};
 use crate::workers::collect::CollectWorker;
 use crate::workers::sweep::SweepWorker;
@@ -38,8 +39,35 @@ pub(super) async fn sweep(rig: &Rig, group: &Arc<LocalGroup>, datasource: Dataso
 }
 
 pub(super) async fn collect(rig: &Rig, group: &Arc<LocalGroup>, replicated: u64) -> usize {
-    let worker = CollectWorker::new(group.clone(), rig.maps.clone(), rig.devices.clone());
-    worker.process(DATASOURCE.into(), replicated).await.unwrap()
+    collector(rig, group, gateway(rig, group)).process(DATASOURCE.into(), replicated).await.unwrap()
+}
+
+fn collector(rig: &Rig, group: &Arc<LocalGroup>, chunks: Chunks) -> CollectWorker {
+    CollectWorker::new(group.clone(), rig.maps.clone(), rig.devices.clone(), chunks)
+}
+
+#[tokio::test]
+async fn a_reencoding_that_the_lost_majority_has_swept_costs_no_chunk() {
+    let rig = Rig::new(&Settings { profile: "1+1", ..Settings::default() });
+    let (lost, recovered) = (Arc::new(LocalGroup::default()), Arc::new(LocalGroup::default()));
+    let stored = rig.store(&large()).await;
+    lost.apply(put("f", &stored)).unwrap();
+    recovered.apply(put("f", &stored)).unwrap();
+    rig.maps.publish(map(&Settings::default(), 2, 1, None));
+    let chunks = gateway(&rig, &recovered);
+    assert_eq!(chunks.repair(DATASOURCE, chunk_of(&stored[0])).await.unwrap(), Repaired::Done);
+    assert_eq!(sweep(&rig, &lost, DATASOURCE).await, 3, "the new instance is gone");
+    let (collector, replicated) =
+        (collector(&rig, &recovered, chunks.clone()), LOST_ENTRIES_MAX + 2);
+    let (group, holders) = (DATASOURCE.into(), &rig.set[..2]);
+    holders.iter().for_each(|device| rig.devices.set(*device, DeviceFault::Corrupt));
+    assert_eq!(collector.process(group, replicated).await, Ok(0), "no successor was written");
+    holders.iter().for_each(|device| rig.devices.heal(*device));
+    assert_eq!(collector.process(group, replicated).await, Ok(1));
+    let (first, length) = (recovered.file("f"), stored[0].length.into());
+    let request =
+        ReadRequest { datasource: DATASOURCE, reader: Bytes::new(), first, offset: 0, length };
+    assert!(read_to_end(chunks.read(request)).await == Ok(large()), "the file is lost");
 }
 
 #[tokio::test]

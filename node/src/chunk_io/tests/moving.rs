@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skep_api::ports::{ChunkIo, ReadRequest};
+use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::DeviceId;
 
@@ -128,4 +129,14 @@ async fn restored_metadata_finds_the_shards_that_have_moved_since() {
     file.move_to([4, 5, 6]).await;
     let record = file.group.file("f").chunks.remove(0).record.unwrap();
     assert_eq!((record.needs_repair(), record.devices), (false, vec![4, 5, 6]));
+}
+
+#[tokio::test]
+async fn a_recovered_group_keeps_an_old_copy_until_the_move_is_repeated() {
+    let file = MovingFile::new().await;
+    let recovered = file.move_to([1, 2, 4]).await + LOST_ENTRIES_MAX;
+    file.rig.devices.lose(DeviceId(4));
+    assert_eq!(file.free(recovered).await, [1, 2, 3]);
+    file.move_to([1, 2, 4]).await;
+    assert_eq!(file.free(recovered).await, [1, 2, 4]);
 }

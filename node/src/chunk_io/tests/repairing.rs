@@ -1,10 +1,12 @@
 //! Tests for repairs with missing or wrong shards.
 
 use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::NodeId;
 use skep_raft::errors::ProposeError;
 
 use super::rig::{DATASOURCE, Rig, Settings, chunk_of, large, map};
 use crate::chunk_io::Repaired;
+use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_missing_shard_is_rebuilt() {
@@ -96,4 +98,23 @@ async fn the_second_chunk_of_a_file_is_verified_and_rebuilt() {
     assert_eq!(rig.chunks.repair(DATASOURCE, chunk_of(&stored)).await.unwrap(), Repaired::Done);
     rig.devices.lose(rig.set[1]);
     assert!(rig.read(&stored, 0..stored.length.into()).await.unwrap() == bytes.slice(4 << 20..));
+}
+
+#[tokio::test]
+async fn a_chunk_is_rebuilt_from_a_device_that_only_serves_reads() {
+    // The second mask is that after the failed device's grace period.
+    for missing in [0b010, 0b011] {
+        let rig = Rig::new(&Settings::default());
+        let (stored, failed) = (rig.store(&large()).await, rig.set[0]);
+        let condition = DeviceCondition::Failed.into();
+        let usage = DeviceUsage { device: failed.0, condition, ..DeviceUsage::default() };
+        rig.health.record_ping(NodeId(failed.0), &[failed], Ok(vec![usage]));
+        rig.devices.lose(rig.set[1]);
+        rig.groups.record(&stored[0], meta::ChunkRecord { missing, ..(&stored[0]).into() });
+        let repaired = rig.chunks.repair(DATASOURCE, chunk_of(&stored[0])).await;
+        assert_eq!(repaired.unwrap(), Repaired::Done);
+        rig.devices.lose(failed);
+        rig.devices.lose(rig.set[2]);
+        assert!(rig.read_file(&stored).await == Ok(large()), "the chunk has its parity again");
+    }
 }

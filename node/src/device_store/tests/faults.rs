@@ -145,6 +145,10 @@ impl SegmentFile for FaultyFile {
         self.inner.length()
     }
 
+    fn is_unlinked(&self) -> io::Result<bool> {
+        self.inner.is_unlinked()
+    }
+
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.files.step()?;
         self.inner.set_length(length)

@@ -75,7 +75,7 @@ async fn second_process_is_refused_until_the_first_ends() {
 }
 
 #[tokio::test]
-async fn copy_is_refused_unless_accepted_once() {
+async fn copy_is_refused_until_it_is_adopted() {
     let bench = closed().await;
     let copy = tempfile::tempdir().expect("a folder");
     let folder = copy.path().to_owned();
@@ -85,8 +85,10 @@ async fn copy_is_refused_unless_accepted_once() {
     }
     let options = DeviceOptions { folder, ..bench.options() };
     assert!(matches!(refused(options.clone()), OpenError::Cloned { .. }));
-    let store = DeviceStore::open(DeviceOptions { accept_moved: true, ..options.clone() })
-        .expect("accepted");
+    assert_eq!(adopt(&options.folder).expect("adopted"), identity());
+    let store = DeviceStore::open(options.clone()).expect("accepted");
+    assert!(store.has_unreported_loss(), "the copy may be incomplete");
+    assert!(matches!(adopt(&options.folder), Err(OpenError::Locked { .. })));
     assert_stored(&store, &shard(1, 100)).await;
     store.close().await.expect("closed");
     DeviceStore::open(options).expect("it is the original now").close().await.expect("closed");
@@ -106,12 +108,12 @@ async fn damaged_or_newer_identity_is_refused() {
         std::fs::write(&path, damage).expect("written");
         assert!(matches!(refused(bench.options()), OpenError::IdentityDamaged { .. }));
     }
-    std::fs::write(&path, r#"{"format": 4, "anything": "else"}"#).expect("written");
-    assert!(matches!(refused(bench.options()), OpenError::Format { found: 4, .. }));
+    std::fs::write(&path, r#"{"format": 5, "anything": "else"}"#).expect("written");
+    assert!(matches!(refused(bench.options()), OpenError::Format { found: 5, .. }));
     std::fs::write(&path, r#"{"format": 2, "anything": "else"}"#).expect("written");
     let old = refused(bench.options()).to_string();
     let expected = "has format 2, from a development version of skep. \
-                    This version needs format 3 and cannot convert it.";
+                    This version needs format 4 and cannot convert it.";
     assert!(old.contains(expected), "{old}");
     std::fs::write(&path, text).expect("written");
     bench.open().close().await.expect("closed");

@@ -5,6 +5,8 @@ use skep_metadata::wire::meta::v1::{ScrubPass, ScrubRecord};
 
 /// The longest interval between two comparisons of a group's replicas.
 const COMPARISON_INTERVAL_MAX: u64 = 24 * 3_600 * 1_000_000;
+/// The pause before a pass is repeated because it could not read all shards after a loss.
+const REPEAT_PAUSE: u64 = 10 * 1_000_000;
 
 /// The inputs that determine the scrub's next step.
 #[derive(Clone, Copy, Debug)]
@@ -15,6 +17,8 @@ pub(super) struct ScrubSchedule {
     pub(super) created_at: u64,
     /// The stamp of the last request for a scrub.
     pub(super) request: u64,
+    /// The stamp of the last request that a loss of records has caused.
+    pub(super) loss_at: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +35,8 @@ impl ScrubSchedule {
             return Some(ScrubStep::Begin);
         } else if pass.number == 0 {
             (ScrubStep::Begin, self.created_at, half)
+        } else if pass.finished_at != 0 && pass.completed_request < self.loss_at {
+            (ScrubStep::Begin, pass.finished_at, REPEAT_PAUSE)
         } else if pass.finished_at != 0 {
             let wait = if pass.unread_shards > 0 { half } else { self.period };
             (ScrubStep::Begin, pass.started_at, wait)
@@ -51,7 +57,8 @@ impl ScrubSchedule {
         ScrubPass {
             number: last.number + 1,
             request: self.request.max(last.request),
-            hurried: self.request > last.request,
+            hurried: self.request > last.request || last.completed_request < self.loss_at,
+            completed_request: last.completed_request,
             started_at: self.now,
             total_bytes,
             ..ScrubPass::default()
@@ -65,12 +72,42 @@ impl ScrubSchedule {
     }
 }
 
+/// Ends a pass that has reached the last chunk.
+pub(super) fn finish(pass: &mut ScrubPass, now: u64) {
+    (pass.finished_at, pass.total_bytes) = (now, pass.done_bytes);
+    if pass.unread_shards == 0 {
+        pass.completed_request = pass.request;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workers::loss::is_unchecked;
 
     fn at(now: u64) -> ScrubSchedule {
-        ScrubSchedule { now, period: 1_000, created_at: 0, request: 0 }
+        ScrubSchedule { now, period: 1_000, created_at: 0, request: 0, loss_at: 0 }
+    }
+
+    #[test]
+    fn a_loss_stays_open_until_a_later_pass_has_read_every_shard() {
+        let after =
+            |request, now| ScrubSchedule { request, loss_at: 7, period: u64::MAX, ..at(now) };
+        let is_open =
+            |pass| is_unchecked(7, &ScrubRecord { pass: Some(pass), ..Default::default() });
+        let first = after(7, 10).begin(&ScrubPass::default(), 1);
+        let mut second = after(8, 20).begin(&first, 1);
+        assert!(is_open(first) && is_open(second), "another request checks nothing");
+        second.unread_shards = 1;
+        finish(&mut second, 30);
+        assert!(is_open(second), "the damaged device may have been down");
+        let later = after(8, 30 + REPEAT_PAUSE);
+        assert_eq!(later.next_step(&second), Some(ScrubStep::Begin));
+        let mut third = later.begin(&second, 1);
+        assert!(third.hurried);
+        finish(&mut third, later.now);
+        assert_eq!(after(8, 9 * REPEAT_PAUSE).next_step(&third), None);
+        assert!(!is_open(third) && !is_open(after(9, later.now).begin(&third, 1)));
     }
 
     #[test]

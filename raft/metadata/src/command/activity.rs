@@ -22,24 +22,33 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, notice, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    Done, FeedPosition, NoticeRecord, ParticipantRecord, PutNotices, PutWatch, RejectionCode,
+    Done, FeedPosition, FileReads, NoticeKind, NoticeRecord, ParticipantRecord, PutNotices,
+    PutWatch, RejectionCode, WatchRecord,
 };
 
-/// Starts or ends a watch of the actor.
+/// Starts, changes or ends a watch of the actor.
 pub(super) fn put_watch(
     transaction: &mut Transaction<'_>,
     command: &PutWatch,
 ) -> Result<Done, Stop> {
     let watch = WatchKey { entry: id(&command.entry, "entry id")?, user: actor(transaction)? };
-    match (transaction.get(&watch)?, command.watched) {
-        (None, true) => start_watch(transaction, &watch)?,
+    let (was, now) = (transaction.get(&watch)?, transaction.stamp());
+    let since = was.filter(|was| !was.ignores_changes).map_or(now, |was| was.since);
+    let record = WatchRecord { since, ignores_changes: !command.watched, reads: command.reads };
+    match (was, command.watched || command.reads) {
+        (None, true) => start_watch(transaction, &watch, &record)?,
+        (Some(_), true) => transaction.put(&watch, &record),
         (Some(_), false) => end_watch(transaction, &watch)?,
-        (None, false) | (Some(_), true) => {}
+        (None, false) => {}
     }
     Ok(Done::default())
 }
 
-fn start_watch(transaction: &mut Transaction<'_>, watch: &WatchKey) -> Result<(), Stop> {
+fn start_watch(
+    transaction: &mut Transaction<'_>,
+    watch: &WatchKey,
+    wanted: &WatchRecord,
+) -> Result<(), Stop> {
     let WatchKey { entry, user } = *watch;
     existing(transaction, entry)?;
     if !notice::is_watched(transaction.state())? {
@@ -54,7 +63,7 @@ fn start_watch(transaction: &mut Transaction<'_>, watch: &WatchKey) -> Result<()
         return Err(refuse(RejectionCode::LimitReached, "you watch too many files and folders"));
     }
     transaction.put(&ParticipantKey { user }, &counters);
-    transaction.put(watch, &transaction.stamp());
+    transaction.put(watch, wanted);
     transaction.put(&WatchByUserKey { user, entry }, &());
     // Make sure that the entry has a room record (the parent record of its comments and watches).
     // The sweep needs it to find the watches once the entry is deleted.
@@ -108,6 +117,33 @@ pub(super) fn put_activities(transaction: &mut Transaction<'_>) -> Result<Done, 
         transaction.put(&ActivityPositionKey {}, &position);
     }
     Ok(progress(changes.len().max(delivered) >= limits::PAGE_MAX))
+}
+
+/// Notifies the watchers of reads. Stops after a page of reads or of notices, and counts the reads
+/// that it has handled.
+pub(super) fn put_reads(
+    transaction: &mut Transaction<'_>,
+    command: &FileReads,
+) -> Result<Done, Stop> {
+    let (mut count, mut delivered) = (0, 0);
+    for file in command.reads.iter().take(limits::PAGE_MAX) {
+        id::<RecordId>(&file.reader, "id of the reader")?;
+        let row = NoticeRecord {
+            kind: NoticeKind::Read.into(),
+            actor: file.reader.clone(),
+            entry: file.entry.clone(),
+            stamp: transaction.stamp(),
+            ..NoticeRecord::default()
+        };
+        let users = notice::watchers_of(transaction.state(), file)?;
+        delivered += users.len();
+        users.into_iter().try_for_each(|user| deliver(transaction, user, &row))?;
+        count += 1;
+        if delivered >= limits::PAGE_MAX {
+            break;
+        }
+    }
+    Ok(Done { count, ..Done::default() })
 }
 
 /// Notifies users about a share.
@@ -202,12 +238,17 @@ pub(super) fn deliver(
     Ok(())
 }
 
-/// Returns the watches on an entry, each with the stamp at which it began.
+/// Returns the watches for changes of an entry, each with the stamp at which it began.
 pub(super) fn watches_on(
     transaction: &Transaction<'_>,
     entry: EntryId,
 ) -> Result<Vec<(WatchKey, u64)>, StateError> {
-    read::rows::<WatchKey>(transaction.state(), &[&entry], Direction::Forward).collect()
+    let mut watches = Vec::new();
+    for row in read::rows::<WatchKey>(transaction.state(), &[&entry], Direction::Forward) {
+        let (key, watch) = row?;
+        watches.extend((!watch.ignores_changes).then_some((key, watch.since)));
+    }
+    Ok(watches)
 }
 
 pub(super) fn existing(transaction: &Transaction<'_>, entry: EntryId) -> Result<Located, Stop> {

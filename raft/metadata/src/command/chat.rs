@@ -13,8 +13,8 @@ use skep_placement::ids::{RecordId, Stamp};
 
 use super::activity;
 use crate::keys::{
-    DeletedMessageKey, KeyPart, MessageByIdKey, MessageKey, ParticipantKey, Room, RoomKey,
-    SignalKey, StateKey, WatchKey,
+    DeletedMessageKey, KeyPart, MessageByIdKey, MessageKey, ParticipantKey, ReadMarkKey, Room,
+    RoomKey, SignalKey, StateKey, WatchKey,
 };
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
@@ -23,7 +23,7 @@ use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::people_command::What;
 use crate::wire::meta::v1::{
     DeleteMessage, Done, MessageRecord, NoticeKind, NoticeRecord, PeopleCommand, PostMessage,
-    RejectionCode, RoomId, RoomRecord,
+    ReadRoom, RejectionCode, RoomId, RoomRecord,
 };
 
 /// Dispatches a command about messages, watches or inboxes.
@@ -35,7 +35,9 @@ pub(super) fn apply(
         What::PostMessage(command) => post(transaction, command),
         What::DeleteMessage(command) => delete(transaction, command),
         What::DeleteRoom(room) => delete_room(transaction, room_of(Some(room))?),
+        What::ReadRoom(command) => read_room(transaction, command),
         What::PutWatch(command) => activity::put_watch(transaction, command),
+        What::PutReads(command) => activity::put_reads(transaction, command),
         What::PutActivities(_) => activity::put_activities(transaction),
         What::PutNotices(command) => activity::put_notices(transaction, command),
         What::ReadInbox(command) => activity::read_inbox(transaction, command.until),
@@ -52,10 +54,14 @@ pub(super) fn described(command: &PeopleCommand) -> Option<(&'static str, String
     Some(match command.what.as_ref()? {
         What::PostMessage(command) => ("post-message", object(command.room.as_ref())?),
         What::DeleteMessage(command) => ("delete-message", object(command.room.as_ref())?),
-        What::PutWatch(command) if command.watched => ("watch", super::hex(&command.entry)),
+        What::PutWatch(command) if command.watched || command.reads => {
+            ("watch", super::hex(&command.entry))
+        }
         What::PutWatch(command) => ("unwatch", super::hex(&command.entry)),
         What::ReadInbox(_) => ("read-inbox", String::new()),
         What::DeleteRoom(_)
+        | What::ReadRoom(_)
+        | What::PutReads(_)
         | What::PutActivities(_)
         | What::PutNotices(_)
         | What::MarkMailed(_)
@@ -161,6 +167,21 @@ fn delete(transaction: &mut Transaction<'_>, command: &DeleteMessage) -> Result<
     Ok(Done::default())
 }
 
+/// Moves the actor's read mark forward. It always rests on a message, so a user can wake the room's
+/// sockets only once for each message.
+fn read_room(transaction: &mut Transaction<'_>, command: &ReadRoom) -> Result<Done, Stop> {
+    let room = room_of(command.room.as_ref())?;
+    let key = ReadMarkKey { room, user: activity::actor(transaction)? };
+    let end = MessageKey { room, stamp: Stamp(command.until.saturating_add(1)) };
+    let last = read::rows_before(transaction.state(), &end).next().transpose()?;
+    let until = last.filter(|(last, _)| last.room == room).map_or(0, |(last, _)| last.stamp.0);
+    if until > transaction.get(&key)?.unwrap_or(0) {
+        transaction.put(&key, &until);
+        transaction.put(&SignalKey::of(room.object()), &transaction.stamp());
+    }
+    Ok(Done::default())
+}
+
 fn announce(transaction: &mut Transaction<'_>, room: Room, posted: u64) {
     let changed_at = transaction.stamp();
     transaction.put(&RoomKey { room }, &RoomRecord { posted, changed_at });
@@ -176,6 +197,7 @@ fn delete_room(transaction: &mut Transaction<'_>, room: Room) -> Result<Done, St
     }
     let more = delete_page::<MessageKey>(transaction, &room)?
         || delete_page::<DeletedMessageKey>(transaction, &room)?
+        || delete_page::<ReadMarkKey>(transaction, &room)?
         || delete_page::<MessageByIdKey>(transaction, &room)?;
     if !more {
         transaction.delete(&RoomKey { room });

@@ -63,7 +63,9 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
         }
         lock::check_removal(transaction, existing)?;
         reach::check(transaction, &target.folder, bits::ADD)?;
-        if Replacement::Copy(source.entry).lifts_restriction(transaction, existing)? {
+        if Replacement::Copy(source.entry).lifts_restriction(transaction, existing)?
+            || replacement::can_keep_share(transaction, &source, existing)?
+        {
             let saved = replacement::add_as_version(transaction, &source, &target, existing)?;
             let shown = entry::show(transaction.state(), &saved, false)?;
             return Ok(Done { entry: Some(shown), count: 1, ..Done::default() });

@@ -118,6 +118,7 @@ pub(super) fn change(
     record.recycle_bytes = command.recycle_bytes.unwrap_or(record.recycle_bytes);
     record.degraded_writes_device =
         command.degraded_writes_device.unwrap_or(record.degraded_writes_device);
+    record.pruning_paused = command.pruning_paused.unwrap_or(record.pruning_paused);
     transaction.put(&key, &record);
     Ok(Done { number: record.id, ..Done::default() })
 }

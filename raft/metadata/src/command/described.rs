@@ -99,6 +99,7 @@ pub(crate) fn about_upload(command: &Command) -> Option<AuditDescription<'static
         | Content::ReportDamage(_)
         | Content::AdvanceHorizon(_)
         | Content::BeginScan(_)
+        | Content::CloseDevices(_)
         | Content::ContinueScan(_)
         | Content::ReleaseCopy(_)
         | Content::SurplusDeleted(_)

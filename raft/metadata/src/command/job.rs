@@ -11,11 +11,22 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    CancelJob, ClaimJob, CreateJob, Done, JobRecord, JobState, PruneJobs, RejectionCode, ReportJob,
+    CancelJob, ClaimJob, CreateJob, Done, JobEvent, JobEventKind, JobRecord, JobState, PruneJobs,
+    RejectionCode, ReportJob,
 };
 
 /// The terminal states of a job.
 const ENDED: [JobState; 3] = [JobState::Finished, JobState::Failed, JobState::Cancelled];
+
+impl JobRecord {
+    /// Returns true if the job has ended early, still has its parameters, and was not run again.
+    #[must_use]
+    pub fn can_be_repeated(&self) -> bool {
+        matches!(self.state(), JobState::Failed | JobState::Cancelled)
+            && !self.parameters_json.is_empty()
+            && self.log.last().is_none_or(|event| event.kind() != JobEventKind::Repeated)
+    }
+}
 
 /// Creates a job in the queued state.
 pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> Result<Done, Stop> {
@@ -37,8 +48,11 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
             format!("a job {} already exists", key.job),
         ));
     }
+    if !given.repeats.is_empty() {
+        mark_repeated(transaction, &given.repeats)?;
+    }
     let stamp = transaction.stamp();
-    let job = JobRecord {
+    let mut job = JobRecord {
         id: given.id.clone(),
         name: given.name.clone(),
         label: given.label.clone(),
@@ -54,10 +68,23 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
         facts: given.facts.clone(),
         token: given.token.clone(),
         account: transaction.account_bytes(),
+        repeats: given.repeats.clone(),
         ..JobRecord::default()
     };
+    log(transaction, &mut job, JobEventKind::Queued);
     write(transaction, &key, None, &job);
     Ok(Done { created: true, job: Some(job), ..Done::default() })
+}
+
+/// Records that a job is run again. This works only once, so that no item is copied twice.
+fn mark_repeated(transaction: &mut Transaction<'_>, job: &[u8]) -> Result<(), Stop> {
+    let (key, mut job) = existing(transaction, job)?;
+    if !job.can_be_repeated() {
+        return Err(refuse(RejectionCode::Stale, "the job cannot be run again"));
+    }
+    log(transaction, &mut job, JobEventKind::Repeated);
+    transaction.put(&key, &job);
+    Ok(())
 }
 
 /// Claims a job that is queued or whose lease has expired.
@@ -84,7 +111,7 @@ pub(super) fn claim(transaction: &mut Transaction<'_>, command: &ClaimJob) -> Re
         );
         return Err(refuse(RejectionCode::Stale, detail));
     }
-    let job = JobRecord {
+    let mut job = JobRecord {
         state: JobState::Running.into(),
         owner_node: command.node,
         lease_until: transaction.stamp_in(command.lease_seconds),
@@ -92,6 +119,9 @@ pub(super) fn claim(transaction: &mut Transaction<'_>, command: &ClaimJob) -> Re
         changed_at: stamp,
         ..was.clone()
     };
+    let was_queued = state(&was) == JobState::Queued;
+    let kind = if was_queued { JobEventKind::Started } else { JobEventKind::TakenOver };
+    log(transaction, &mut job, kind);
     write(transaction, &key, Some(&was), &job);
     Ok(Done { number: job.lease_number, job: Some(job), ..Done::default() })
 }
@@ -128,7 +158,7 @@ pub(super) fn report(transaction: &mut Transaction<'_>, command: &ReportJob) -> 
             job.lease_until = transaction.stamp_in(command.lease_seconds);
         }
         next @ (JobState::Queued | JobState::Finished | JobState::Failed | JobState::Cancelled) => {
-            give_up(&mut job, next);
+            give_up(transaction, &mut job, next);
         }
     }
     write(transaction, &key, Some(&was), &job);
@@ -140,21 +170,41 @@ pub(super) fn cancel(transaction: &mut Transaction<'_>, command: &CancelJob) -> 
     let (key, was) = existing(transaction, &command.job)?;
     let mut job = was.clone();
     if !ENDED.contains(&state(&was)) {
-        give_up(&mut job, JobState::Cancelled);
+        give_up(transaction, &mut job, JobState::Cancelled);
         job.changed_at = transaction.stamp();
         write(transaction, &key, Some(&was), &job);
     }
     Ok(Done { job: Some(job), ..Done::default() })
 }
 
-fn give_up(job: &mut JobRecord, next: JobState) {
+fn give_up(transaction: &Transaction<'_>, job: &mut JobRecord, next: JobState) {
+    let kind = match next {
+        JobState::Finished => JobEventKind::Finished,
+        JobState::Failed => JobEventKind::Failed,
+        JobState::Cancelled => JobEventKind::Stopped,
+        JobState::Unspecified | JobState::Queued | JobState::Running => JobEventKind::Released,
+    };
+    log(transaction, job, kind);
     job.state = next.into();
     job.owner_node = 0;
     job.lease_until = 0;
-    if ENDED.contains(&next) {
-        // The parameters can be large, and the record is kept long after they were needed.
+    // The record is kept for a long time, and each listing reads it.
+    if ENDED.contains(&next) && job.parameters_json.len() > limits::ENDED_JOB_PARAMETERS_BYTES_MAX {
         job.parameters_json.clear();
     }
+}
+
+/// Adds a line to a job's log. A full log keeps its first and its latest lines.
+fn log(transaction: &Transaction<'_>, job: &mut JobRecord, kind: JobEventKind) {
+    if job.log.len() >= limits::JOB_EVENTS_MAX {
+        job.log.remove(limits::JOB_EVENTS_MAX / 2);
+    }
+    job.log.push(JobEvent {
+        stamp: transaction.stamp(),
+        kind: kind.into(),
+        node: job.owner_node,
+        login: transaction.actor().login.clone(),
+    });
 }
 
 /// Deletes terminated jobs after the retention period, or earlier if there are too many. The oldest

@@ -9,6 +9,8 @@
 //! - A link keeps its single root, so one group counts all its downloads.
 //! - A download is counted only while the count is below the limit.
 
+use skep_placement::ids::RecordId;
+
 use crate::keys::{DownloadCountKey, LinkByHashKey, TrailingName};
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::rights::bits;
@@ -37,7 +39,9 @@ pub(super) fn prepare(
     link.revision = was.and_then(|was| was.link.as_ref()).map_or(1, |was| {
         let ends_sessions = was.hash != link.hash
             || was.password_phc != link.password_phc
-            || was.rights != link.rights;
+            || was.rights != link.rights
+            || (link.only_recipients && !was.only_recipients)
+            || was.recipients.iter().any(|recipient| !link.recipients.contains(recipient));
         was.revision + u64::from(ends_sessions)
     });
     Ok(())
@@ -54,8 +58,27 @@ fn check(link: &LinkRecord) -> Result<(), Stop> {
     if link.rights == 0 || link.rights & !(bits::READING | bits::ADD) != 0 {
         return Err(invalid("a link allows previews, downloads or uploads, and nothing else"));
     }
+    check_recipients(link)?;
     text(&link.password_phc, "password hash", limits::TEXT_BYTES_MAX)?;
     text(&link.template, "template name", limits::NAME_BYTES_MAX)
+}
+
+fn check_recipients(link: &LinkRecord) -> Result<(), Stop> {
+    let most = limits::LINK_RECIPIENTS_MAX;
+    if link.recipients.len() > most {
+        return Err(invalid(format!("a link has at most {most} recipients")));
+    }
+    if link.only_recipients && link.recipients.is_empty() {
+        return Err(invalid("a link that is only for its recipients needs at least one"));
+    }
+    for recipient in &link.recipients {
+        id::<RecordId>(&recipient.id, "recipient id")?;
+        text(&recipient.name, "name of a recipient", limits::NAME_BYTES_MAX)?;
+        if recipient.name.trim().is_empty() {
+            return Err(invalid("each recipient needs a name"));
+        }
+    }
+    Ok(())
 }
 
 /// Updates the index of hashes for a workspace that is created, replaced or deleted.
@@ -92,11 +115,16 @@ pub(super) fn take_download(
         return Err(refuse(RejectionCode::LimitReached, "the link's downloads are used up"));
     }
     transaction.put(&key, &count);
+    if !command.recipient.is_empty() {
+        let key = DownloadCountKey { link: id(&command.recipient, "recipient id")? };
+        let own = transaction.get(&key)?.unwrap_or(0) + 1;
+        transaction.put(&key, &own);
+    }
     let shown = entry::show(transaction.state(), &located, false)?;
     Ok(Done { count, entry: Some(shown), ..Done::default() })
 }
 
-/// Removes the count of a deleted link.
+/// Removes the count of a deleted link or recipient.
 pub(super) fn forget_downloads(
     transaction: &mut Transaction<'_>,
     command: &ForgetDownloads,

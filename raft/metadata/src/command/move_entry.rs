@@ -58,7 +58,11 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         }
         lock::check_removal(transaction, existing)?;
         reach::check(transaction, &target.folder, bits::ADD)?;
-        if Replacement::Successor(source.entry).lifts_restriction(transaction, existing)? {
+        // If both files are shared, the shares of the one that the user keeps go on.
+        if Replacement::Successor(source.entry).lifts_restriction(transaction, existing)?
+            || (!replacement::is_shared(transaction, &source)
+                && replacement::can_keep_share(transaction, &source, existing)?)
+        {
             return save_into(transaction, command, &source, &target, existing);
         }
         final_path = replace(transaction, existing, bin_of(command), &command.recycle_note_json)?;
@@ -100,7 +104,7 @@ fn has_left_bin(
     Ok(!origin::may_be_bin(&target.folder) && transaction.get(&key)?.is_some())
 }
 
-/// Makes the source a new version of the restricted file `existing`, and deletes the source.
+/// Makes the source a new version of the file `existing`, and deletes the source.
 fn save_into(
     transaction: &mut Transaction<'_>,
     command: &MoveEntry,
@@ -120,8 +124,8 @@ fn save_into(
     Ok(Done { entry: Some(shown), ..Done::default() })
 }
 
-/// Removes a file that was saved into another one. A copy in the bin would escape the rules on the
-/// other file's name and later notes, so one is kept only for the sake of older versions.
+/// Removes a file that was saved into another one. Its content lives on there, so it goes to the
+/// bin only for the sake of older versions.
 fn remove_saved(
     transaction: &mut Transaction<'_>,
     source: &Located,

@@ -55,6 +55,7 @@ pub(super) fn apply(
         What::SetZone(command) => set_zone(transaction, command),
         What::SetWeight(command) => set_weight(transaction, command),
         What::RemoveNode(command) => removal::remove_node(transaction, command),
+        What::ForgetNode(command) => removal::forget_node(transaction, NodeId(command.node)),
         What::RemoveDevice(command) => removal::remove_device(transaction, command),
         What::ReplaceDevice(command) => return removal::replace_device(transaction, command),
         What::SetProfile(command) => set_profile(transaction, command),
@@ -90,6 +91,7 @@ pub(super) fn about(command: &OperatorCommand) -> Option<AuditDescription<'stati
         What::SetZone(set) => ("set-zone", format!("{} to {}", set.node, set.zone)),
         What::SetWeight(set) => ("set-weight", format!("{} to {}", set.device, set.weight)),
         What::RemoveNode(removal) => ("remove-node", removed(removal)),
+        What::ForgetNode(forget) => ("forget-node", forget.node.to_string()),
         What::RemoveDevice(removal) => ("remove-device", removed(removal)),
         What::ReplaceDevice(replace) => {
             ("replace-device", removed(&replace.old.unwrap_or_default()))

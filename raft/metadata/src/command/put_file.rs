@@ -164,6 +164,7 @@ fn write_version(
     transaction.put(&VersionKey { entry, number: Descending(version.number) }, version);
     transaction.count(|totals| {
         totals.versions += 1;
+        totals.version_bytes = totals.version_bytes.saturating_add(version.size);
         Ok(())
     })?;
     Ok(())

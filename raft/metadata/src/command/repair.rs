@@ -11,7 +11,7 @@ use super::surplus;
 use crate::keys::{ChunkKey, HorizonKey};
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::transaction::Transaction;
-use crate::state::{chunk, repair_queue};
+use crate::state::{chunk, closed_devices, repair_queue};
 use crate::wire::meta::v1::{
     self, AdvanceHorizon, ChunkRecord, CountSilent, Done, Reencoded, RejectionCode, ReportDamage,
     ShardCopy, ShardRepaired,
@@ -41,6 +41,8 @@ pub(super) fn shard_repaired(
     let code = chunk::code(record.code.as_ref(), 0)?;
     chunk::check_missing(command.missing, code, 0)?;
     chunk::check_devices(&command.devices, code, 0)?;
+    let added = command.devices.iter().filter(|device| !record.devices.contains(device));
+    closed_devices::check(transaction, added, command.topology)?;
     let were = std::mem::replace(&mut record.devices, command.devices.clone());
     for (shard, (device, now)) in (0_u32..).zip(were.into_iter().zip(&command.devices)) {
         if device == *now {
@@ -70,6 +72,7 @@ pub(super) fn reencoded(
     }
     let (_, record) = record_of(transaction, command.chunk.as_ref(), command.replaces.as_ref())?;
     chunk::check_begun(transaction, stored.begun, 0)?;
+    closed_devices::check(transaction, &stored.devices, stored.topology)?;
     if (stored.length, &stored.blake3) != (record.length, &record.blake3) {
         return Err(refuse(
             RejectionCode::SizeMismatch,

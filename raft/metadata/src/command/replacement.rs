@@ -1,21 +1,22 @@
 //! Keeps the restrictions on an entry in force when another one takes its place.
 //!
 //! Invariant: an overwrite never lifts a restriction. If it would, a file becomes a new version of
-//! the file that it was to replace, and anything else is refused.
+//! the file that it was to replace, and anything else is refused. A shared file gets a new version
+//! too where that is possible, because its links and cells would end with it.
 
 use skep_placement::ids::{ContentId, EntryId};
 
 use super::copy_entry::derive;
 use super::{note, put_file};
-use crate::keys::{Descending, EntryMetaKey, TrailingName, VersionKey};
+use crate::keys::{CurrentKey, Descending, EntryMetaKey, TrailingName, VersionKey};
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::Target;
 use crate::state::{content, lineage, lock, reach, read};
-use crate::store::StateError;
-use crate::wire::meta::v1::{RejectionCode, VersionRecord};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{EntryKind, RejectionCode, VersionRecord};
 
 /// The entry whose properties the replacement will have.
 #[derive(Clone, Copy)]
@@ -55,7 +56,10 @@ impl Replacement {
             }
             transaction.check_size()?;
         }
-        Ok(false)
+        // The files in a folder's own past get the latest notes of their originals.
+        let is_own_past =
+            matches!(self, Self::Copy(of) if lineage::are_related(&of.0, &existing.entry.0));
+        Ok(existing.is_folder() && !is_own_past && holds_tested_note(transaction, existing.entry)?)
     }
 
     /// Returns true if `file` has a note that a policy tests, and the replacement's differs.
@@ -77,7 +81,48 @@ impl Replacement {
     }
 }
 
-/// Writes the content of `source` as a new version of the restricted file `existing`.
+/// Returns true if a file below `folder` has a note that a policy tests.
+fn holds_tested_note(transaction: &Transaction<'_>, folder: EntryId) -> Result<bool, Stop> {
+    if transaction.restrictions().namespaces.is_empty() {
+        return Ok(false);
+    }
+    let mut open = vec![folder];
+    while let Some(folder) = open.pop() {
+        for row in read::rows::<CurrentKey>(transaction.state(), &[&folder], Direction::Forward) {
+            let (_, member) = row?;
+            transaction.count_inspection()?;
+            let entry = read::stored_id(&member.entry, "an entry id")?;
+            if member.kind() == EntryKind::Folder {
+                open.push(entry);
+            } else if Replacement::Unrelated.lacks_note(transaction, entry)? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Returns true if a file is the root of a link or a cell.
+pub(super) fn is_shared(transaction: &Transaction<'_>, file: &Located) -> bool {
+    transaction.restrictions().shared.contains(&file.current.entry)
+}
+
+/// Returns true if `existing` is a shared file that can take `source` as its next version. A
+/// restricted content is never put into it.
+pub(super) fn can_keep_share(
+    transaction: &Transaction<'_>,
+    source: &Located,
+    existing: &Located,
+) -> Result<bool, Stop> {
+    Ok(is_shared(transaction, existing)
+        && !source.is_folder()
+        && source.is_within(EntryId::ROOT)
+        && transaction.source_sight().trail(source)?.allows(bits::DOWNLOAD)
+        && transaction.sight().trail(existing)?.allows(bits::CHANGE)
+        && !Replacement::Successor(existing.entry).lifts_restriction(transaction, source)?)
+}
+
+/// Writes the content of `source` as a new version of the restricted or shared file `existing`.
 pub(super) fn add_as_version(
     transaction: &mut Transaction<'_>,
     source: &Located,

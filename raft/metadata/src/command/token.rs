@@ -54,7 +54,12 @@ pub(super) fn add(
     // The owner of an external user controls the account until its first sign-in. Using a personal
     // token is not recorded as a sign-in, so issuing the token counts as one.
     let ends_control = given.kind() == TokenKind::Personal && !user.owner.is_empty();
-    if ends_control || matches!(given.kind(), TokenKind::Session | TokenKind::Code) {
+    let begins_session = matches!(given.kind(), TokenKind::Session | TokenKind::Code);
+    if begins_session {
+        // `changed_at` stays, so that a sign-in does not fail an administrator's open edit.
+        transaction.put(&user_key, &UserRecord { last_sign_in: transaction.stamp(), ..user });
+    }
+    if ends_control || begins_session {
         note_first_sign_in(transaction, &given.user)?;
     }
     let record = TokenRecord {

@@ -38,21 +38,25 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         add(transaction, given.clone())?;
         return Ok(Done { created: true, ..Done::default() });
     };
-    // Until an external user has signed in, its creator knows the password or has the invitation.
+    // The creator of an external user knew its first password or had its invitation, and may have
+    // signed in with it.
     let is_taken_from_creator = !is_internal(&was)
         && is_internal(given)
-        && was.first_sign_in == 0
-        && (was.must_change_password || !was.owner.is_empty());
+        && (!was.owner.is_empty() || (was.must_change_password && was.first_sign_in == 0));
     let stronger =
         was.admin != given.admin || was.disabled != given.disabled || is_taken_from_creator;
-    let user = UserRecord {
-        password_phc: if is_taken_from_creator { String::new() } else { was.password_phc.clone() },
+    let mut user = UserRecord {
+        password_phc: was.password_phc.clone(),
         revision: was.revision + u64::from(stronger),
         created_at: was.created_at,
         first_sign_in: was.first_sign_in,
+        last_sign_in: was.last_sign_in,
         profile: profile_of(given).into(),
         ..given.clone()
     };
+    if is_taken_from_creator {
+        forget_credentials(transaction, &mut user, &was)?;
+    }
     check(transaction, &user, key.user)?;
     membership::index_user(transaction, Some(&was), &user)?;
     if user.login != was.login {
@@ -64,6 +68,25 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
     }
     write(transaction, user, key.user);
     Ok(Done::default())
+}
+
+/// Removes every way into an account that its creator may have, so that it can be handed to its
+/// holder again. An email address is kept only if it is new.
+fn forget_credentials(
+    transaction: &mut Transaction<'_>,
+    user: &mut UserRecord,
+    was: &UserRecord,
+) -> Result<(), Stop> {
+    let user_id = id(&user.id, "user id")?;
+    token::end(transaction, user_id, true)?;
+    super::sign_in::forget_user(transaction, user_id);
+    user.password_phc.clear();
+    user.owner.clear();
+    (user.first_sign_in, user.email_unconfirmed) = (0, false);
+    if !was.owner.is_empty() && user.email == was.email {
+        user.email.clear();
+    }
+    Ok(())
 }
 
 /// Saves a user together with the user's roles or password.

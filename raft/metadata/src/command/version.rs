@@ -12,7 +12,7 @@ use crate::state::path::Located;
 use crate::state::reach::{self, Sight};
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
-use crate::state::transaction::{Transaction, take};
+use crate::state::transaction::{Transaction, take, take_saturating};
 use crate::state::tree::{self, Parents};
 use crate::state::{content, entry, history, limits, lineage, lock, precondition, read};
 use crate::store::StateError;
@@ -171,7 +171,10 @@ pub(super) fn drop_version(
     transaction.delete(key);
     let version_id: VersionId = read::stored_id(&version.version, "a version id")?;
     transaction.delete(&VersionByIdKey { entry: key.entry, version: version_id });
-    transaction.count(|totals| take(&mut totals.versions, 1, "versions"))?;
+    transaction.count(|totals| {
+        take_saturating(&mut totals.version_bytes, version.size);
+        take(&mut totals.versions, 1, "versions")
+    })?;
     content::release(transaction, ContentId(version.content))
 }
 

@@ -19,6 +19,7 @@ impl InvariantChecker<'_> {
         let mut references: BTreeMap<ContentId, u64> = BTreeMap::new();
         for (key, version) in self.all::<VersionKey>()? {
             self.totals.versions += 1;
+            self.totals.version_bytes = self.totals.version_bytes.saturating_add(version.size);
             *references.entry(ContentId(version.content)).or_default() += 1;
             let id = read::stored_id(&version.version, "a version id")?;
             let number = read::get(self.state, &VersionByIdKey { entry: key.entry, version: id })?;

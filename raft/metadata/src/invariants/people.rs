@@ -9,8 +9,9 @@ use skep_placement::ids::Stamp;
 use super::InvariantChecker;
 use crate::keys::{
     InboxKey, MailDueKey, MemberKey, MessageByIdKey, MessageKey, OwnedKind, ParticipantKey,
-    RoleKey, Room, RoomKey, StateKey, TrailingName, UserByGroupKey, UserGroupByNameKey,
-    UserGroupKey, UserKey, UserRolesKey, WatchByUserKey, WatchKey, WorkspaceKey,
+    ReadMarkKey, RoleKey, Room, RoomKey, StateKey, TrailingName, UserByGroupKey,
+    UserGroupByNameKey, UserGroupKey, UserKey, UserRolesKey, WatchByUserKey, WatchKey,
+    WorkspaceKey,
 };
 use crate::state::people::{self, group_of, owned_key, owned_workspace_key, parent_of};
 use crate::state::{limits, read};
@@ -83,6 +84,9 @@ impl InvariantChecker<'_> {
         for (MessageKey { room, .. }, message) in self.all::<MessageKey>()? {
             self.has(&RoomKey { room })?;
             self.has(&MessageByIdKey { room, id: read::stored_id(&message.id, "a message id")? })?;
+        }
+        for (ReadMarkKey { room, .. }, _) in self.all::<ReadMarkKey>()? {
+            self.has(&RoomKey { room })?;
         }
         let mut by_user = BTreeSet::new();
         for (WatchKey { entry, user }, _) in self.all::<WatchKey>()? {

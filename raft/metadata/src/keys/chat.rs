@@ -5,7 +5,7 @@ use skep_placement::ids::{EntryId, RecordId, Stamp};
 
 use super::{Descending, KeyPart, Reader, state_key};
 use crate::wire::meta::v1::{
-    FeedPosition, MessageRecord, NoticeRecord, ParticipantRecord, RoomId, RoomRecord,
+    FeedPosition, MessageRecord, NoticeRecord, ParticipantRecord, RoomId, RoomRecord, WatchRecord,
 };
 
 /// An object that people can talk about.
@@ -104,13 +104,23 @@ state_key!(
 );
 
 state_key!(
-    /// The key of a watch. The value is the stamp at which it began.
+    /// The stamp of the last message in a room that a user has read.
+    ReadMarkKey {
+        /// The cell or entry.
+        room: Room,
+        /// The id of the user.
+        user: RecordId,
+    } in Meta, ReadMark holds u64
+);
+
+state_key!(
+    /// The key of a watch.
     WatchKey {
         /// The id of the watched entry.
         entry: EntryId,
         /// The id of the user.
         user: RecordId,
-    } in Meta, Watch holds u64
+    } in Meta, Watch holds WatchRecord
 );
 
 state_key!(

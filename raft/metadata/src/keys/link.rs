@@ -17,7 +17,7 @@ state_key!(
 state_key!(
     /// The number of downloads through a public link.
     DownloadCountKey {
-        /// The id of the link's workspace.
+        /// The id of the link's workspace, or of one of its recipients.
         link: RecordId,
     } in Meta, DownloadCount holds u64
 );

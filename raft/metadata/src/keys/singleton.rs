@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::{KeyKind, state_key};
-use crate::wire::meta::v1::{DatasourceLimits, FeedPosition, GroupTotals};
+use crate::wire::meta::v1::{ClosedDevicesRecord, DatasourceLimits, FeedPosition, GroupTotals};
 
 /// Returns the key in the `Meta` family under which the consensus layer stores the applied log id
 /// and the membership, in its own encoding.
@@ -56,4 +56,8 @@ state_key!(
 state_key!(
     /// The position of the last change dropped from the feed.
     FeedBeginKey {} in Meta, FeedBegin holds FeedPosition
+);
+state_key!(
+    /// The devices on which the datasource records no further shards.
+    ClosedDevicesKey {} in Meta, ClosedDevices holds ClosedDevicesRecord
 );

@@ -302,4 +302,5 @@ fn the_keys_of_moves_are_frozen() {
     assert_eq!(hex(&DamagedKey { spare: 1, chunk: CHUNK }), format!("3e00000001{drawn}"));
     let surplus = SurplusKey { instance: INSTANCE, shard: 2, device: DeviceId(7) };
     assert_eq!(hex(&surplus), format!("3f{drawn}000000020000000000000007"));
+    assert_eq!(hex(&ClosedDevicesKey {}), "8c");
 }

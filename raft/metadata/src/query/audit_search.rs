@@ -128,6 +128,7 @@ fn matches(term: &AuditTerm, record: &AuditRecord) -> bool {
         AuditField::MessageId => event::message_id(record).is_some_and(|id| fits(&id.to_string())),
         AuditField::Rule => !record.rule.is_empty() && fits(&record.rule),
         AuditField::Level => fits(event::level(record)),
+        AuditField::Protocol => fits(event::protocol(record)),
     }
 }
 

@@ -15,8 +15,8 @@ use skep_placement::ids::{EntryId, VersionId};
 use super::past::{self, NameState};
 use super::{Found, absent, not_a_folder, path_bytes};
 use crate::keys::{ByIdKey, CurrentKey, SumsKey, VersionByIdKey};
-use crate::state::path::{self, Located, Lookup};
-use crate::state::reach::{Sight, Trail};
+use crate::state::path::{Located, Lookup};
+use crate::state::reach::{BIN, Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::tree::bytes_of;
 use crate::state::{entry, limits, lineage, read};
@@ -24,10 +24,22 @@ use crate::store::StateError;
 use crate::undo::is_same_file;
 use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
 
+mod moves;
+mod spare;
+mod steps;
+
+use steps::DiffPass;
+pub(super) use steps::diff;
+
 /// The maximum number of differences listed in one answer.
 const LISTED_MAX: usize = 10_000;
 
-pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateError> {
+fn walk(
+    sight: &Sight<'_>,
+    query: &DiffQuery,
+    pass: DiffPass,
+    in_the_way: &mut BTreeSet<EntryId>,
+) -> Result<Found, StateError> {
     let state = sight.state;
     let (was, former_trail) = match past::look_up(sight, query.path.as_ref(), query.at)? {
         Ok(found) => found,
@@ -51,6 +63,7 @@ pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateE
             Err(_absence) => None,
         },
     };
+    let restore = query.restore.as_ref();
     let mut walk = DiffWalk {
         sight: *sight,
         at: query.at,
@@ -61,6 +74,10 @@ pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateE
             && query.until == 0
             && is.as_ref().is_some_and(|is| is.is_folder() && was.is_folder()),
         shallow: query.shallow,
+        without_bin: restore.is_some_and(|restore| restore.without_bin),
+        restricted: restore.map(|it| it.restricted.iter().map(|id| lineage::of(id)).collect()),
+        pass,
+        in_the_way,
         limit: match usize::try_from(query.limit) {
             Ok(limit @ 1..=LISTED_MAX) => limit,
             Ok(_) | Err(_) => LISTED_MAX,
@@ -68,9 +85,9 @@ pub(super) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateE
         page: DiffPage::default(),
         names: Vec::new(),
         former_trail,
+        former_chain: Vec::new(),
         spared: BTreeSet::new(),
         paths_bytes: 0,
-        is_truncated: false,
     };
     if is.as_ref().is_none_or(|is| is.entry != was.entry) {
         walk.note_replaced_ancestors(&was.chain, names)?;
@@ -103,18 +120,24 @@ struct DiffWalk<'a> {
     root: EntryId,
     moves: bool,
     shallow: bool,
+    without_bin: bool,
+    /// For a restore, the lineages that restrictions name.
+    restricted: Option<BTreeSet<&'a [u8]>>,
+    pass: DiffPass,
+    /// The entries that are to be moved back, and the folders that hold them now.
+    in_the_way: &'a mut BTreeSet<EntryId>,
     limit: usize,
     page: DiffPage,
     /// The path from the root to the current position.
     names: Vec<String>,
     /// The caller's rights on the entry that was at the current position at the instant.
     former_trail: Trail,
+    /// The ids that the names in `names` had at the instant.
+    former_chain: Vec<Bytes>,
     /// The current entries that a restore must not delete.
     spared: BTreeSet<EntryId>,
     /// The memory that the listed paths take.
     paths_bytes: usize,
-    /// True if a part of the tree was skipped, because it is too deep or its paths are too long.
-    is_truncated: bool,
 }
 
 impl DiffWalk<'_> {
@@ -124,9 +147,9 @@ impl DiffWalk<'_> {
         if let Some(first) = self.page.differences.first_mut() {
             first.former_parents = former_parents.iter().skip(1).copied().map(bytes_of).collect();
         }
-        self.is_truncated |= self.spared.len() > LISTED_MAX;
+        self.page.is_incomplete |= self.spared.len() > LISTED_MAX;
         self.page.spared = self.spared.iter().copied().map(bytes_of).collect();
-        if self.is_truncated {
+        if self.page.is_incomplete {
             // A total above `LISTED_MAX` tells callers that the list is incomplete.
             self.page.total =
                 self.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
@@ -158,13 +181,14 @@ impl DiffWalk<'_> {
     /// Lists `was` as replaced if `is` has another lineage. In that case, the access restrictions
     /// on `was` do not carry over to `is`.
     fn note_if_replaced(&mut self, was: &Bytes, is: &CurrentRecord) {
-        if lineage::are_related(was, &is.entry) {
+        let is_free = self.restricted.as_ref().is_some_and(|all| !all.contains(lineage::of(was)));
+        if is_free || lineage::are_related(was, &is.entry) {
             return;
         }
         if self.page.replaced.len() < LISTED_MAX {
             self.page.replaced.push(was.clone());
         } else {
-            self.is_truncated = true;
+            self.page.is_incomplete = true;
         }
     }
 
@@ -223,10 +247,12 @@ impl DiffWalk<'_> {
         was: Option<CurrentRecord>,
         is: FolderMember,
     ) -> Result<(), StateError> {
-        if self.names.len() >= limits::DIFF_DEPTH_MAX
-            || self.paths_bytes >= limits::PAGE_PATHS_BYTES
-        {
-            self.is_truncated = true;
+        let is_left_out = self.without_bin && self.names.is_empty() && name == BIN;
+        if is_left_out || (self.pass == DiffPass::Ready && self.is_full()) {
+            return Ok(());
+        }
+        if self.names.len() >= limits::DIFF_DEPTH_MAX {
+            self.page.is_incomplete = true;
             return Ok(());
         }
         if was == is.1 && !is.1.as_ref().is_some_and(is_folder) {
@@ -239,59 +265,15 @@ impl DiffWalk<'_> {
         let is_shown = self.former_trail.allows(self.sight.listing_needs());
         let is = self.visible(&name, is, self.until)?;
         self.names.push(name);
+        self.former_chain.push(was.as_ref().map(|was| was.entry.clone()).unwrap_or_default());
         match was {
             Some(was) if !is_shown && self.until == 0 => self.spare(&was, is.as_ref())?,
             was => self.pair(was.filter(|_| is_shown), is)?,
         }
         self.names.pop();
+        self.former_chain.pop();
         self.former_trail = above;
         Ok(())
-    }
-
-    /// Spares `is`, which has the name of the hidden entry `was` now. Also spares what has become
-    /// of `was` and its former descendants elsewhere.
-    fn spare(&mut self, was: &CurrentRecord, is: Option<&CurrentRecord>) -> Result<(), StateError> {
-        let state = self.sight.state;
-        let is = is.map(|is| read::stored_id::<EntryId>(&is.entry, "an entry id")).transpose()?;
-        if self.spared.len() <= LISTED_MAX {
-            self.spared.extend(is);
-        }
-        let mut open = Vec::from_iter(self.spare_lineage(was, is)?);
-        while let Some(folder) = open.pop() {
-            let is_in_tree =
-                path::locate(state, folder)?.is_some_and(|it| it.is_within(EntryId::ROOT));
-            if is_in_tree && past::as_now(state, folder, self.at)?.is_some() {
-                continue;
-            }
-            for row in past::members(state, folder, "", self.at) {
-                open.extend(self.spare_lineage(&row?.1, is)?);
-            }
-        }
-        Ok(())
-    }
-
-    /// Spares the visible relatives of `was` outside `kept`, and the folders above them. Returns
-    /// the id of `was` if it is a folder whose members must be examined too.
-    fn spare_lineage(
-        &mut self,
-        was: &CurrentRecord,
-        kept: Option<EntryId>,
-    ) -> Result<Option<EntryId>, StateError> {
-        if self.spared.len() > LISTED_MAX {
-            return Ok(None);
-        }
-        let (state, root) = (self.sight.state, self.root);
-        let entry: EntryId = read::stored_id(&was.entry, "an entry id")?;
-        for row in lineage::relatives(state, entry) {
-            if let Some(located) = path::locate(state, row?.0.entry)?
-                && !kept.is_some_and(|kept| located.is_within(kept))
-                && self.sight.shows(&located)?
-            {
-                let chain = located.chain_with_self().into_iter();
-                self.spared.extend(chain.skip_while(|above| *above != root).skip(1));
-            }
-        }
-        Ok(is_folder(was).then_some(entry))
     }
 
     /// Returns a member's record unless it is hidden. The walk enters only visible folders, so
@@ -343,6 +325,7 @@ impl DiffWalk<'_> {
                 }
                 Ok(())
             }
+            (_, is) if self.must_wait(is.as_ref()) => Ok(()),
             (was, is) => self.differs(was, is),
         }
     }
@@ -368,7 +351,8 @@ impl DiffWalk<'_> {
         was: &CurrentRecord,
         is: &CurrentRecord,
     ) -> Result<bool, StateError> {
-        Ok(is_same_file(was, is) && (was.entry == is.entry || !self.moves || self.is_new(is)?))
+        let stays = was.entry == is.entry || !self.moves || self.both_stay(was, is);
+        Ok(is_same_file(was, is) && (stays || self.is_new(is)?))
     }
 
     /// Returns true if an entry was created after the instant.
@@ -392,6 +376,9 @@ impl DiffWalk<'_> {
             Some(_) | None => None,
         };
         let is_moved = moved.is_some();
+        if let Some(moved) = &moved {
+            self.note_in_the_way(moved);
+        }
         if let (Some(was), Some(is), 0) = (&was, &is, self.until)
             && !is_moved
             && was.kind == is.kind
@@ -424,13 +411,9 @@ impl DiffWalk<'_> {
         Ok(())
     }
 
-    /// Returns an entry's current location if it is within the compared subtree. A file only
-    /// qualifies if its version is unchanged.
-    fn moved_to(&self, was: &CurrentRecord) -> Result<Option<Located>, StateError> {
-        let entry = read::stored_id(&was.entry, "an entry id")?;
-        let located = path::locate(self.sight.state, entry)?
-            .filter(|located| located.chain.contains(&self.root));
-        Ok(located.filter(|located| is_folder(was) || located.current.version == was.version))
+    /// Returns true if further differences are only counted.
+    fn is_full(&self) -> bool {
+        self.page.differences.len() >= self.limit || self.paths_bytes >= limits::PAGE_PATHS_BYTES
     }
 
     fn report(
@@ -440,7 +423,8 @@ impl DiffWalk<'_> {
         moved: Option<Located>,
     ) -> Result<(), StateError> {
         self.page.total += 1;
-        if self.page.differences.len() >= self.limit {
+        let is_restore = self.restricted.is_some();
+        if self.is_full() && !is_restore {
             return Ok(());
         }
         let pruned = match &was {
@@ -451,6 +435,13 @@ impl DiffWalk<'_> {
             }
             Some(_) | None => false,
         };
+        if is_restore && pruned && self.page.first_pruned.is_none() {
+            let names = self.names.clone();
+            self.page.first_pruned = Some(Difference { names, pruned, ..Difference::default() });
+        }
+        if self.is_full() {
+            return Ok(());
+        }
         let displaced = match (&was, &is) {
             (Some(was), Some(is)) if is_folder(was) && is_folder(is) => {
                 !self.is_restored_in_place(was, is)?
@@ -468,8 +459,7 @@ impl DiffWalk<'_> {
         if let Some(located) = moved {
             difference.moved = true;
             difference.mtime_now = located.current.mtime;
-            let above = located.chain.iter().skip_while(|folder| **folder != self.root).skip(1);
-            difference.above = above.map(|folder| folder.0.to_vec().into()).collect();
+            difference.above = self.below_root(&located.chain).into_iter().map(bytes_of).collect();
         }
         self.paths_bytes +=
             path_bytes(&difference.names) + size_of_val(difference.above.as_slice());

@@ -22,7 +22,17 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
     let unrestricted = Sight { reach: None, ..*sight };
     let mut found = Vec::new();
     for path in query.paths.iter().take(limits::PAGE_MAX) {
-        found.push(show(sight, look_up(&unrestricted, Some(path))?.ok())?.unwrap_or_default());
+        let mut one = show(sight, look_up(&unrestricted, Some(path))?.ok())?.unwrap_or_default();
+        if let Some(shown) = &mut one.entry {
+            if query.with_author {
+                entry::add_author(sight.state, shown)?;
+            }
+            if query.with_tags {
+                let id = read::stored_id(&shown.entry, "an entry id")?;
+                shown.meta.extend(entry::tags(sight.state, id)?);
+            }
+        }
+        found.push(one);
     }
     Ok(Found::LocateMany(LocateManyAnswer { found }))
 }

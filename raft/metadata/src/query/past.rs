@@ -299,6 +299,7 @@ pub(super) fn show(
         meta: Vec::new(),
         etag,
         created_at: 0,
+        author: bytes::Bytes::new(),
         rights: None,
         visible_since: 0,
     })

@@ -5,15 +5,16 @@ use bytes::Bytes;
 use skep_placement::ids::{RecordId, Stamp};
 
 use crate::keys::{
-    ChangeKey, DeletedMessageKey, InboxKey, MailDueKey, MessageKey, ParticipantKey, Room, RoomKey,
-    SignalKey, StateKey, WatchByUserKey,
+    ChangeKey, DeletedMessageKey, InboxKey, MailDueKey, MessageKey, ParticipantKey, ReadMarkKey,
+    Room, RoomKey, SignalKey, StateKey, WatchByUserKey, WatchKey,
 };
 use crate::state::people::{optional_id, record_bytes};
 use crate::state::{limits, notice, path, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::people_query::What;
 use crate::wire::meta::v1::{
-    FoundRoom, InboxQuery, MessagesQuery, NoticeRecord, PeopleAnswer, PeopleQuery, RecentQuery,
+    FileRead, FoundRoom, InboxQuery, MessagesQuery, NoticeRecord, PeopleAnswer, PeopleQuery,
+    RecentQuery,
 };
 
 /// Answers a query. A malformed one finds nothing.
@@ -30,9 +31,12 @@ pub(super) fn answer(
         Some(What::WatchesOf(user)) => {
             let user = optional_id(user).unwrap_or_default();
             for row in read::rows::<WatchByUserKey>(state, &[&user], Direction::Forward) {
-                answer.ids.push(Bytes::copy_from_slice(&row?.0.entry.0));
+                let entry = row?.0.entry;
+                answer.ids.push(Bytes::copy_from_slice(&entry.0));
+                answer.watches.push(read::expect(state, &WatchKey { entry, user })?);
             }
         }
+        Some(What::WatchedReads(files)) => answer.reads = watched(state, &files.reads)?,
         Some(What::MailsDueAt(now)) => {
             let rows = read::rows::<MailDueKey>(state, &[], Direction::Forward);
             for row in rows.take(limits::PAGE_MAX) {
@@ -75,6 +79,9 @@ fn messages(state: &dyn ReadState, query: &MessagesQuery) -> Result<PeopleAnswer
     let mut answer = PeopleAnswer::default();
     let Some(room) = query.room.as_ref().and_then(Room::of) else { return Ok(answer) };
     answer.room_changed_at = read::get(state, &RoomKey { room })?.unwrap_or_default().changed_at;
+    if let Some(user) = optional_id(&query.reader) {
+        answer.read_until = read::get(state, &ReadMarkKey { room, user })?.unwrap_or(0);
+    }
     let most = limits::MESSAGES_PAGE + 1;
     if let Some(stamp) = query.after.map(Stamp) {
         for row in read::rows_after(state, &[&room], &MessageKey { room, stamp }).take(most) {
@@ -98,6 +105,18 @@ fn messages(state: &dyn ReadState, query: &MessagesQuery) -> Result<PeopleAnswer
     answer.more = answer.messages.len() > limits::MESSAGES_PAGE;
     answer.messages.truncate(limits::MESSAGES_PAGE);
     Ok(answer)
+}
+
+fn watched(state: &dyn ReadState, files: &[FileRead]) -> Result<Vec<FileRead>, StateError> {
+    let mut watched = Vec::new();
+    if notice::is_watched(state)? {
+        for file in files.iter().take(limits::PAGE_MAX) {
+            if !notice::watchers_of(state, file)?.is_empty() {
+                watched.push(file.clone());
+            }
+        }
+    }
+    Ok(watched)
 }
 
 fn inbox(state: &dyn ReadState, query: &InboxQuery) -> Result<PeopleAnswer, StateError> {

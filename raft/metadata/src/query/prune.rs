@@ -15,7 +15,7 @@ use crate::keys::{
     ByIdKey, ChangeKey, ContentKey, Descending, FeedBeginKey, HistoryHorizonKey, StampKey,
     VersionKey,
 };
-use crate::state::policy::Rules;
+use crate::state::policy::{PolicyVersion, Rules};
 use crate::state::read;
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{ByIdRecord, EntryKind, PartlyDropped, PruneAnswer, PruneQuery};
@@ -98,7 +98,7 @@ struct PruneEstimator<'a> {
 }
 
 impl PruneEstimator<'_> {
-    /// Adds the versions that a file would lose to the counts.
+    /// Adds the versions that a file would lose and keep to the counts.
     fn file(
         &self,
         entry: EntryId,
@@ -107,7 +107,14 @@ impl PruneEstimator<'_> {
         dropped: &mut BTreeMap<u64, u64>,
     ) -> Result<(), StateError> {
         answer.files += 1;
-        for number in self.plan(entry, record)? {
+        let (numbers, mut kept) = self.plan(entry, record)?;
+        kept.retain(|version| version.superseded_at.is_some());
+        let earlier = (answer.oldest_kept != 0).then_some(answer.oldest_kept);
+        let stamps = kept.iter().map(|version| version.created_at);
+        answer.oldest_kept = stamps.chain(earlier).min().unwrap_or(0);
+        answer.files_protected +=
+            u64::from(kept.iter().any(|version| self.rules.protects(version, self.now)));
+        for number in numbers {
             let version =
                 read::expect(self.state, &VersionKey { entry, number: Descending(number) })?;
             answer.versions += 1;
@@ -117,8 +124,12 @@ impl PruneEstimator<'_> {
         Ok(())
     }
 
-    /// Returns the numbers of the versions that would be dropped.
-    fn plan(&self, entry: EntryId, record: &ByIdRecord) -> Result<Vec<u64>, StateError> {
+    /// Returns the numbers of the versions that would be dropped, and the remaining versions.
+    fn plan(
+        &self,
+        entry: EntryId,
+        record: &ByIdRecord,
+    ) -> Result<(Vec<u64>, Vec<PolicyVersion>), StateError> {
         let is_reaped =
             record.reaped || (record.unlinked_at != 0 && record.unlinked_at <= self.reaped_until);
         // A permanently deleted file keeps its last version until it is reaped.
@@ -127,7 +138,9 @@ impl PruneEstimator<'_> {
         let mut numbers =
             if is_reaped { self.rules.dropped_on_reap(&versions) } else { Vec::new() };
         versions.retain(|version| !numbers.contains(&version.number));
-        numbers.extend(self.rules.plan(&versions, self.now).dropped);
-        Ok(numbers)
+        let pruned = self.rules.plan(&versions, self.now).dropped;
+        versions.retain(|version| pruned.binary_search(&version.number).is_err());
+        numbers.extend(pruned);
+        Ok((numbers, versions))
     }
 }

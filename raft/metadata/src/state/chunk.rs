@@ -16,7 +16,7 @@ use skep_placement::profile::Code;
 use crate::keys::{ChunkKey, DeleteKey, HorizonKey};
 use crate::state::rejection::{Stop, refuse_at, required};
 use crate::state::transaction::{Transaction, take};
-use crate::state::{read, repair_queue};
+use crate::state::{closed_devices, read, repair_queue};
 use crate::store::StateError;
 use crate::wire::meta::v1::{self, ChunkRecord, DeleteRecord, RejectionCode, StoredChunk};
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
@@ -192,6 +192,7 @@ pub(crate) fn begin(
         return Err(known(named.chunk, place));
     }
     check_begun(transaction, named.stored.begun, place)?;
+    closed_devices::check(transaction, &named.stored.devices, named.stored.topology)?;
     let record = ChunkRecord { contents: 1, ..ChunkRecord::from(named.stored) };
     count(transaction, &record)?;
     Ok(repair_queue::put_placed(transaction, named.chunk, record)?)

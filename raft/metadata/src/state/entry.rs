@@ -3,7 +3,8 @@
 use skep_placement::ids::{EntryId, RecordId, VersionId};
 
 use crate::keys::{
-    ByIdKey, EntryMetaKey, StampKey, SumsKey, TerminatedName, TotalsKey, UserNoteKey,
+    ByIdKey, Descending, EntryMetaKey, StampKey, SumsKey, TerminatedName, TotalsKey, TrailingName,
+    UserNoteKey, VersionKey,
 };
 use crate::state::path::Located;
 use crate::state::{lock, namespace, read};
@@ -62,9 +63,28 @@ pub(crate) fn show_record(
         },
         etag,
         created_at: 0,
+        author: bytes::Bytes::new(),
         rights: None,
         visible_since: 0,
     })
+}
+
+/// Adds the author of a file's version. A folder has none.
+pub(crate) fn add_author(state: &dyn ReadState, shown: &mut Entry) -> Result<(), StateError> {
+    if shown.kind() == EntryKind::File {
+        let entry = read::stored_id(&shown.entry, "an entry id")?;
+        let key = VersionKey { entry, number: Descending(shown.version_number) };
+        let author = read::get(state, &key)?.and_then(|version| version.author);
+        shown.author = author.unwrap_or_default().user;
+    }
+    Ok(())
+}
+
+/// Returns the note with an entry's tags, or `None` if it has none.
+pub(crate) fn tags(state: &dyn ReadState, entry: EntryId) -> Result<Option<EntryMeta>, StateError> {
+    let key = EntryMetaKey { entry, namespace: TrailingName(namespace::TAGS.to_owned()) };
+    let record = read::get(state, &key)?;
+    Ok(record.map(|record| EntryMeta { namespace: key.namespace.0, json: record.json }))
 }
 
 /// Returns an entry's ETag: the version id for a file, and the stamp of the last change for a

@@ -35,6 +35,8 @@ pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
 pub(crate) const CHANGE_PATHS_BYTES: usize = 1 << 10;
 /// The maximum depth to which a comparison recurses.
 pub(crate) const DIFF_DEPTH_MAX: usize = 256;
+/// The maximum number of entries that a restore in steps moves back, with the folders above them.
+pub(crate) const RESTORE_MOVES_MAX: usize = 250_000;
 /// The maximum number of entry ids in use in a datasource, including deleted entries that are still
 /// retained.
 pub(crate) const ENTRIES_MAX: u64 = 100_000_000;
@@ -76,6 +78,10 @@ pub(crate) const PAGE_NOTES_BYTES: usize = 4 << 20;
 pub(crate) const TEXT_BYTES_MAX: usize = 4 << 10;
 /// The maximum size of a job's parameters, position or message.
 pub(crate) const JOB_TEXT_BYTES_MAX: usize = 1 << 20;
+/// The maximum size of the parameters that a job keeps after it has ended.
+pub(crate) const ENDED_JOB_PARAMETERS_BYTES_MAX: usize = 8 << 10;
+/// The maximum number of lines in a job's log.
+pub(crate) const JOB_EVENTS_MAX: usize = 16;
 /// The number of sequence numbers that a session accepts, starting at its lowest unanswered one.
 pub(crate) const SESSION_WINDOW: u64 = 4_096;
 /// The number of rows that a cleanup command may delete. It still finishes the item that it is
@@ -180,6 +186,8 @@ pub(crate) const LINKS_PER_USER_MAX: u64 = 10_000;
 pub(crate) const LINK_HASH_BYTES_MIN: usize = 12;
 /// The maximum length of the hash in a link's URL.
 pub(crate) const LINK_HASH_BYTES_MAX: usize = 64;
+/// The maximum number of named recipients of a link.
+pub(crate) const LINK_RECIPIENTS_MAX: usize = 20;
 /// The retention periods for audit records that administrators can choose, in days.
 pub(crate) const AUDIT_DAYS: std::ops::RangeInclusive<u32> = 30..=3_650;
 /// The maximum number of audit records that one search query reads.
@@ -266,3 +274,9 @@ pub const POOLS_MAX: u64 = 64;
 
 /// The maximum number of workers with settings.
 pub const WORKERS_MAX: usize = 64;
+
+/// The size of the versions after which a search for unreadable ones ends its page.
+pub const UNREADABLE_CHECKED_BYTES_MAX: u64 = 16 << 30;
+
+/// The size of the found paths after which a search for unreadable versions ends its page.
+pub const UNREADABLE_PATH_BYTES_MAX: usize = 256 << 10;

@@ -1,12 +1,16 @@
-//! Turns changes of the feed into notices for people.
+//! Turns changes of the feed, and reads of files, into notices for people.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, RecordId};
 
-use super::read;
+use super::{path, read};
 use crate::keys::{ActivityPositionKey, ChangeKey, WatchKey};
 use crate::store::{Direction, ReadState, StateError};
-use crate::wire::meta::v1::{ChangeKind, ChangeRecord, EntryPlace, NoticeKind, NoticeRecord};
+use crate::wire::meta::v1::{
+    ChangeKind, ChangeRecord, EntryPlace, FileRead, NoticeKind, NoticeRecord,
+};
 
 impl NoticeRecord {
     /// Returns true if the notice is mailed unless it is read soon. A new share has its own mail.
@@ -53,6 +57,25 @@ pub(crate) fn pending(
 /// Returns true if anybody watches anything in the datasource.
 pub(crate) fn is_watched(state: &dyn ReadState) -> Result<bool, StateError> {
     Ok(read::rows::<WatchKey>(state, &[], Direction::Forward).next().transpose()?.is_some())
+}
+
+/// Returns the users who watch for reads of a file or of a folder above it, except its reader.
+pub(crate) fn watchers_of(
+    state: &dyn ReadState,
+    file: &FileRead,
+) -> Result<BTreeSet<RecordId>, StateError> {
+    let mut users = BTreeSet::new();
+    let Ok(entry) = EntryId::try_from(file.entry.as_ref()) else { return Ok(users) };
+    let Some(located) = path::locate(state, entry)? else { return Ok(users) };
+    for entry in located.chain_with_self() {
+        for row in read::rows::<WatchKey>(state, &[&entry], Direction::Forward) {
+            let (key, watch) = row?;
+            if watch.reads && file.reader.as_ref() != key.user.0 {
+                users.insert(key.user);
+            }
+        }
+    }
+    Ok(users)
 }
 
 fn is_in_tree(place: &&EntryPlace) -> bool {

@@ -161,6 +161,18 @@ impl Rules {
         versions.iter().map(|version| version.number).filter(|number| !stays(*number)).collect()
     }
 
+    /// Returns true if an old version was still current too recently to be dropped.
+    pub(crate) fn protects(&self, version: &PolicyVersion, now: u64) -> bool {
+        version.superseded_at.is_some_and(|at| at.saturating_add(self.keep_all) > now)
+    }
+
+    /// Returns the age in microseconds up to which every past instant keeps all its contents, or
+    /// `None` if the policy drops no version of an existing file.
+    #[must_use]
+    pub fn keeps_all_micros(&self) -> Option<u64> {
+        self.can_drop_versions().then_some(self.keep_all)
+    }
+
     fn can_drop_versions(&self) -> bool {
         self.size_per_file.is_some()
             || self.total_size.is_some()

@@ -100,6 +100,7 @@ fn is_maintenance(command: &Command) -> bool {
         | Content::AdvanceHorizon(_)
         | Content::ExpireUploads(_)
         | Content::BeginScan(_)
+        | Content::CloseDevices(_)
         | Content::ContinueScan(_)
         | Content::ReleaseCopy(_)
         | Content::SurplusDeleted(_)

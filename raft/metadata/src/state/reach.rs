@@ -14,6 +14,7 @@
 
 mod checks;
 mod file_checks;
+mod file_rules;
 pub(crate) mod former_places;
 pub(crate) mod origin;
 mod sight;

@@ -56,13 +56,20 @@ pub(crate) fn row_of(record: &ChunkRecord) -> Option<RepairRecord> {
     record.needs_repair().then(|| {
         let parity = record.code.unwrap_or_default().parity;
         let spare = parity.saturating_sub(record.missing.count_ones()).min(DamagedKey::SPARE_MAX);
-        RepairRecord { bytes: record.repair_bytes(), spare: (record.missing != 0).then_some(spare) }
+        RepairRecord {
+            bytes: record.repair_bytes(),
+            spare: (record.missing != 0).then_some(spare),
+            unreadable: record.is_unreadable(),
+            below_profile: record.below_profile,
+        }
     })
 }
 
 /// Adds a row to the totals.
 pub(crate) fn count(totals: &mut GroupTotals, row: RepairRecord) {
     totals.repair_queue += 1;
+    totals.unreadable_chunks += u64::from(row.unreadable);
+    totals.below_profile_chunks += u64::from(row.below_profile);
     if row.spare.is_some() {
         totals.damaged_chunks += 1;
         totals.damaged_bytes += row.bytes;
@@ -73,6 +80,8 @@ pub(crate) fn count(totals: &mut GroupTotals, row: RepairRecord) {
 
 fn uncount(totals: &mut GroupTotals, row: RepairRecord) -> Result<(), StateError> {
     take(&mut totals.repair_queue, 1, "the repair queue")?;
+    take(&mut totals.unreadable_chunks, row.unreadable.into(), "unreadable chunks")?;
+    take(&mut totals.below_profile_chunks, row.below_profile.into(), "chunks below the profile")?;
     if row.spare.is_none() {
         return take(&mut totals.misplaced_bytes, row.bytes, "misplaced bytes");
     }

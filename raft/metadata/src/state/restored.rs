@@ -9,6 +9,7 @@ mod losses;
 use skep_placement::ids::{DeviceId, Generation, GroupId, NodeId, RaftId};
 
 pub use self::chunks::{ChunkCounts, FoundShard, relocate};
+pub(crate) use self::losses::lost_version;
 pub use self::losses::{LostVersion, lost_versions};
 use super::read;
 use super::recovered::put;

@@ -1,11 +1,13 @@
 //! Tests the pages and limits of messages and inboxes, and their clean-up.
 
-use skep_metadata::keys::{KeyKind, MessageKey, Room, StateKey};
+use prost::Message;
+use skep_metadata::keys::{KeyKind, MessageKey, ReadMarkKey, Room, StateKey};
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{
-    Actor, Command, DeleteMessage, Done, InboxQuery, MessagesQuery, PeopleAnswer, PeopleCommand,
-    PeopleQuery, PostMessage, Proposal, PutActivities, PutWatch, Rejection, RejectionCode, RoomId,
-    answer, command, outcome, people_query, query,
+    Actor, Command, DeleteMessage, Done, FileRead, FileReads, InboxQuery, MessagesQuery,
+    PeopleAnswer, PeopleCommand, PeopleQuery, PostMessage, Proposal, PutActivities, PutWatch,
+    ReadRoom, Rejection, RejectionCode, RoomId, WatchRecord, answer, command, outcome,
+    people_query, query,
 };
 use skep_placement::ids::{EntryId, RecordId, Stamp};
 
@@ -39,8 +41,13 @@ fn post(room: Room, number: u64) -> What {
     What::PostMessage(PostMessage { room, id: id(number), text, ..PostMessage::default() })
 }
 
+fn read(room: Room, until: u64) -> What {
+    What::ReadRoom(ReadRoom { room: Some(room.into()), until })
+}
+
 fn watch_root(group: &mut Group, user: u64) {
-    run(group, user, What::PutWatch(PutWatch { entry: id(0), watched: true })).unwrap();
+    run(group, user, What::PutWatch(PutWatch { entry: id(0), watched: true, reads: false }))
+        .unwrap();
 }
 
 fn inbox(group: &Group, user: u64) -> PeopleAnswer {
@@ -65,7 +72,7 @@ fn pages_in_both_directions_hold_each_message_of_their_room_once() {
     let delete = DeleteMessage { room: room.clone(), id: id(1), anybodys: false };
     run(group, 1, What::DeleteMessage(delete)).unwrap();
     let page = |after, before| {
-        let query = MessagesQuery { room: room.clone(), after, before };
+        let query = MessagesQuery { room: room.clone(), after, before, reader: id(1) };
         ask(group, people_query::What::Messages(query))
     };
     let ids = |first: PeopleAnswer, second: PeopleAnswer| {
@@ -120,6 +127,7 @@ fn deleting_rooms_and_participants_leaves_no_rows() {
     (1..=2).for_each(|user| watch_root(group, user));
     run(group, 2, post(ROOT, 1)).unwrap();
     assert_eq!((inbox(group, 1).notices.len(), inbox(group, 2).notices.len()), (1, 0));
+    run(group, 2, read(ROOT, u64::MAX)).unwrap();
     let forget = |user| What::ForgetParticipant(id(user));
     for step in [forget(1), What::DeleteRoom(ROOT.into()), forget(2)] {
         assert!(run(group, 9, step).unwrap().cursor.is_empty());
@@ -127,4 +135,45 @@ fn deleting_rooms_and_participants_leaves_no_rows() {
     }
     let kinds = KeyKind::Room.number()..=KeyKind::Participant.number();
     assert!(!group.rows().iter().any(|(_, key, _)| kinds.contains(&key[0])));
+}
+
+#[test]
+fn the_formats_of_read_marks_and_watches_are_frozen() {
+    let key = ReadMarkKey { room: CELL, user: RecordId([7; 16]) };
+    assert_eq!(key.to_bytes(), [[135, 1].as_slice(), &[0; 16], &[7; 16]].concat());
+    let from_bare_stamp = WatchRecord::decode(7_u64.encode_to_vec().as_slice()).unwrap();
+    assert_eq!(from_bare_stamp, WatchRecord { since: 7, ignores_changes: false, reads: false });
+}
+
+#[test]
+fn a_read_mark_rests_on_a_message_and_only_moves_forward() {
+    let group = &mut Group::datasource();
+    run(group, 2, post(ROOT, 1)).unwrap();
+    let [first, second] = [2, 3].map(|number| run(group, 2, post(CELL, number)).unwrap().number);
+    for (until, mark) in [(first - 1, 0), (first, first), (u64::MAX, second), (first, second)] {
+        run(group, 1, read(CELL, until)).unwrap();
+        let marks = [1, 2].map(|user| {
+            let (room, reader) = (Some(CELL.into()), id(user));
+            let query = MessagesQuery { room, reader, ..MessagesQuery::default() };
+            ask(group, people_query::What::Messages(query)).read_until
+        });
+        assert_eq!(marks, [mark, 0]);
+    }
+    group.check();
+}
+
+#[test]
+fn reads_and_changes_notify_only_those_who_watch_for_them() {
+    let group = &mut Group::datasource();
+    watch_root(group, 1);
+    run(group, 2, What::PutWatch(PutWatch { entry: id(0), watched: false, reads: true })).unwrap();
+    let entry = group.mkdir("folder").unwrap().entry.unwrap().entry;
+    run(group, 9, What::PutActivities(PutActivities {})).unwrap();
+    run(group, 9, post(ROOT, 1)).unwrap();
+    let by = |user| FileRead { entry: entry.clone(), reader: id(user) };
+    let reads = FileReads { reads: vec![by(2), by(3)] };
+    assert_eq!(ask(group, people_query::What::WatchedReads(reads.clone())).reads, [by(3)]);
+    assert_eq!(run(group, 9, What::PutReads(reads)).unwrap().count, 2);
+    assert_eq!((inbox(group, 1).notices.len(), inbox(group, 2).notices.len()), (2, 1));
+    group.check();
 }

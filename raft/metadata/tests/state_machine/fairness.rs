@@ -2,9 +2,10 @@
 
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, BatchStep, CancelJob, Command, CreateJob, JobCommand, JobRecord, LockKind,
-    LocksQuery, OpenUpload, Proposal, PruneJobs, RejectionCode, SetLock, SetMeta, TreeBatch,
-    answer, batch_step, command, content_command, job_command, outcome, query, tree_command,
+    Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, JobCommand, JobRecord,
+    JobState, LockKind, LocksQuery, OpenUpload, Proposal, PruneJobs, RejectionCode, ReportJob,
+    SetLock, SetMeta, TreeBatch, answer, batch_step, command, content_command, job_command,
+    outcome, query, tree_command,
 };
 
 use super::group::{Group, content, id, path, tree};
@@ -119,4 +120,40 @@ fn the_oldest_of_too_many_ended_jobs_are_deleted_early() {
     let prune = PruneJobs { retention_seconds: 3_600, limit: 100 };
     assert_eq!(group.run(command(job_command::What::Prune(prune))).unwrap().count, 5);
     assert_eq!(group.view().oldest_jobs(&JobFilter::default()).unwrap()[0].id, id(6));
+}
+
+#[test]
+fn an_ended_job_keeps_only_small_parameters_and_is_repeated_once() {
+    let mut group = Group::system();
+    let mut run = |what| group.run(command::What::Job(JobCommand { what: Some(what) })).ok();
+    let create = |number, bytes, repeats| {
+        let (name, parameters_json) = ("copy".to_owned(), "x".repeat(bytes));
+        let job =
+            JobRecord { id: id(number), name, parameters_json, repeats, ..JobRecord::default() };
+        job_command::What::Create(CreateJob { job: Some(job) })
+    };
+    for (number, bytes) in [(1, 8 << 10), (2, (8 << 10) + 1)] {
+        run(create(number, bytes, bytes::Bytes::new())).unwrap();
+        run(job_command::What::Cancel(CancelJob { job: id(number) })).unwrap();
+    }
+    assert!(run(create(3, 1, id(2))).is_none(), "its parameters are gone");
+    assert!(run(create(4, 1, id(1))).is_some());
+    assert!(run(create(5, 1, id(1))).is_none(), "it was repeated already");
+}
+
+#[test]
+fn a_long_log_of_a_job_keeps_its_ends() {
+    let mut group = Group::system();
+    let mut run = |what| group.run(command::What::Job(JobCommand { what: Some(what) })).unwrap();
+    let job = JobRecord { id: id(1), name: "copy".to_owned(), ..JobRecord::default() };
+    run(job_command::What::Create(CreateJob { job: Some(job) }));
+    for node in 1..=20 {
+        run(job_command::What::Claim(ClaimJob { job: id(1), node, lease_seconds: 30 }));
+        let (job, state) = (id(1), JobState::Queued.into());
+        let release = ReportJob { job, node, lease_number: node, state, ..ReportJob::default() };
+        run(job_command::What::Report(release));
+    }
+    let log = run(job_command::What::Cancel(CancelJob { job: id(1) })).job.unwrap().log;
+    let nodes: Vec<u64> = log.iter().map(|event| event.node).collect();
+    assert_eq!(nodes, [0, 1, 1, 2, 2, 3, 3, 4, 17, 18, 18, 19, 19, 20, 20, 0]);
 }

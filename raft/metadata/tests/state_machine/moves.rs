@@ -4,9 +4,9 @@ use super::collection::{record, repairs, totals};
 use super::group::{Group, code, drawn, stored};
 use skep_metadata::wire::meta::v1::content_command::What;
 use skep_metadata::wire::meta::v1::{
-    BeginScan, Code, ContinueScan, DamagedQuery, RejectionCode, ReleaseCopy, ReportDamage,
-    ScanFinding, ShardCopy, ShardRepaired, StoredChunk, SurplusDeleted, SurplusQuery,
-    SurplusRecord, answer, query,
+    BeginScan, CloseDevices, Code, ContinueScan, DamagedQuery, Reencoded, RejectionCode,
+    ReleaseCopy, ReportDamage, ScanFinding, ShardCopy, ShardRepaired, StoredChunk, SurplusDeleted,
+    SurplusQuery, SurplusRecord, answer, query,
 };
 
 /// Returns a group with the chunks 1 and 2, each as whole copies on the devices 1 and 2.
@@ -92,6 +92,24 @@ fn a_chunk_that_is_placed_behind_the_scan_is_queued() {
     group.put_chunks("/b", &[placed(3, 4), placed(4, 5)]).unwrap();
     group.content(move_to(&group, 3, 4)).unwrap();
     assert_eq!((repairs(&group), totals(&group).scanned_topology), (vec![1, 3], 5));
+    group.check();
+}
+
+#[test]
+fn a_closed_device_gets_no_shard_from_a_paused_writer_or_mover() {
+    let mut group = two_chunks();
+    let close = |topology| What::CloseDevices(CloseDevices { devices: vec![2, 3], topology });
+    group.content(close(5)).unwrap();
+    group.content(close(4)).unwrap();
+    let placed = |topology| StoredChunk { topology, ..stored(3, 5_000, 3, 900) };
+    let instance = Some(stored(1, 5_000, 9, 900));
+    let reencoded = Reencoded { chunk: drawn(1), replaces: drawn(1), instance };
+    let refused = RejectionCode::InstanceTooOld;
+    assert_eq!(code(group.put_chunks("/b", &[placed(5)])), refused);
+    assert_eq!(code(group.content(What::Reencoded(reencoded))), refused);
+    assert_eq!(code(group.content(move_to(&group, 3, 5))), refused);
+    group.content(move_to(&group, 2, 5)).expect("a chunk that is still there can be repaired");
+    group.put_chunks("/b", &[placed(6)]).expect("the removal was cancelled");
     group.check();
 }
 

@@ -124,6 +124,35 @@ fn a_cancelled_removal_is_not_finished() {
 }
 
 #[test]
+fn only_a_removed_node_is_forgotten_and_it_stays_removed() {
+    let mut group = with_nodes(4);
+    let forget = || What::ForgetNode(meta::ForgetNode { node: 4 });
+    assert_eq!(code(run(&mut group, forget())), RejectionCode::Invalid);
+    run(&mut group, What::RemoveNode(removal(4, RemovalStep::Abandon))).unwrap();
+    run(&mut group, forget()).unwrap();
+    assert!(node(&group, 4).forgotten);
+    assert_eq!(code(run(&mut group, state(4, NodeState::Active))), RejectionCode::Forbidden);
+}
+
+#[test]
+fn a_removal_is_finished_only_under_the_topology_that_was_checked() {
+    let mut group = with_nodes(3);
+    run(&mut group, What::RemoveNode(removal(3, RemovalStep::Begin))).unwrap();
+    let finish = |group: &Group| {
+        What::RemoveNode(Removal {
+            leaving_since_was: node(group, 3).leaving_since,
+            topology_was: Some(group.view().cluster().unwrap().unwrap().topology),
+            ..removal(3, RemovalStep::Finish)
+        })
+    };
+    let checked = finish(&group);
+    run(&mut group, What::SetWeight(meta::SetWeight { device: 1, weight: 77 })).unwrap();
+    assert_eq!(code(run(&mut group, checked)), RejectionCode::Stale);
+    let checked = finish(&group);
+    run(&mut group, checked).unwrap();
+}
+
+#[test]
 fn a_check_of_the_data_is_void_once_another_device_is_lost() {
     let mut group = with_nodes(4);
     run(&mut group, What::RemoveNode(removal(4, RemovalStep::Abandon))).unwrap();

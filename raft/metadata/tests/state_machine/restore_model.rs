@@ -1,16 +1,16 @@
-//! Tests that undoing the differences from a past instant in one command restores that tree.
+//! Tests that undoing the differences from a past instant in one command, or in steps, restores
+//! that tree.
 
 use super::group::{Group, id, path};
 use super::pair::{Pair, Tree, text, walk};
 use super::past_model::VersionBytes;
 use super::steps::{Place, Step, step};
-use bytes::Bytes;
 use proptest::prelude::*;
 use skep_metadata::undo::undo;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, ContentQuery, CreateFolder, CurrentRecord, DeleteEntry, DiffPage, DiffQuery,
-    Difference, EntryKind, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, SetTimes,
-    TreeBatch, UseVersion, answer, batch_step::What, query, tree_command,
+    BatchStep, ContentQuery, CurrentRecord, DeleteEntry, DeleteVersion, DiffPage, DiffQuery,
+    Difference, EntryKind, HoldsStill, MoveEntry, Precondition, RestoreOptions, SetTimes,
+    TreeBatch, answer, batch_step::What, query, tree_command,
 };
 use std::collections::BTreeMap;
 
@@ -31,6 +31,11 @@ fn ask(group: &Group, asked: DiffQuery) -> Option<DiffPage> {
 
 /// Returns the steps that undo a diff, guarded by a check that the folder has not changed.
 fn plan(base: &str, page: &DiffPage) -> Vec<BatchStep> {
+    plan_with_ids(base, page, 9_000_000)
+}
+
+/// Like [`plan`], using ids from `first` onwards.
+fn plan_with_ids(base: &str, page: &DiffPage, first: u64) -> Vec<BatchStep> {
     let mut condition = Precondition::default();
     match &page.folder {
         Some(folder) => condition.etags_any.push(folder.etag.clone()),
@@ -41,7 +46,7 @@ fn plan(base: &str, page: &DiffPage) -> Vec<BatchStep> {
         condition: Some(condition),
         ..HoldsStill::default()
     });
-    let steps = std::iter::once(still).chain(undone(base, &page.differences, 9_000_000));
+    let steps = std::iter::once(still).chain(undone(base, &page.differences, first));
     steps.map(|what| BatchStep { what: Some(what) }).collect()
 }
 
@@ -52,76 +57,29 @@ fn undone(base: &str, differences: &[Difference], first: u64) -> Vec<What> {
     undo(&path(base).unwrap(), &differences.iter().collect::<Vec<_>>(), &mut draw).steps
 }
 
-/// Rebuilds a folder's past state inside a hidden folder.
-fn build(group: &mut Group, then: &Tree, name: &str, number: u64) {
-    let (hidden, mut numbers) = (id(number), number + 1..);
-    group.tree(tree_command::What::OpenHidden(OpenHidden { entry: hidden.clone() })).unwrap();
-    for (at, one) in then.iter().filter(|(at, _)| at.first().is_some_and(|first| first == name)) {
-        let (path, entry) = (
-            Some(EntryPath { base: hidden.clone(), names: at.clone() }),
-            id(numbers.next().unwrap()),
-        );
-        group
-            .tree(match &one.version {
-                None => tree_command::What::CreateFolder(CreateFolder {
-                    path,
-                    entry,
-                    mtime: one.mtime,
-                    ..CreateFolder::default()
-                }),
-                Some((_, of_version)) => tree_command::What::UseVersion(UseVersion {
-                    path,
-                    entry,
-                    version: id(numbers.next().unwrap()),
-                    of_entry: one.entry.clone(),
-                    of_version: of_version.clone(),
-                    mtime: one.mtime,
-                    ..UseVersion::default()
-                }),
-            })
-            .unwrap();
-    }
-}
-
-/// Returns the steps that restore the root member by member. Folders selected by `builds` are
-/// rebuilt and swapped in, and the others are restored in place.
-fn plan_in_parts(
-    group: &mut Group,
-    then: &Tree,
-    at: u64,
-    builds: impl Fn(usize) -> bool,
-) -> Vec<BatchStep> {
-    let page = ask(group, DiffQuery { path: path("/"), at, shallow: true, ..DiffQuery::default() })
-        .unwrap();
-    let etags_any = vec![page.folder.as_ref().unwrap().etag.clone()];
-    let condition = Some(Precondition { etags_any, ..Precondition::default() });
-    let mut steps =
-        vec![What::HoldsStill(HoldsStill { path: path("/"), condition, ..HoldsStill::default() })];
-    for (place, difference) in page.differences.iter().enumerate() {
-        let [name] = difference.names.as_slice() else {
-            panic!("{difference:?} is not a name in the root")
-        };
-        let number = 7_000_000 + 10_000 * u64::try_from(place).unwrap();
-        let (was, is) = (difference.was.as_ref(), difference.is.as_ref());
-        let stays = was.zip(is).is_some_and(|(was, is)| is_folder(was) && is_folder(is));
-        if stays && !builds(place) {
-            let below = diff(group, &format!("/{name}"), at, false).unwrap();
-            steps.extend(undone(&format!("/{name}"), &below.differences, number));
-        } else if was.is_some_and(is_folder) {
-            build(group, then, name, number);
-            let by_id = |base: &Bytes| Some(EntryPath { base: base.clone(), names: Vec::new() });
-            let from = by_id(&id(number + 1));
-            steps.push(What::MoveEntry(MoveEntry {
-                from,
-                to: path(&format!("/{name}")),
-                overwrite: is.is_some(),
-                ..MoveEntry::default()
-            }));
-        } else {
-            steps.extend(undone("/", std::slice::from_ref(difference), number));
+/// Restores the root in steps of `limit` differences. Those that wait for each other get one larger
+/// step.
+fn restore_in_steps(group: &mut Group, at: u64, limit: u32) {
+    let restore = Some(RestoreOptions { in_steps: true, ..RestoreOptions::default() });
+    let asked = DiffQuery { path: path("/"), at, moves: true, restore, ..DiffQuery::default() };
+    for number in 0..200 {
+        let mut page = ask(group, DiffQuery { limit, ..asked.clone() }).unwrap();
+        if !page.is_step && page.total > page.differences.len() as u64 {
+            page = ask(group, asked.clone()).unwrap();
+        }
+        let steps = plan_with_ids("/", &page, 9_000_000 + 1_000 * number);
+        group.tree(tree_command::What::Batch(TreeBatch { steps })).unwrap();
+        if !page.is_step {
+            return;
         }
     }
-    steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect()
+    panic!("the steps do not end");
+}
+
+/// Returns the paths at which the tree has an entry that it had at the instant, too.
+fn kept_entries(group: &Group, then: &Tree) -> Vec<Place> {
+    let now = walk(group, 0).unwrap().into_iter();
+    now.filter(|(at, one)| then[at].entry == one.entry).map(|(at, _)| at).collect()
 }
 
 fn is_folder(record: &CurrentRecord) -> bool {
@@ -284,6 +242,42 @@ fn a_replaced_folder_is_restored_and_unrelated_entries_stay() {
     group.check();
 }
 
+#[test]
+fn a_step_is_not_taken_without_looking_at_all_differences() {
+    let mut group = Group::datasource();
+    for name in ["/a", "/b", "/c"] {
+        group.put(name, b"one").unwrap();
+    }
+    let (at, file) = (group.next_stamp() - 1, group.put("/c", b"one").unwrap().entry);
+    let later = group.next_stamp() - 1;
+    for name in ["/a", "/b", "/c"] {
+        group.put(name, b"two").unwrap();
+    }
+    let delete = DeleteVersion { path: path("/c"), version: file.unwrap().version };
+    group.tree(tree_command::What::DeleteVersion(delete)).unwrap();
+    for (at, pruned) in [(at, None), (later, Some(vec!["c".to_owned()]))] {
+        let restore = Some(RestoreOptions { in_steps: true, ..RestoreOptions::default() });
+        let asked = DiffQuery { path: path("/"), at, limit: 1, restore, ..DiffQuery::default() };
+        let page = ask(&group, asked).unwrap();
+        assert_eq!((page.is_step, page.differences.len(), page.total), (true, 1, 3));
+        assert_eq!(page.first_pruned.map(|one| one.names), pruned);
+    }
+}
+
+#[test]
+fn an_entry_is_deleted_before_its_folder_leaves_a_newer_one() {
+    let mut group = Group::datasource();
+    group.mkdir("/d").unwrap();
+    let at = group.next_stamp() - 1;
+    group.mkdir("/new").unwrap();
+    let inside = MoveEntry { from: path("/d"), to: path("/new/d"), ..MoveEntry::default() };
+    group.tree(tree_command::What::MoveEntry(inside)).unwrap();
+    let file = group.put("/new/d/f", b"x").unwrap().entry.unwrap().entry;
+    let steps = undone("/", &diff(&group, "/", at, true).unwrap().differences, 9_000_000);
+    let What::DeleteEntry(first) = &steps[0] else { panic!("{steps:?}") };
+    assert_eq!(first.path.as_ref().unwrap().base, file);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
@@ -349,25 +343,22 @@ proptest! {
     }
 
     #[test]
-    fn a_root_is_restored_in_parts(
-        steps in proptest::collection::vec((step(), 0..2_u64), 1..40),
+    fn steps_restore_as_much_as_one_command(
+        steps in proptest::collection::vec((step(), 0..2_u64), 1..60),
         pick in any::<usize>(),
-        builds in any::<u64>(),
+        limit in 1..4_u32,
     ) {
-        let (mut pair, written) = taken(&steps)?;
+        let ((mut pair, written), (mut whole, _)) = (taken(&steps)?, taken(&steps)?);
         let Some((at, then)) = pair.past.get(pick % pair.past.len().max(1)).cloned() else {
             return Ok(());
         };
         if marks_pruned(&pair, &diff(&pair.group, "/", at, false).unwrap())? {
             return Ok(());
         }
-        let before = plain_now(&pair.group);
-        let steps =
-            plan_in_parts(&mut pair.group, &then, at, |place| builds >> (place % 64) & 1 == 1);
-        prop_assert_eq!(&plain_now(&pair.group), &before, "staged folders must stay hidden");
-        let done = pair.group.tree(tree_command::What::Batch(TreeBatch { steps: steps.clone() }));
-        prop_assert!(done.is_ok(), "got {:?} for steps {:?}", done, steps);
+        restore_in_steps(&mut pair.group, at, limit);
+        restore_in_steps(&mut whole.group, at, 10_000);
         prop_assert_eq!(plain_now(&pair.group), plain_then(&then, &written));
+        prop_assert_eq!(kept_entries(&pair.group, &then), kept_entries(&whole.group, &then));
         pair.group.check();
     }
 }

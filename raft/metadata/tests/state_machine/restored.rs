@@ -2,7 +2,9 @@
 
 use skep_metadata::state::restored::{self, ChunkCounts, FoundShard};
 use skep_metadata::wire::meta::v1::content_command::What;
-use skep_metadata::wire::meta::v1::{Reencoded, ShardRepaired};
+use skep_metadata::wire::meta::v1::{
+    Reencoded, ReportDamage, ShardRepaired, UnreadableQuery, answer, query,
+};
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Revision, Stamp};
 
 use super::collection::{deletes, record, totals};
@@ -87,4 +89,43 @@ fn the_last_copy_is_taken_off_the_lists_of_the_backup() {
     restore(&group, &[(1, 1, 2)]);
     assert_eq!(record(&group, 1).unwrap().instance, instance);
     assert_eq!((deletes(&group), totals(&group).surplus_copies), (vec![], 0));
+}
+
+#[test]
+fn unreadable_chunks_are_counted_and_their_files_are_named() {
+    let mut group = backup();
+    group.put("/d/f", b"newer").unwrap();
+    group.put_chunks("/g", &[stored(2, 5_000, 2, 900)]).unwrap();
+    group.put_chunks("/h", &[stored(3, 5_000, 3, 900)]).unwrap();
+    for (id, missing) in [(1, 0b11), (2, 0b11), (3, 0b01)] {
+        let report =
+            ReportDamage { chunk: drawn(id), instance: drawn(id), missing, revision: None };
+        group.content(What::ReportDamage(report)).unwrap();
+    }
+    assert_eq!((totals(&group).damaged_chunks, totals(&group).unreadable_chunks), (3, 2));
+    let (mut named, mut next) =
+        (Vec::new(), Some(UnreadableQuery { limit: 1, ..UnreadableQuery::default() }));
+    while let Some(asked) = next {
+        let answer::What::Unreadable(page) = group.query(query::What::Unreadable(asked)) else {
+            panic!("the answer has the wrong type");
+        };
+        named.extend(page.versions.into_iter().map(|one| (one.path, one.is_current)));
+        next = page.next;
+    }
+    named.sort();
+    assert_eq!(named, [("/d/f".to_owned(), false), ("/g".to_owned(), true)]);
+
+    let (chunk, instance, devices) = (drawn(2), drawn(2), record(&group, 2).unwrap().devices);
+    let found = ShardRepaired {
+        chunk,
+        instance,
+        devices,
+        missing_was: 0b11,
+        damage_reports_was: 1,
+        below_profile: true,
+        ..ShardRepaired::default()
+    };
+    group.content(What::ShardRepaired(found)).unwrap();
+    assert_eq!((totals(&group).unreadable_chunks, totals(&group).below_profile_chunks), (1, 1));
+    group.check();
 }

@@ -145,7 +145,7 @@ fn downloads_are_counted_for_each_link_up_to_its_limit() {
     let mut group = Group::datasource();
     group.put("plan", b"the plan").unwrap();
     let mut take = |link, name| {
-        let take = TakeDownload { link: id(link), max: 2, path: path(name) };
+        let take = TakeDownload { link: id(link), max: 2, path: path(name), ..Default::default() };
         group.tree(tree_command::What::TakeDownload(take)).map(|done| done.count)
     };
     assert_eq!(code(take(1, "missing")), RejectionCode::NotFound);

@@ -70,7 +70,7 @@ fn answers_about_a_deep_tree_are_bounded_and_marked_incomplete() {
         let answer::What::Diff(page) = group.query(query::What::Diff(diff)) else {
             panic!("expected differences")
         };
-        assert!(page.differences.len() < DEPTH && page.total > 10_000);
+        assert!(page.differences.len() < DEPTH && page.total > 10_000 && page.is_incomplete);
     }
 }
 

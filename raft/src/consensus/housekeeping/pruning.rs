@@ -73,7 +73,7 @@ pub(super) async fn run(context: &Arc<Context>, replica: &Replica, datasource: D
         .await;
     }
     if due.reaps || forgets {
-        steps(context, replica, || {
+        policy_steps(context, replica, &record, || {
             tree_command::What::ReapEntries(ReapEntries { policy: Some(policy.clone()), limit })
         })
         .await;
@@ -83,7 +83,7 @@ pub(super) async fn run(context: &Arc<Context>, replica: &Replica, datasource: D
         || forgets
         || record.policy_changed_at > due.limits.policy_changed_at
     {
-        steps(context, replica, || {
+        policy_steps(context, replica, &record, || {
             tree_command::What::PruneVersions(PruneVersions { policy: Some(policy.clone()), limit })
         })
         .await;
@@ -194,6 +194,27 @@ async fn steps(context: &Arc<Context>, replica: &Replica, step: impl Fn() -> tre
         match change(context, replica, step()).await {
             Some(done) if !done.cursor.is_empty() => {}
             Some(_) | None => return,
+        }
+    }
+}
+
+/// Like [`steps`], for a step that removes versions under the policy of `record`. It stops as soon
+/// as an administrator pauses the datasource's pruning or changes its policy.
+async fn policy_steps(
+    context: &Arc<Context>,
+    replica: &Replica,
+    record: &DatasourceRecord,
+    step: impl Fn() -> tree_command::What,
+) {
+    for _ in 0..limits::PRUNING_STEPS_MAX {
+        let Ok(Some(now)) = context.system_stale().datasource(DatasourceId(record.id)) else {
+            return;
+        };
+        if now.pruning_paused || now.policy_changed_at != record.policy_changed_at {
+            return;
+        }
+        if change(context, replica, step()).await.is_none_or(|done| done.cursor.is_empty()) {
+            return;
         }
     }
 }

@@ -24,6 +24,7 @@ use crate::consensus::replica::snapshot::BuiltSnapshot;
 use crate::errors::StartError;
 use crate::log::{GroupKey, GroupLog};
 use crate::metrics as names;
+use crate::wire::raft::v1::ElectionReason;
 use crate::workers::WorkerName;
 
 /// Rebuilds damaged replicas until the node shuts down.
@@ -91,7 +92,7 @@ async fn halt_if_unusable(context: &Context, alarm: &DamageAlarm) {
 /// Transfers the group's leadership, so that clients need not wait for an election.
 async fn step_down(context: &Context, key: GroupKey) {
     if let Some(replica) = context.running(key).filter(|replica| replica.leads()) {
-        hand_over(&replica, |successor| successor.behind.is_some()).await;
+        hand_over(&replica, ElectionReason::Damage, |successor| successor.behind.is_some()).await;
     }
 }
 

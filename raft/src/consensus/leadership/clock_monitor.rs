@@ -21,8 +21,8 @@ use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
 use crate::metrics as names;
-use crate::wire::raft::v1::ClockRequest;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
+use crate::wire::raft::v1::{ClockRequest, ElectionReason};
 
 /// Polls the peers' clocks until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
@@ -58,7 +58,7 @@ async fn try_hand_over(replica: &Replica, offsets: &ClockOffsets) {
         let caught_up = successor.behind.is_some_and(|behind| behind <= limits::CAUGHT_UP_ENTRIES);
         caught_up && offsets.may_lead(successor.node)
     };
-    match hand_over(replica, fit).await {
+    match hand_over(replica, ElectionReason::Clock, fit).await {
         HandOver::Done => {
             tracing::warn!(%group, off_micros, "this node's clock is off; handed leadership over");
         }

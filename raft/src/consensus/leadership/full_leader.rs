@@ -15,6 +15,7 @@ use super::hand_over::{HandOver, Successor, hand_over};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
+use crate::wire::raft::v1::ElectionReason;
 
 /// Monitors free space until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
@@ -54,7 +55,7 @@ async fn try_hand_over(context: &Context, replica: &Replica) {
         successor.behind.is_some_and(|behind| behind <= limits::CAUGHT_UP_ENTRIES)
             && offsets.may_lead(successor.node)
     };
-    match hand_over(replica, fit).await {
+    match hand_over(replica, ElectionReason::DiskFull, fit).await {
         HandOver::Done => {
             tracing::warn!(
                 %group,

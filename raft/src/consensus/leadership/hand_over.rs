@@ -6,6 +6,7 @@ use skep_placement::ids::NodeId;
 use crate::consensus::limits;
 use crate::consensus::placement::membership;
 use crate::consensus::replica::Replica;
+use crate::wire::raft::v1::ElectionReason;
 
 /// A voter that could lead.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +29,11 @@ pub(crate) enum HandOver {
 }
 
 /// Transfers leadership to the most up-to-date voter that satisfies `fit`.
-pub(crate) async fn hand_over(replica: &Replica, fit: impl Fn(&Successor) -> bool) -> HandOver {
+pub(crate) async fn hand_over(
+    replica: &Replica,
+    reason: ElectionReason,
+    fit: impl Fn(&Successor) -> bool,
+) -> HandOver {
     let seen = membership::leader_view(&replica.raft, replica.id.0);
     let successor = |voter: u64| Successor {
         node: seen.membership.get_node(&voter).map_or(NodeId(0), |node| node.node()),
@@ -42,6 +47,7 @@ pub(crate) async fn hand_over(replica: &Replica, fit: impl Fn(&Successor) -> boo
     else {
         return HandOver::NoSuccessor;
     };
+    replica.timeline.begin_hand_over(reason);
     if replica.raft.trigger().transfer_leader(chosen).await.is_err() {
         return HandOver::NotTaken;
     }

@@ -77,6 +77,7 @@ fn is_allowed_when_full(command: &Command) -> bool {
                     | content_command::What::Reencoded(_)
                     | content_command::What::ReportDamage(_)
                     | content_command::What::BeginScan(_)
+                    | content_command::What::CloseDevices(_)
                     | content_command::What::ContinueScan(_)
                     | content_command::What::ReleaseCopy(_)
                     | content_command::What::SurplusDeleted(_)

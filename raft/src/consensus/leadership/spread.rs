@@ -17,7 +17,7 @@ use super::hand_over::{HandOver, Successor, hand_over};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
-use crate::wire::raft::v1::{HandOverRequest, MemberLag, ReplicaStatus};
+use crate::wire::raft::v1::{ElectionReason, HandOverRequest, MemberLag, ReplicaStatus};
 use crate::workers::WorkerName;
 
 /// A possible transfer of a group's leadership.
@@ -152,7 +152,9 @@ pub(crate) async fn serve(context: &Context, group: GroupId, to: NodeId) -> bool
     let fit = |successor: &Successor| {
         successor.node == to && successor.behind.is_some_and(|lag| lag <= limits::SUCCESSOR_LAG_MAX)
     };
-    may_lead && hand_over(&replica, fit).await == HandOver::Done
+    let is_preferred = preferred(context, group) == Some(to);
+    let reason = if is_preferred { ElectionReason::Preference } else { ElectionReason::Balance };
+    may_lead && hand_over(&replica, reason, fit).await == HandOver::Done
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use crate::consensus::limits;
 use crate::consensus::replica::state_machine::StateMachine;
 use crate::consensus::replica::{FlagGuard, Replica};
 use crate::types::{MemberNode, Membership, Raft};
-use crate::wire::raft::v1::ChangeMemberRequest;
+use crate::wire::raft::v1::{ChangeMemberRequest, ElectionReason};
 
 /// The membership that a group should have, by Raft id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -167,6 +167,9 @@ pub(crate) async fn step(
     if !matches!(step, MembershipStep::Settled | MembershipStep::Wait | MembershipStep::CatchUp(_))
     {
         tracing::info!(group = %replica.group, %step, "changing the membership");
+    }
+    if matches!(step, MembershipStep::HandOver(_)) {
+        replica.timeline.begin_hand_over(ElectionReason::Membership);
     }
     take(&replica.raft, &step).await?;
     Ok(step)

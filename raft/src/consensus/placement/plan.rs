@@ -56,7 +56,8 @@ pub(crate) enum ReconcileAction {
 
 /// Returns the number of voters for a cluster size: the largest odd number within the group's
 /// limit, except that two nodes both vote.
-fn voters_wanted(group: GroupId, nodes: usize) -> usize {
+#[must_use]
+pub fn voters_wanted(group: GroupId, nodes: usize) -> usize {
     let most = if group == GroupId::SYSTEM {
         limits::SYSTEM_VOTERS_MAX
     } else {

@@ -1,12 +1,13 @@
 //! Implements `skep recover`: surveys what is left of a group and recovers it from one replica. Any
 //! node can do this for any group.
 //!
-//! A command in the system group recovers a datasource's group. It checks that the group's
-//! generation, which rises with each recovery, is unchanged, and assigns one new replica to the
-//! chosen node. That node fills the new replica from the surviving one (see `placement::groups`).
-//! The system group cannot commit its own recovery, so the chosen node gets a direct order (see
-//! `placement::system_placement`). After a crash, a second run either finds the old generation and
-//! starts over, or finds the new one and has nothing to do.
+//! To recover a datasource's group, the node proposes a command to the system group. Each recovery
+//! raises the generation of the recovered group, and the command checks that it has not changed
+//! since the survey. It then assigns one new replica to the chosen node. That node fills the new
+//! replica from the surviving one (see `placement::groups`). The system group cannot commit its own
+//! recovery, so the chosen node gets a direct order (see `placement::system_placement`). After a
+//! crash, a second run either finds the old generation and starts over, or finds the new one and
+//! has nothing to do.
 //!
 //! Recovery cannot fence unreachable members. If they are still running, they may keep
 //! acknowledging writes among themselves until they learn of the recovery. The operator must make
@@ -256,7 +257,7 @@ impl Context {
             tokio::time::sleep(limits::RETRY_PAUSE).await;
         }
         Err(RecoverError::Failed(format!(
-            "node {node} does not lead group {group} as {raft_id} yet; check that node's log"
+            "replica {raft_id} on node {node} does not lead group {group} yet; check the node's log"
         )))
     }
 

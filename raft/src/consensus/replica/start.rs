@@ -16,6 +16,7 @@ use super::batcher::{Stamps, batcher};
 use super::config::config;
 use super::replica_state::ReplicaState;
 use super::state_machine::{LatestSnapshot, StateMachine};
+use super::timeline::ReplicaTimeline;
 use crate::consensus::context::{Context, Leadership};
 use crate::consensus::housekeeping::upkeep;
 use crate::consensus::integrity::damage::Severity;
@@ -48,8 +49,7 @@ pub(crate) async fn start_replica(
             .map_err(|panicked| wrong(panicked.to_string()))?
             .map_err(|error| wrong(error.to_string()))?,
     );
-    let latest = Arc::new(LatestSnapshot::default());
-    let log = context.log.group(group, id)?;
+    let (latest, log) = (Arc::new(LatestSnapshot::default()), context.log.group(group, id)?);
     let applied = state.applied_position().last_log_id.map(Into::into);
     log_alignment::align(&log, applied).map_err(|error| wrong(error.to_string()))?;
     let machine = StateMachine {
@@ -81,6 +81,7 @@ pub(crate) async fn start_replica(
         batcher,
         read_ids,
         alarm: context.alarm(group, id),
+        timeline: ReplicaTimeline::default(),
         hash: Mutex::new(None),
         receiving: AtomicBool::new(false),
         changing: AtomicBool::new(false),
@@ -111,6 +112,7 @@ async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
     loop {
         let (now, failure) = {
             let metrics = metrics.borrow_and_update();
+            replica.timeline.observe(&metrics);
             let failure = match &metrics.running_state {
                 Ok(()) | Err(Fatal::Stopped) => None,
                 Err(Fatal::StorageError(error)) => {

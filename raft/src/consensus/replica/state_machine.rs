@@ -8,6 +8,7 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, Stream, StreamExt};
@@ -53,6 +54,8 @@ pub(crate) struct LatestSnapshot {
     /// exists.
     running: AtomicBool,
     built: Mutex<Option<(BuiltSnapshot, Instant)>>,
+    /// The time at which a snapshot was last built or installed. It outlasts the cached one.
+    taken_at: Mutex<Option<Instant>>,
 }
 
 impl LatestSnapshot {
@@ -61,7 +64,17 @@ impl LatestSnapshot {
         self.running.store(true, Ordering::Release);
     }
 
+    /// Returns the age of the last snapshot, or `None` if there was none since the start.
+    pub(crate) fn age(&self) -> Option<Duration> {
+        self.taken_at.lock().unwrap_or_else(PoisonError::into_inner).map(|at| at.elapsed())
+    }
+
+    fn mark_taken(&self) {
+        *self.taken_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
     fn set(&self, built: BuiltSnapshot) {
+        self.mark_taken();
         *self.lock() = Some((built, Instant::now()));
     }
 
@@ -180,6 +193,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             state.begin_check()
         })
         .await?;
+        self.latest.mark_taken();
         self.state.commands.store(0, Ordering::Relaxed);
         self.state.bytes.store(0, Ordering::Relaxed);
         metrics::counter!(names::SNAPSHOTS_INSTALLED_TOTAL, "group" => self.label.to_string())

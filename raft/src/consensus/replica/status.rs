@@ -41,6 +41,7 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
     let heard = |member: u64| {
         metrics.heartbeat.as_ref().and_then(|heard| heard.get(&member).copied().flatten())
     };
+    let leading_for = replica.leading_for(metrics.current_term);
     let lags = metrics.replication.iter().flatten().map(|(member, matched)| {
         // A leader sends no heartbeats to itself.
         let silent = if *member == replica.id.0 {
@@ -48,13 +49,17 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         } else {
             heard(*member).map(|at| millis(at.elapsed()))
         };
+        // A member that has never answered lacks at least this leader's first entry.
+        let lag = matched.map_or(leading_for, |matched| replica.timeline.lag(matched.index));
         MemberLag {
             raft_id: *member,
             entries: last.saturating_sub(index(*matched)),
+            lag_ms: millis(lag),
             heard: silent.is_some(),
             silent_ms: silent.unwrap_or(0),
         }
     });
+    let election_reason = replica.timeline.election_reason(metrics.current_term);
     ReplicaStatus {
         group: replica.group.0,
         generation: context.generation(replica.group).unwrap_or_default().0,
@@ -87,6 +92,11 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         damage: replica.alarm.damage().map(|damage| damage.cause).unwrap_or_default(),
         scrub: None,
         unsettled: metrics.membership_config != metrics.committed_membership_config,
+        commit_index: index(metrics.cluster_committed),
+        log_bytes: context.log.stored_bytes(replica.alarm.key),
+        snapshot_age_seconds: replica.latest.age().map(|age| age.as_secs()),
+        election_reason: election_reason.unwrap_or_default().into(),
+        leading_seconds: leading_for.as_secs(),
     }
 }
 

@@ -132,6 +132,7 @@ pub(crate) fn transfer_request(
         from_leader: encode_vote(rpc.from_leader()),
         to: *rpc.to_node_id(),
         last_log_id: encode_log_id(rpc.last_log_id()),
+        ..wire::TransferRequest::default()
     }
 }
 

@@ -190,7 +190,10 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let mut client = self.client()?;
-        let request = codec::transfer_request(&rpc, self.envelope());
+        let mut request = codec::transfer_request(&rpc, self.envelope());
+        if let Some(replica) = self.context.replica(self.group) {
+            request.set_reason(replica.timeline.hand_over_reason());
+        }
         let reply = self
             .call(RPCTypes::TransferLeader, option.hard_ttl(), client.transfer_leader(request))
             .await?;

@@ -142,6 +142,10 @@ impl RaftCalls for RaftService {
         let replica =
             member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())?;
         let rpc = codec::read_transfer_request(request.get_ref()).map_err(malformed)?;
+        if *rpc.to_node_id() == replica.id.0 {
+            let term = rpc.from_leader().leader_id.term;
+            replica.timeline.asked_to_lead(term, request.get_ref().reason());
+        }
         let response = replica.raft.handle_transfer_leader(rpc).await.map_err(stopped)?;
         Ok(Response::new(codec::transfer_reply(&response)))
     }

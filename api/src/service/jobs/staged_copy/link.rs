@@ -3,6 +3,7 @@
 //!
 //! An *owner* of a job is a node that holds or once held the job's lease.
 
+use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
     BatchStep, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, Query, StatQuery,
     TreeBatch, answer, batch_step, query, tree_command,
@@ -30,6 +31,13 @@ impl StagedCopy<'_> {
         let mut seen = self.endpoints.target_condition.clone().unwrap_or_default();
         match self.stat_target().await? {
             None => seen.must_not_exist = true,
+            // Another move of the same source may count on this copy, and remove the source after
+            // ours has been withdrawn.
+            Some(there) if lineage::are_related(&there.entry, &self.source.entry) => {
+                let why = "the target is a copy that another move of this entry has made, and was \
+                           kept; delete it first if you want to replace it";
+                return Err(Failure::new(ErrorCode::Conflict, why));
+            }
             Some(there) if seen.etags_any.is_empty() || seen.etags_any.contains(&there.etag) => {
                 seen.etags_any = vec![there.etag];
             }
@@ -58,10 +66,7 @@ impl StagedCopy<'_> {
         if seen.is_some() {
             moved.target_condition.clone_from(&seen);
         }
-        let what = match &self.replacing {
-            None => tree_command::What::MoveEntry(moved),
-            Some(condition) => tree_command::What::Batch(self.replacement(condition, moved)),
-        };
+        let what = tree_command::What::MoveEntry(moved);
         let linked =
             step_as(self.running, &self.endpoints.target, what, &self.running.commit_context())
                 .await;
@@ -168,17 +173,6 @@ impl StagedCopy<'_> {
         position.linked = false;
         self.running.set_position(position.clone());
         Ok(())
-    }
-
-    /// Builds the batch that replaces the target with the staged copy if `condition` still holds.
-    fn replacement(&self, condition: &Precondition, moved: MoveEntry) -> TreeBatch {
-        let path = Some(self.endpoints.target.subject().entry());
-        let still =
-            HoldsStill { path, condition: Some(condition.clone()), ..HoldsStill::default() };
-        // Unlike a deleted tree, an overwritten one keeps its versions when the disks are full.
-        let moved = MoveEntry { overwrite: !condition.must_not_exist, recycle_root: None, ..moved };
-        let steps = [batch_step::What::HoldsStill(still), batch_step::What::MoveEntry(moved)];
-        TreeBatch { steps: steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect() }
     }
 
     /// Returns the staged root's id and ETag. The id must be queried, because the state machine

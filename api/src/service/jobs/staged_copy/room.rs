@@ -39,8 +39,7 @@ impl StagedCopy<'_> {
     /// Fails if the planned entries exceed a quota of the target.
     pub(super) async fn check_room(&self) -> Result<(), Failure> {
         let target = &self.endpoints.target;
-        // A restore stores no bytes, and may free room in other folders.
-        if self.replacing.is_some() || target.quotas().is_empty() {
+        if target.quotas().is_empty() {
             return Ok(());
         }
         let PlannedSize { bytes, entries } = self.planned;

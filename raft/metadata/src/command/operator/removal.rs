@@ -2,17 +2,17 @@
 //!
 //! Chunk records are in other groups, so it is the proposer that checks whether a removal would
 //! lose data. Invariant: **an id is retired only if the facts behind that check still hold**. An
-//! emptied node or device must have been leaving ever since the check, and the removal of a dead
-//! one is refused if another device was lost meanwhile.
+//! emptied node or device must have been leaving ever since the check, under the same topology.
+//! The removal of a dead one is refused if another device was lost meanwhile.
 
 use skep_placement::ids::NodeId;
 
 use super::capacity::{self, Redundancy};
 use crate::command::{device, node};
 use crate::keys::{DeviceKey, NodeKey};
-use crate::state::read;
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::transaction::Transaction;
+use crate::state::{cluster, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     AddDevice, DeclareNodeLost, DeviceRecord, DeviceState, Done, NodeState, RejectionCode, Removal,
@@ -35,6 +35,16 @@ pub(super) fn remove_node(
     if removal.step() != RemovalStep::Begin {
         node::declare_lost(transaction, &DeclareNodeLost { node: removal.id })?;
     }
+    Ok(())
+}
+
+/// Hides a removed node. The record is kept, because it is what refuses the node's certificate.
+pub(super) fn forget_node(transaction: &mut Transaction<'_>, node: NodeId) -> Result<(), Stop> {
+    let key = NodeKey { node };
+    let removed = transaction.get(&key)?.filter(|record| record.state() == NodeState::Removed);
+    let mut record = removed.ok_or_else(|| invalid("only a removed node can be forgotten"))?;
+    record.forgotten = true;
+    transaction.put(&key, &record);
     Ok(())
 }
 
@@ -98,6 +108,10 @@ fn check(
         RemovalStep::Finish => {
             if *leaving_since == 0 || *leaving_since != removal.leaving_since_was {
                 return Err(refuse(RejectionCode::Stale, "the removal was cancelled"));
+            }
+            let topology = cluster::require(transaction)?.topology;
+            if removal.topology_was.is_some_and(|was| was != topology) {
+                return Err(refuse(RejectionCode::Stale, "the cluster has changed meanwhile"));
             }
             Ok(None)
         }

@@ -13,7 +13,7 @@ use crate::state::limits;
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
 use crate::state::transaction::Transaction;
 use crate::wire::meta::v1::{
-    Done, EndSessions, RejectionCode, SetPassword, SpendTicket, TokenKind, TokenRecord,
+    Done, EndSessions, RejectionCode, SetPassword, SpendTicket, TokenKind, TokenRecord, UserRecord,
 };
 
 /// Spends a ticket, sets the password if there is one, and stores the successors.
@@ -47,6 +47,10 @@ pub(super) fn spend(
         };
         user_revision = user::set_password(transaction, &set)?.number;
         token::note_first_sign_in(transaction, &ticket.user)?;
+        if account.email_unconfirmed && ticket.kind() == TokenKind::Invitation {
+            let (_, saved) = user::existing(transaction, &ticket.user)?;
+            transaction.put(&user_key, &UserRecord { email_unconfirmed: false, ..saved });
+        }
     }
     for issued in &command.tokens {
         let given = required(issued.token.as_ref(), "token")?;

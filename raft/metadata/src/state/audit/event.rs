@@ -1,4 +1,4 @@
-//! Classifies audit lines in the terms that the clients of Pydio Cells know.
+//! Classifies audit lines by protocol, and in the terms that the clients of Pydio Cells know.
 
 use crate::wire::meta::v1::AuditRecord;
 
@@ -51,4 +51,50 @@ pub fn message_id(record: &AuditRecord) -> Option<u32> {
 #[must_use]
 pub fn level(record: &AuditRecord) -> &'static str {
     if record.outcome == "done" && record.action != "wrong-code" { "info" } else { "error" }
+}
+
+/// Returns the interface through which the request of a line arrived: `rest`, `webdav`, `socket`,
+/// `link`, `web` for the pages and the sign-in, or `none` for the command line and the cluster.
+#[must_use]
+pub fn protocol(record: &AuditRecord) -> &'static str {
+    let facts = record.origin.as_ref().and_then(|origin| origin.facts.as_ref());
+    let Some(facts) = facts.filter(|facts| facts.path.starts_with('/')) else { return "none" };
+    let mut names = facts.path.split('/').skip(1);
+    match (names.next(), names.nth(1)) {
+        (Some("a" | "n"), _) => "rest",
+        (Some("dav"), _) | (Some("public"), Some("dav")) => "webdav",
+        // WebDAV clients also probe the server's root.
+        (Some(""), _) if !matches!(facts.method.as_str(), "GET" | "HEAD") => "webdav",
+        (Some("ws"), _) => "socket",
+        (Some("public"), _) => "link",
+        _ => "web",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::protocol;
+    use crate::wire::meta::v1::{AuditRecord, Origin, RequestFacts};
+
+    #[test]
+    fn the_protocol_follows_from_the_request() {
+        for (method, path, expected) in [
+            ("POST", "/a/tree/create", "rest"),
+            ("POST", "/n/node/x/versions", "rest"),
+            ("PUT", "/dav/files/a", "webdav"),
+            ("PROPFIND", "/", "webdav"),
+            ("GET", "/public/*/dav/a", "webdav"),
+            ("GET", "/public/*", "link"),
+            ("GET", "/ws/event", "socket"),
+            ("POST", "/login", "web"),
+            ("GET", "/davit", "web"),
+            ("", "", "none"),
+        ] {
+            let (method, path) = (method.to_owned(), path.to_owned());
+            let facts = Some(RequestFacts { method, path, ..RequestFacts::default() });
+            let origin = Some(Origin { facts, ..Origin::default() });
+            let record = AuditRecord { origin, ..AuditRecord::default() };
+            assert_eq!(protocol(&record), expected, "{record:?}");
+        }
+    }
 }

@@ -10,7 +10,7 @@ use skep_placement::ids::EntryId;
 use super::{BIN, PRESENT_ONLY, former_places, judge, rights_at};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
-use crate::state::rights::{bits, entry_rules};
+use crate::state::rights::bits;
 use crate::state::{limits, lineage, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
@@ -205,6 +205,11 @@ impl<'a> Sight<'a> {
         {
             return self.trail(&located);
         }
+        self.last_place(entry)
+    }
+
+    /// Like [`Self::last_trail`], without the rules on the properties of files.
+    pub(super) fn last_place(&self, entry: EntryId) -> Result<Trail, StateError> {
         let (mut chain, mut here) = (vec![entry], entry);
         while here != EntryId::ROOT {
             let record = read::get(self.state, &ByIdKey { entry: here })?.unwrap_or_default();
@@ -280,27 +285,6 @@ impl<'a> Sight<'a> {
             denied &= !bits::ADD;
         }
         Ok(Trail { rights: trail.rights & !denied, ..trail })
-    }
-
-    /// Returns the rights that rules on the properties of files take away from one file.
-    pub(super) fn denied_by_rules(
-        &self,
-        trail: &Trail,
-        name: &str,
-        current: &CurrentRecord,
-    ) -> Result<u32, StateError> {
-        let mut denied = 0;
-        let paths = || self.tested_paths(trail, name);
-        for rule in self.reach.into_iter().flat_map(|reach| &reach.entry_rules) {
-            for name in trail.tested_names(name) {
-                if trail.is_within(&rule.within)
-                    && entry_rules::record_passes(self.state, &rule.tests, name, current, paths)?
-                {
-                    denied |= rule.denied;
-                }
-            }
-        }
-        Ok(denied)
     }
 
     fn extend(

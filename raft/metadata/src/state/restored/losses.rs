@@ -1,11 +1,11 @@
-//! Names the file versions of a restored datasource whose data no device holds any more.
+//! Names the file versions that have a chunk with too few shards.
 
 use skep_placement::ids::{ContentId, EntryId};
 
-use super::chunks::spare;
 use crate::keys::{ByIdKey, ChunkKey, ContentKey, VersionKey};
 use crate::state::{chunk, manifest, read};
 use crate::store::{Direction, ReadState, StateError};
+use crate::wire::meta::v1::VersionRecord;
 
 /// A version that cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub struct LostVersion {
     pub path: String,
     /// The number of the version.
     pub number: u64,
-    /// False if the version had been replaced, or its file deleted, before the backup.
+    /// False if the version has been replaced, or its file deleted.
     pub is_current: bool,
 }
 
@@ -26,20 +26,31 @@ pub fn lost_versions(
     state: &dyn ReadState,
     report: &mut dyn FnMut(LostVersion),
 ) -> Result<(), StateError> {
-    let mut previous = None;
+    let mut previous = EntryId::ROOT;
     for row in read::rows::<VersionKey>(state, &[], Direction::Forward) {
         let (key, version) = row?;
-        let is_newest = previous.replace(key.entry) != Some(key.entry);
-        if is_lost(state, ContentId(version.content))? {
-            let (path, is_linked) = path_of(state, key.entry)?;
-            report(LostVersion {
-                path,
-                number: version.number,
-                is_current: is_newest && is_linked,
-            });
+        if let Some(lost) = lost_version(state, key.entry, &version, previous)? {
+            report(lost);
         }
+        previous = key.entry;
     }
     Ok(())
+}
+
+/// Describes a version if it is unreadable. `previous` is the file of the row before it, and the
+/// first row of a file is its newest version.
+pub(crate) fn lost_version(
+    state: &dyn ReadState,
+    entry: EntryId,
+    version: &VersionRecord,
+    previous: EntryId,
+) -> Result<Option<LostVersion>, StateError> {
+    if !is_lost(state, ContentId(version.content))? {
+        return Ok(None);
+    }
+    let (path, is_linked) = path_of(state, entry)?;
+    let is_current = is_linked && entry != previous;
+    Ok(Some(LostVersion { path, number: version.number, is_current }))
 }
 
 fn is_lost(state: &dyn ReadState, content: ContentId) -> Result<bool, StateError> {
@@ -47,7 +58,7 @@ fn is_lost(state: &dyn ReadState, content: ContentId) -> Result<bool, StateError
     for number in 0..manifest::parts(&record) {
         for listed in manifest::part(state, content, &record, number)?.chunks {
             let key = ChunkKey { chunk: chunk::stored_chunk(listed.chunk)? };
-            if spare(&read::expect(state, &key)?).is_none() {
+            if read::expect(state, &key)?.is_unreadable() {
                 return Ok(true);
             }
         }

@@ -10,8 +10,8 @@ use super::cache::{self, Standing};
 use super::gate::Rules;
 use super::layers::Evaluation;
 use super::{
-    Action, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits, own_layer,
-    rights_at,
+    Action, DENIALS, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits,
+    own_layer, rights_at,
 };
 use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceByRootKey, WorkspaceKey};
 use crate::state::reach::BIN;
@@ -20,7 +20,7 @@ use crate::state::{lineage, read};
 use crate::store::{Direction, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
-    EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, Restrictions, UserRecord,
+    Entry, EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, Restrictions, UserRecord,
     WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
 };
 
@@ -263,7 +263,38 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     let rules = Rules::of(view)?;
     let mut entries = cache::restricted_by_grants(view)?.to_vec();
     entries.extend(rules.folders().map(bytes_of));
-    Ok(Restrictions { entries, namespaces: rules.tested_namespaces() })
+    Ok(Restrictions { entries, namespaces: rules.tested_namespaces(), shared: Vec::new() })
+}
+
+/// Returns true if every restriction on the lineage of the file `source` certainly applies to the
+/// file `target` too.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn restricts_alike(
+    view: &SystemView,
+    source: &Entry,
+    target: &Entry,
+) -> Result<bool, StateError> {
+    if Rules::of(view)?.folders().any(|named| lineage::are_related(&named.0, &source.entry)) {
+        return Ok(false);
+    }
+    let covers = |row: &EntryRights, of_source: &EntryRights| match row.rights {
+        0 => lineage::are_related(&row.entry, &target.entry),
+        rights => row.entry == target.entry && rights & !of_source.rights == 0,
+    };
+    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
+    {
+        for grant in view.grants_on(workspace)? {
+            let mut of_source = grant.at.iter().filter(|row| {
+                row.rights != bits::ALL && lineage::are_related(&row.entry, &source.entry)
+            });
+            if !of_source.all(|of_source| grant.at.iter().any(|row| covers(row, of_source))) {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(true)
 }
 
 /// Returns the workspaces in which a caller may have any right, ordered by id. It reads no cell or

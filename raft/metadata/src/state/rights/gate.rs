@@ -130,6 +130,14 @@ impl Rules {
         self.names_roles
     }
 
+    /// Returns true if any rule names this role or team.
+    #[must_use]
+    pub fn name_role(&self, role: RecordId) -> bool {
+        let subject = format!("role:{role}");
+        let mut all = self.calls.iter().chain(&self.sign_ins).chain(&self.files);
+        all.any(|rule| rule.names_exactly(&subject))
+    }
+
     /// Returns true if a rule that denies names this role or team.
     #[must_use]
     pub fn restrict_role(&self, role: RecordId) -> bool {

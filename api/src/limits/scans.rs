@@ -1,0 +1,32 @@
+//! Limits on scans of a folder and of its recent changes, and on the notices that result.
+
+use std::time::Duration;
+
+/// The maximum number of feed pages that are read to find a folder's recent changes.
+pub const RECENT_CHANGES_PAGES: u32 = 16;
+/// The maximum size of the names in a folder's recent changes.
+pub const RECENT_CHANGES_BYTES: usize = 1 << 20;
+/// The maximum number of a workspace's roots whose recent changes one request reads.
+pub const RECENT_CHANGES_ROOTS: usize = 16;
+/// The maximum number of entries that one request walks, to add up sizes or to search the past.
+pub const WALKED_ENTRIES_MAX: usize = 200_000;
+/// The maximum number of extensions whose sizes are added up separately.
+pub const USAGE_EXTENSIONS_MAX: usize = 1_000;
+/// The maximum number of activities in a page, and the number at which unread ones stop counting.
+pub const ACTIVITIES_PAGE: usize = 100;
+/// The maximum number of inbox notices for which one request checks whether the caller may see
+/// them.
+pub const ACTIVITIES_EXAMINED: usize = 1_000;
+/// The maximum number of reads per datasource that wait to be reported to watchers, and of those
+/// that a node remembers as reported.
+pub const WATCHED_READS_MAX: usize = 16_384;
+/// The period within which a node reports repeated reads of one file by one user only once.
+pub const WATCHED_READ_WINDOW: Duration = Duration::from_secs(600);
+/// The interval at which the leader of a datasource turns new changes into notices.
+pub const ACTIVITY_INTERVAL: Duration = Duration::from_millis(500);
+/// The maximum number of users who are notified of one share.
+pub const SHARE_NOTICES: usize = 10_000;
+/// The number of new members above which a share is announced only in their inboxes, not by mail.
+pub const SHARE_MAILS: usize = 50;
+/// The pause in which changes are collected before sockets look for messages and notices.
+pub const SIGNAL_PAUSE: Duration = Duration::from_millis(50);

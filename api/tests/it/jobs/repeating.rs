@@ -1,0 +1,119 @@
+//! Tests the steps and the log of a job, and running it again.
+
+use serde_json::{Value, json};
+use skep_api::service::jobs::parse_job_name;
+use skep_metadata::wire::meta::v1::{
+    ClaimJob, CreateJob, JobCommand, PruneJobs, ReportJob, command, job_command,
+};
+use skep_placement::ids::GroupId;
+
+use super::{begin, end_of, stop_job};
+use crate::harness::{Node, TestResponse};
+use crate::people_fixtures::{column, text_of};
+
+async fn details(node: &Node, job: &str) -> Value {
+    let path = format!("/a/skep/jobs/{job}");
+    node.call_as(&node.admin().await, "GET", &path, Value::Null).await
+}
+
+async fn again(node: &Node, job: &str) -> TestResponse {
+    node.rest(&node.token().await, "POST", &format!("/a/skep/jobs/{job}/again"), &json!({})).await
+}
+
+async fn assert_refused(node: &Node, job: &str, why: &str) {
+    let refused = again(node, job).await;
+    assert!(refused.status == 409 && refused.text().contains(why), "{}", refused.text());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_job_is_continued_once_as_its_owner() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let alice = node.session_of("alice").await;
+    node.write("common-files/a", "alpha").await;
+    node.write("common-files/c", "gamma").await;
+    let nodes = ["common-files/a", "common-files/b", "common-files/c"];
+    let copy = json!({"nodes": nodes, "target": "personal-files", "targetParent": true});
+    let first = begin(&node, &alice, "copy", &copy).await;
+    assert_eq!(end_of(&node, &alice, &first).await["Status"], "Error");
+    let failed = details(&node, &first).await;
+    assert_eq!(column(&failed["Steps"], "/Path"), nodes);
+    assert_eq!(column(&failed["Steps"], "/Status"), ["Finished", "Error", "Skipped"]);
+    assert_eq!((&failed["CanRunAgain"], &failed["Log"][1]["Node"]), (&json!(true), &json!(1)));
+
+    node.write("common-files/b", "beta").await;
+    let second = text_of(&again(&node, &first).await.json()["JobUuid"]);
+    assert_eq!(end_of(&node, &alice, &second).await["Status"], "Finished");
+    assert_eq!(node.names(&alice, "personal-files").await, ["a", "b", "c"]);
+    let finished = details(&node, &second).await;
+    assert_eq!(finished["Job"]["Label"], "Copying 2 items");
+    assert_eq!(column(&finished["Steps"], "/Status"), ["Finished", "Finished"]);
+    let log = details(&node, &first).await["Log"].take();
+    assert_eq!(column(&log, "/Event"), ["queued", "started", "failed", "repeated"]);
+    assert_eq!(column(&log, "/UserName"), ["alice", "", "", "admin"]);
+    for job in [first, second] {
+        assert_refused(&node, &job, "already run again").await;
+    }
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_job_is_not_repeated_while_it_waits_or_without_its_owner() {
+    let node = Node::start().await;
+    let (admin, alice) = (node.admin().await, node.session_of("alice").await);
+    let copy = json!({"nodes": ["common-files/a"], "target": "common-files/b"});
+    let job = begin(&node, &alice, "copy", &copy).await;
+    assert_refused(&node, &job, "not ended").await;
+    stop_job(&node, &admin.token, &job).await;
+    let disable = json!({"Attributes": {"locks": "[\"logout\"]"}});
+    node.call_as(&admin, "PUT", "/a/user/alice", disable).await;
+    assert_refused(&node, &job, "the account or token").await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_item_that_arrived_just_before_the_stop_is_not_repeated() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    for (kind, target) in [
+        ("copy", "common-files/b"),
+        ("copy", "personal-files/b"),
+        ("move", "common-files/c"),
+        ("move", "personal-files/c"),
+    ] {
+        node.write("common-files/a", "alpha").await;
+        let source = node.stat(&token, "common-files/a").await["Uuid"].take();
+        let parameters = json!({"nodes": ["common-files/a"], "target": target});
+        let name = begin(&node, &token, kind, &parameters).await;
+        let id = parse_job_name(&name).unwrap();
+        let record = node.metadata.system_stale().job(id).unwrap();
+        let worker = node.start_worker();
+        assert_eq!(end_of(&node, &token, &name).await["Status"], "Finished");
+        worker.stop().await;
+        // This puts the job back to the position that it saved before the item.
+        node.skip_seconds(2).await;
+        let position_json = json!({"target": target, "source": source}).to_string();
+        let claim = ClaimJob { job: id.0.to_vec().into(), node: 1, lease_seconds: 60 };
+        let report = ReportJob {
+            job: claim.job.clone(),
+            node: 1,
+            lease_number: 1,
+            lease_seconds: 60,
+            position_json,
+            ..ReportJob::default()
+        };
+        for what in [
+            job_command::What::Prune(PruneJobs { retention_seconds: 1, limit: 10 }),
+            job_command::What::Create(CreateJob { job: record }),
+            job_command::What::Claim(claim),
+            job_command::What::Report(report),
+        ] {
+            let what = command::What::Job(JobCommand { what: Some(what) });
+            node.propose_command(GroupId::SYSTEM, what).await;
+        }
+        stop_job(&node, &token, &name).await;
+        assert_refused(&node, &name, "already arrived").await;
+    }
+    node.stop().await;
+}

@@ -1,0 +1,85 @@
+//! Stores a chunk again from shards that its record does not count on: those on failed devices, or
+//! those of the instance (encoding) that it has replaced.
+//!
+//! Invariant: as in every re-encoding, the bytes must match the chunk's hash, and the record
+//! changes by compare-and-set once all new shards are durable. So a needless rescue is harmless.
+
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::{ChunkId, DatasourceId};
+
+use super::chunk_reader::fetch_record;
+use super::chunk_store::DurableChunk;
+use super::durability_check::rewrite_chunk;
+use super::repairer::ChunkRepair;
+use super::{Chunks, Repaired, StoreError, instance_id};
+
+/// The records of a rescue.
+struct Rescue<'a> {
+    /// The instance to read.
+    from: &'a meta::ChunkRecord,
+    /// The chunk's record, which is to be replaced.
+    current: &'a meta::ChunkRecord,
+}
+
+impl Chunks {
+    /// Rewrites a chunk that has k shards only together with those on failed devices. Returns
+    /// `None` if that is not possible now.
+    pub(super) async fn rescue_from_failed_devices(
+        &self,
+        datasource: DatasourceId,
+        chunk: ChunkId,
+        record: &meta::ChunkRecord,
+    ) -> Option<Repaired> {
+        let (health, devices) = (&self.shared.health, record.device_ids());
+        // The shards of a failed device are marked as missing once its grace period is over.
+        let readable = (0..u32::BITS).zip(&devices).filter(|(shard, device)| {
+            health.is_unwritable(**device)
+                || (health.answers(**device) && record.missing >> shard & 1 == 0)
+        });
+        if readable.count() < record.code?.data as usize {
+            return None;
+        }
+        self.rescue(datasource, chunk, Rescue { from: record, current: record }).await
+    }
+
+    /// Returns true if an instance on the delete list is not its chunk's last readable one.
+    ///
+    /// A recovery may have applied a re-encoding that was never committed, and whose shards the
+    /// lost majority has deleted. The chunk is then rewritten from the listed instance.
+    pub(crate) async fn secure_successor(
+        &self,
+        datasource: DatasourceId,
+        listed: &meta::StoredChunk,
+    ) -> bool {
+        let chunk = ChunkId(instance_id(&listed.chunk.unwrap_or_default()));
+        let current = match fetch_record(&self.shared, datasource, chunk).await {
+            Ok(Some(current)) => current,
+            Ok(None) => return true,
+            Err(_unavailable) => return false,
+        };
+        let _memory = self.shared.repairs.acquire_many(current.length.div_ceil(1 << 20)).await;
+        let found = self.scrub(datasource, chunk, &current).await.unwrap_or_default();
+        let (intact, code) = (found.intact.count_ones(), current.code.unwrap_or_default());
+        let rescue = Rescue { from: &listed.into(), current: &current };
+        intact == code.data + code.parity
+            || self.rescue(datasource, chunk, rescue).await.is_some()
+            || intact >= code.data
+    }
+
+    /// Returns `None` if the rescue has failed. The caller tries again in its next round.
+    async fn rescue(
+        &self,
+        datasource: DatasourceId,
+        chunk: ChunkId,
+        Rescue { from, current }: Rescue<'_>,
+    ) -> Option<Repaired> {
+        let rescue = Box::pin(async {
+            let DurableChunk { chunk: new, owner } =
+                rewrite_chunk(&self.shared, datasource, chunk, from).await?;
+            let repair = ChunkRepair::new(&self.shared, datasource, chunk, current, 0)?;
+            Ok::<_, StoreError>(repair.replace_by(owner, new).await?)
+        });
+        let rescued = rescue.await;
+        rescued.inspect_err(|error| tracing::debug!(%chunk, %error, "a rescue has failed")).ok()
+    }
+}

@@ -1,0 +1,97 @@
+//! The facts that only a node itself knows: its certificates, configuration, load and transfers.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use skep_api::ports::{ClusterStatus, NodeSetup, ProtocolStatus, TransferStatus};
+use skep_api::protocols::ProtocolMeters;
+use skep_placement::ids::NodeId;
+use skep_raft::handle::Metadata;
+use skep_raft::workers::WorkerName;
+use time::OffsetDateTime;
+
+use crate::config::Config;
+use crate::tls::{self, NodeTls, renewal};
+
+/// The source of this node's own facts.
+#[derive(Clone, Debug)]
+pub struct DetailsSource {
+    setup: NodeSetup,
+    tls: Arc<NodeTls>,
+    pub(crate) protocols: ProtocolMeters,
+}
+
+/// The facts of one node, as it sends them to another.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct NodeDetails {
+    setup: Option<NodeSetup>,
+    certificate_expires_at: Option<u64>,
+    protocols: Vec<ProtocolStatus>,
+    transfers: TransferStatus,
+}
+
+impl DetailsSource {
+    /// Creates the source for a node that is starting with this configuration.
+    pub(crate) fn new(node: NodeId, config: &Config, tls: Arc<NodeTls>) -> Self {
+        let https = config.api.tls.as_ref().map(|tls| tls.certificate_file.as_path());
+        let setup = NodeSetup {
+            node: node.0,
+            file: config.file.display().to_string(),
+            api_listen: config.api.listen.to_string(),
+            rpc_listen: config.rpc.listen.to_string(),
+            public_url: config.api.public_url.clone(),
+            trusted_proxies: config.api.trusted_proxies.iter().map(ToString::to_string).collect(),
+            https_certificate_file: https.map(|file| file.display().to_string()),
+            // The file is read only now, because the node keeps serving the certificate that it
+            // started with.
+            https_certificate_expires_at: https.and_then(tls::api::ends_at).and_then(seconds),
+            connections_max: config.limits.connections_max,
+            memory_budget_bytes: config.memory.budget_bytes,
+        };
+        Self { setup, tls, protocols: ProtocolMeters::default() }
+    }
+
+    /// Returns the current facts.
+    pub(crate) fn report(&self, metadata: &Metadata) -> NodeDetails {
+        let mut transfers = TransferStatus::default();
+        for name in [WorkerName::Repair, WorkerName::Move] {
+            let own = metadata.worker(name).transfers();
+            transfers.sources.extend(own.sources.iter().map(|device| device.0));
+            transfers.targets.extend(own.targets.iter().map(|device| device.0));
+        }
+        let expiry = renewal::ends_at(&self.tls.certificate());
+        NodeDetails {
+            setup: Some(self.setup.clone()),
+            certificate_expires_at: expiry.ok().and_then(seconds),
+            protocols: self.protocols.report(self.setup.node),
+            transfers,
+        }
+    }
+}
+
+impl NodeDetails {
+    /// Returns the facts of a node that does not respond or is still starting.
+    pub(super) fn silent(node: NodeId) -> Self {
+        Self {
+            setup: None,
+            certificate_expires_at: None,
+            protocols: ProtocolMeters::silent(node.0),
+            transfers: TransferStatus::default(),
+        }
+    }
+
+    /// Adds the facts of `node` to a status that already lists the nodes.
+    pub(super) fn add_to(self, status: &mut ClusterStatus, node: NodeId) {
+        if let Some(row) = status.nodes.iter_mut().find(|row| row.id == node.0) {
+            row.certificate_expires_at = self.certificate_expires_at;
+        }
+        status.setups.extend(self.setup);
+        status.protocols.extend(self.protocols);
+        status.transfers.sources.extend(self.transfers.sources);
+        status.transfers.targets.extend(self.transfers.targets);
+    }
+}
+
+fn seconds(time: OffsetDateTime) -> Option<u64> {
+    u64::try_from(time.unix_timestamp()).ok()
+}

@@ -1,0 +1,171 @@
+//! Judges whether the Raft groups have their redundancy, from the reports of their replicas.
+//!
+//! Invariant: the rules ask for no more than the reconciler brings about, so a cluster whose nodes
+//! all work comes to meet them. It may thus count as redundant with one voter or two.
+
+use std::collections::BTreeMap;
+
+use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
+use skep_metadata::wire::meta::v1::GroupRecord;
+use skep_placement::ids::GroupId;
+use skep_raft::consensus::voters_wanted;
+use skep_raft::wire::raft::v1::ReplicaStatus;
+
+/// Returns the reports of the replicas that belong to their group. A node may still run one that
+/// was dropped from its group, or whose group has been recovered since. Its state is frozen.
+pub(super) fn current_replicas(
+    groups: &[GroupRecord],
+    replicas: &[ReplicaStatus],
+) -> Vec<ReplicaStatus> {
+    let is_current = |replica: &&ReplicaStatus| {
+        groups.iter().any(|group| {
+            (group.id, group.generation) == (replica.group, replica.generation)
+                && group.members.iter().any(|member| member.raft_id == replica.raft_id)
+        })
+    };
+    replicas.iter().filter(is_current).cloned().collect()
+}
+
+/// Clears `full_redundancy` if a group lacks voters, and `settled` if a draining node still votes.
+pub(super) fn check(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
+    let active: Vec<_> = status.nodes.iter().filter(|node| node.state == "active").collect();
+    let needs_zones = status.pools.iter().any(|pool| {
+        pool.domain == "zone" && status.datasources.iter().any(|source| source.pool == pool.id)
+    });
+    for group in &status.groups {
+        let wanted = voters_wanted(GroupId(group.id), active.len());
+        let working = working_voters(group.id, replicas);
+        if working.is_none_or(|voters| voters < wanted)
+            || (needs_zones && is_crowded(group, &active))
+        {
+            status.full_redundancy = false;
+            let GroupStatus { id, name, .. } = group;
+            status.warnings.extend(group.leader.map(|_leader| {
+                format!("group {id} ({name}) lacks a working voter, or its voters are changing")
+            }));
+        }
+        let is_active = |voter: &u64| active.iter().any(|node| node.id == *voter);
+        status.settled &= status.full_redundancy && group.voters.iter().all(is_active);
+    }
+}
+
+/// Returns the number of a group's voters, or `None` if one of them is silent or damaged, if they
+/// are changing, or if the group has no leader.
+fn working_voters(group: u64, replicas: &[ReplicaStatus]) -> Option<usize> {
+    let own = || replicas.iter().filter(|replica| replica.group == group);
+    let leader = own().filter(|replica| replica.state == "leader").max_by_key(|it| it.term)?;
+    let works = |voter: &u64| {
+        own().any(|it| it.raft_id == *voter && it.damage.is_empty() && it.state != "stopped")
+    };
+    // A joint membership lists the new voters, but still needs a quorum of the old ones.
+    let is_steady = !leader.joint && !leader.unsettled;
+    (is_steady && leader.voters.iter().all(works)).then_some(leader.voters.len())
+}
+
+/// Returns true if the voters would be better spread over the zones if one moved to another node.
+fn is_crowded(group: &GroupStatus, active: &[&NodeStatus]) -> bool {
+    let mut votes = BTreeMap::<&str, usize>::new();
+    for node in active {
+        *votes.entry(&node.zone).or_default() += usize::from(group.voters.contains(&node.id));
+    }
+    let most = votes.values().copied().max().unwrap_or(0);
+    let mut others = active.iter().filter(|node| node.alive && !group.voters.contains(&node.id));
+    others.any(|node| votes[node.zone.as_str()] + 2 <= most)
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::ports::{DatasourceStatus, PoolStatus};
+    use skep_metadata::wire::meta::v1::GroupMember;
+
+    use super::*;
+
+    /// Returns a cluster with one datasource, whose first voter leads. Raft ids equal node ids.
+    fn cluster(nodes: u64, voters: &[u64]) -> (ClusterStatus, Vec<ReplicaStatus>) {
+        let node =
+            |id| NodeStatus { id, state: "active".into(), alive: true, ..NodeStatus::default() };
+        let group = GroupStatus {
+            id: 1,
+            leader: Some(voters[0]),
+            voters: voters.to_vec(),
+            ..GroupStatus::default()
+        };
+        let replica = |raft_id: &u64| ReplicaStatus {
+            group: 1,
+            raft_id: *raft_id,
+            state: if *raft_id == voters[0] { "leader" } else { "follower" }.into(),
+            voters: voters.to_vec(),
+            ..ReplicaStatus::default()
+        };
+        let status = ClusterStatus {
+            nodes: (1..=nodes).map(node).collect(),
+            groups: vec![group],
+            full_redundancy: true,
+            settled: true,
+            ..ClusterStatus::default()
+        };
+        (status, voters.iter().map(replica).collect())
+    }
+
+    fn verdict((mut status, replicas): (ClusterStatus, Vec<ReplicaStatus>)) -> (bool, bool) {
+        check(&mut status, &replicas);
+        (status.full_redundancy, status.settled)
+    }
+
+    #[test]
+    fn a_group_needs_the_voters_that_its_cluster_can_provide() {
+        for (nodes, wanted) in [(1, 1), (2, 2), (3, 3), (4, 3), (6, 3)] {
+            for voters in 1..=wanted {
+                let (listed, is_full): (Vec<_>, _) = ((1..=voters).collect(), voters == wanted);
+                assert_eq!(verdict(cluster(nodes, &listed)), (is_full, is_full), "{nodes} nodes");
+            }
+        }
+    }
+
+    #[test]
+    fn only_steady_voters_that_work_count() {
+        let faults: [fn(&mut Vec<ReplicaStatus>); 5] = [
+            |replicas| replicas.truncate(2),
+            |replicas| replicas[1].damage = "a wrong checksum".into(),
+            |replicas| replicas[0].joint = true,
+            |replicas| replicas[0].unsettled = true,
+            |replicas| replicas[0].state = "candidate".into(),
+        ];
+        for fault in faults {
+            let (status, mut replicas) = cluster(3, &[1, 2, 3]);
+            fault(&mut replicas);
+            assert_eq!(verdict((status, replicas)), (false, false));
+        }
+    }
+
+    #[test]
+    fn a_cluster_is_not_settled_while_a_draining_node_votes() {
+        for (voters, is_settled) in [([1, 2, 3], false), ([2, 3, 4], true)] {
+            let (mut status, replicas) = cluster(4, &voters);
+            status.nodes[0].state = "draining".into();
+            assert_eq!(verdict((status, replicas)), (true, is_settled));
+        }
+    }
+
+    #[test]
+    fn a_profile_of_zones_needs_voters_in_different_zones() {
+        for (voters, is_full) in [([1, 2, 3], false), ([2, 3, 4], true)] {
+            let (mut status, replicas) = cluster(4, &voters);
+            status.pools.push(PoolStatus { domain: "zone".into(), ..PoolStatus::default() });
+            status.datasources.push(DatasourceStatus::default());
+            for (node, zone) in status.nodes.iter_mut().zip(["a", "a", "b", "c"]) {
+                node.zone = zone.into();
+            }
+            assert_eq!(verdict((status, replicas)), (is_full, is_full));
+        }
+    }
+
+    #[test]
+    fn dropped_and_superseded_replicas_are_not_current() {
+        let members = [1, 2].map(|raft_id| GroupMember { raft_id, ..GroupMember::default() });
+        let group = GroupRecord { id: 1, members: members.to_vec(), ..GroupRecord::default() };
+        let (_, mut replicas) = cluster(3, &[1, 2, 3]);
+        replicas[1].generation = 7;
+        assert_eq!(current_replicas(&[group], &replicas), replicas[..1]);
+    }
+}

@@ -1,0 +1,74 @@
+//! Chooses the differences that a restore undoes next, if they do not all fit into one command.
+//!
+//! Invariant: a step does only what a restore in one command would do too. The differences are
+//! independent, apart from two cases. Members need their folder, which is listed before them. And
+//! an entry must not be deleted or overwritten while it, or something in it, is still to be moved
+//! back. Such an entry is *in the way*, and its name waits for a later step.
+
+use std::collections::BTreeSet;
+
+use skep_placement::ids::EntryId;
+
+use super::{DiffWalk, walk};
+use crate::query::Found;
+use crate::state::limits;
+use crate::state::path::Located;
+use crate::state::reach::Sight;
+use crate::store::StateError;
+use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery};
+
+/// The purpose of one walk through the subtree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DiffPass {
+    /// Lists any difference, and finds the entries that are in the way.
+    Survey,
+    /// Lists the differences that need not wait.
+    Ready,
+    /// Lists the remaining differences, when all of them wait for each other.
+    Rest,
+}
+
+/// Returns all differences if they fit into the page, and otherwise a step if the query asks for
+/// one. There is no step if too many entries were moved, or wait for each other.
+pub(in crate::query) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateError> {
+    let in_steps = query.restore.as_ref().is_some_and(|restore| restore.in_steps);
+    let mut in_the_way = BTreeSet::new();
+    let found = walk(sight, query, DiffPass::Survey, &mut in_the_way)?;
+    let Found::Diff(survey) = found else { return Ok(found) };
+    let is_whole = usize::try_from(survey.total) == Ok(survey.differences.len());
+    let has_gaps = survey.is_incomplete || in_the_way.len() > limits::RESTORE_MOVES_MAX;
+    if !in_steps || is_whole || has_gaps {
+        return Ok(Found::Diff(survey));
+    }
+    if let Found::Diff(ready) = walk(sight, query, DiffPass::Ready, &mut in_the_way)?
+        && !ready.differences.is_empty()
+    {
+        let differences = ready.differences;
+        return Ok(Found::Diff(DiffPage { differences, is_step: true, ..survey }));
+    }
+    walk(sight, query, DiffPass::Rest, &mut in_the_way)
+}
+
+impl DiffWalk<'_> {
+    /// Records that an entry is to be moved back from its present location.
+    pub(super) fn note_in_the_way(&mut self, moved: &Located) {
+        if self.pass == DiffPass::Survey && self.in_the_way.len() <= limits::RESTORE_MOVES_MAX {
+            let chain = self.below_root(&moved.chain_with_self());
+            self.in_the_way.extend(chain);
+        }
+    }
+
+    /// Returns true if the name that `is` has now cannot be restored in this step.
+    pub(super) fn must_wait(&self, is: Option<&CurrentRecord>) -> bool {
+        self.pass == DiffPass::Ready && is.is_some_and(|is| self.is_in_the_way(is))
+    }
+
+    /// Returns true if it is known that neither of two files will be moved back.
+    pub(super) fn both_stay(&self, was: &CurrentRecord, is: &CurrentRecord) -> bool {
+        self.pass != DiffPass::Survey && !self.is_in_the_way(was) && !self.is_in_the_way(is)
+    }
+
+    fn is_in_the_way(&self, record: &CurrentRecord) -> bool {
+        EntryId::try_from(record.entry.as_ref()).is_ok_and(|it| self.in_the_way.contains(&it))
+    }
+}

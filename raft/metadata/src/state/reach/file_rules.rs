@@ -1,0 +1,57 @@
+//! Applies the security rules that test a file's name, path, size, time or notes.
+//!
+//! Invariant: a recycled file that was saved into another file is also tested as that file, because
+//! the two had the same content.
+
+use super::{Sight, Trail};
+use crate::keys::ByIdKey;
+use crate::state::read;
+use crate::state::rights::{bits, entry_rules};
+use crate::state::tree::bytes_of;
+use crate::store::StateError;
+use crate::wire::meta::v1::{CurrentRecord, EntryKind};
+
+impl Sight<'_> {
+    /// Returns the rights that rules on the properties of files take away from one file.
+    pub(super) fn denied_by_rules(
+        &self,
+        trail: &Trail,
+        name: &str,
+        current: &CurrentRecord,
+    ) -> Result<u32, StateError> {
+        let mut denied = self.denied_as(trail, name, current)?;
+        let may_be_saved = trail.is_recycled() && current.kind() == EntryKind::File;
+        if !may_be_saved || !self.has_entry_rule_on(bits::ALL) {
+            return Ok(denied);
+        }
+        // The only files in an origin are those that the entry was saved into.
+        for &entry in trail.judged_chain().iter().rev().skip(1) {
+            let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
+            if record.kind() == EntryKind::File {
+                let saved = CurrentRecord { entry: bytes_of(entry), ..current.clone() };
+                denied |= self.denied_as(&self.last_place(entry)?, &record.name, &saved)?;
+            }
+        }
+        Ok(denied)
+    }
+
+    fn denied_as(
+        &self,
+        trail: &Trail,
+        name: &str,
+        current: &CurrentRecord,
+    ) -> Result<u32, StateError> {
+        let mut denied = 0;
+        let paths = || self.tested_paths(trail, name);
+        for rule in self.reach.into_iter().flat_map(|reach| &reach.entry_rules) {
+            for name in trail.tested_names(name) {
+                if trail.is_within(&rule.within)
+                    && entry_rules::record_passes(self.state, &rule.tests, name, current, paths)?
+                {
+                    denied |= rule.denied;
+                }
+            }
+        }
+        Ok(denied)
+    }
+}

@@ -1,0 +1,79 @@
+//! The times at which a replica's log grew. They turn a lag in entries into a lag in time.
+//!
+//! The times are only in memory. Old ones are thinned out, so the error grows with the lag.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::consensus::limits::{APPEND_TIME_RESOLUTION, APPEND_TIMES_MAX};
+
+/// Samples of the log's growth.
+#[derive(Debug, Default)]
+pub(super) struct AppendTimes {
+    /// The first index and the arrival time of each run of entries, oldest first.
+    runs: Vec<(u64, Instant)>,
+    last_index: u64,
+}
+
+impl AppendTimes {
+    /// Records the index at which the log ends now.
+    pub(super) fn record(&mut self, last_index: u64, now: Instant) {
+        while self.runs.pop_if(|(first, _)| *first > last_index).is_some() {}
+        let is_due = self.runs.last().is_none_or(|(_, at)| now - *at >= APPEND_TIME_RESOLUTION);
+        if last_index > self.last_index && is_due {
+            if self.runs.len() == APPEND_TIMES_MAX {
+                self.thin_out();
+            }
+            self.runs.push((self.last_index + 1, now));
+        }
+        self.last_index = last_index;
+    }
+
+    /// Returns the age of the entry that follows index `matched`, or zero if there is none.
+    pub(super) fn lag(&self, matched: u64, now: Instant) -> Duration {
+        let begun = self.runs.partition_point(|(first, _)| *first <= matched + 1);
+        let run = self.runs.get(begun.saturating_sub(1)).filter(|_| matched < self.last_index);
+        run.map_or(Duration::ZERO, |(_, at)| now - *at)
+    }
+
+    /// Merges the two neighbouring runs that are shortest in proportion to their age.
+    fn thin_out(&mut self) {
+        let Some(&(_, newest)) = self.runs.last() else { return };
+        let errors = self.runs.windows(2).zip(1..).filter_map(|(pair, second)| {
+            let [(_, earlier), (_, later)] = *pair else { return None };
+            Some(((later - earlier).div_duration_f32(newest - earlier), second))
+        });
+        if let Some((_, second)) = errors.min_by(|a, b| a.0.total_cmp(&b.0)) {
+            self.runs.remove(second);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn the_lag_is_the_age_of_the_first_missing_entry() {
+        let (mut times, start) = (AppendTimes::default(), Instant::now());
+        for (last_index, seconds) in [(5, 0), (5, 50), (7, 60), (9, 70), (7, 80), (8, 90)] {
+            times.record(last_index, start + SECOND * seconds);
+        }
+        let lags = [0, 4, 5, 6, 7, 8].map(|matched| times.lag(matched, start + SECOND * 100));
+        assert_eq!(lags.map(|lag| lag.as_secs()), [100, 100, 40, 40, 10, 0]);
+    }
+
+    #[test]
+    fn old_times_stay_roughly_right_in_bounded_memory() {
+        let (mut times, start) = (AppendTimes::default(), Instant::now());
+        (1..=5_000_u32).for_each(|index| times.record(index.into(), start + SECOND * index));
+        assert_eq!(times.runs.len(), APPEND_TIMES_MAX);
+        for age in [1, 10, 100, 1_000, 4_000] {
+            let lag = times.lag(4_999 - age, start + SECOND * 5_000).as_secs();
+            assert!((age..=age + age / 4).contains(&lag), "{lag} instead of {age}");
+        }
+    }
+}
