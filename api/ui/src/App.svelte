@@ -3,6 +3,7 @@
   import { followEvents, onEvent } from './core/live.svelte';
   import { moveToPeer } from './core/nodes.svelte';
   import { applyPreferences } from './core/preferences.svelte';
+  import { onMissingScript } from './core/release.svelte';
   import { followLink, route } from './core/router.svelte';
   import { renewToken, session } from './core/session.svelte';
   import { refreshWorkspaces } from './core/workspaces';
@@ -12,6 +13,7 @@
   import Overlays from './shell/Overlays.svelte';
   import Shell from './shell/Shell.svelte';
   import Problem from './ui/Problem.svelte';
+  import { uploads } from './upload/queue.svelte';
   import Tray from './upload/Tray.svelte';
 
   const PRELOAD_AFTER_MS = 1500;
@@ -34,6 +36,9 @@
   const started = start();
   $effect(applyPreferences);
   followUnread();
+  addEventListener('vite:preloadError', () =>
+    onMissingScript(() => uploads.snapshot.some(({ state }) => state !== 'done')),
+  );
 </script>
 
 <svelte:window onclick={followLink} onkeydown={beginGoTo} onkeydowncapture={finishGoTo} />

@@ -297,7 +297,8 @@ test('a person’s access and sessions are shown, and one is ended @long', async
   await expect(page.locator('tbody tr')).toHaveCount(1);
   await chooseAction(page, ana.name, 'Access and sessions');
   const panel = page.getByRole('complementary', { name: ana.name });
-  const accessTo = (label: string) => panel.getByRole('listitem').filter({ hasText: label });
+  const accessTo = (label: string) =>
+    panel.getByRole('list', { name: 'Access' }).getByRole('listitem').filter({ hasText: label });
   await expect(accessTo(open).locator('.detail')).toHaveText('view and download');
   await expect(accessTo(closed)).toContainText('No access');
   await expect(accessTo('Personal')).toContainText('doesn’t exist yet');

@@ -1,14 +1,11 @@
 <script lang="ts">
-  import { liveResource } from '../core/changes.svelte';
-  import { itemUrl } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
   import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
-  import Loaded from '../ui/Loaded.svelte';
   import Screen from '../ui/Screen.svelte';
   import Tabs from '../ui/Tabs.svelte';
   import Feed from './Feed.svelte';
-  import { listWatches, setWatch } from './watches';
+  import WatchedItems from './WatchedItems.svelte';
 
   const TABS = [
     { id: 'inbox', label: t`Notifications` },
@@ -16,7 +13,6 @@
     { id: 'watched', label: t`Watched items` },
   ];
   let tab = $state('inbox');
-  const watches = liveResource((signal) => listWatches([], signal));
 </script>
 
 <Shell title={t`Activity`}>
@@ -31,24 +27,6 @@
         of={session.user.login}
         empty={t`You haven’t changed anything lately.`}
       />
-    {:else}
-      <Loaded resource={watches}>
-        {#snippet children(list)}
-          <ul class="people">
-            {#each list as { ObjectId, Path } (ObjectId)}
-              <li>
-                <a class="row-link grow anywhere" href={itemUrl(Path)}>
-                  {Path || t`An item that you can’t open any more`}
-                </a><button class="btn btn-s" onclick={() => setWatch(ObjectId, false)}>
-                  {t`Stop watching`}
-                </button>
-              </li>
-            {:else}<li class="soft">
-                {t`Open the details of a file or folder to watch it for changes.`}
-              </li>{/each}
-          </ul>
-        {/snippet}
-      </Loaded>
-    {/if}
+    {:else}<WatchedItems />{/if}
   </Screen>
 </Shell>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { liveResource } from '../core/changes.svelte';
+  import { toggled } from '../core/forms';
   import type { Item } from '../files/item';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
@@ -10,13 +11,26 @@
 
   const id = $derived(item.id);
   const watches = liveResource((signal) => listWatches([id], signal));
-  const isWatched = $derived(watches.value?.some(({ ObjectId }) => ObjectId === id));
+  let events = $derived(watches.value?.find(({ ObjectId }) => ObjectId === id)?.Events ?? []);
+
+  async function toggle(event: string) {
+    events = toggled(events, event);
+    await setWatch(id, events);
+    await watches.refresh();
+  }
 </script>
 
 <div class="section">
-  <div>
-    <button class="btn btn-s" onclick={() => setWatch(id, !isWatched)}>
-      <Icon name="bell" small />{isWatched ? t`Stop watching` : t`Watch for changes`}
+  <div class="line wrap">
+    <button class="btn btn-s" disabled={!watches.value} onclick={() => toggle('change')}>
+      <Icon name="bell" small />{events.includes('change')
+        ? t`Stop watching for changes`
+        : t`Watch for changes`}
+    </button>
+    <button class="btn btn-s" disabled={!watches.value} onclick={() => toggle('read')}>
+      <Icon name="eye" small />{events.includes('read')
+        ? t`Stop watching for reads`
+        : t`Watch for reads`}
     </button>
   </div>
   {#key id}<Feed context="NODE_ID" of={id} empty={t`Nothing has happened here lately.`} />{/key}

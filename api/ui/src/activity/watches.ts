@@ -14,12 +14,9 @@ export async function listWatches(ObjectIds: string[], signal: AbortSignal) {
   ).subscriptions;
 }
 
-export const setWatch = (ObjectId: string, isWatched: boolean) =>
+/** Watches an item for `change`, for `read`, for both or for nothing. */
+export const setWatch = (ObjectId: string, Events: string[]) =>
   report(t`Your notifications weren’t changed`, async () => {
-    await post('/a/activity/subscribe', {
-      ObjectType: 'NODE',
-      ObjectId,
-      Events: isWatched ? ['change'] : [],
-    });
+    await post('/a/activity/subscribe', { ObjectType: 'NODE', ObjectId, Events });
     changed();
   });

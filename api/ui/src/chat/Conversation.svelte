@@ -1,6 +1,7 @@
 <script lang="ts">
   import { messageOf } from '../core/api';
   import { formatDate, formatList, formatTime } from '../core/format';
+  import type { Schema } from '../core/schema';
   import { session } from '../core/session.svelte';
   import type { Change } from '../files/time/history.svelte';
   import { t } from '../language/language';
@@ -11,6 +12,7 @@
   import Attachment from './Attachment.svelte';
   import { attachedPath } from './attachments';
   import ChangeLines from './ChangeLines.svelte';
+  import MemberLines from './MemberLines.svelte';
   import MessageText from './MessageText.svelte';
   import { isTooLong, Room, type Message, type RoomType } from './room.svelte';
   import { markRead } from './unread.svelte';
@@ -24,9 +26,10 @@
     prompt: string;
     empty: string;
     changes?: Change[];
+    members?: Schema<'restCellAcl'>[];
     onattach?: (files: FileList) => void;
   }
-  let { type, id, prompt, empty, changes = [], onattach }: Props = $props();
+  let { type, id, prompt, empty, changes = [], members = [], onattach }: Props = $props();
 
   // A reloaded item with the same id must not reopen the room.
   const roomId = $derived(id);
@@ -40,12 +43,16 @@
 
   $effect(() => room.open());
   $effect(() => {
-    if (room.messages.length + room.outbox.length + changes.length && isAtEnd)
+    if (room.messages.length + room.outbox.length + changes.length + members.length && isAtEnd)
       log.scrollTop = log.scrollHeight;
   });
 
   $effect(() => {
-    if (isCellInView) markRead(id, Number(room.messages.at(-1)?.Position ?? 0));
+    const last = room.messages.at(-1);
+    if (!isCellInView || !last) return;
+    markRead(id, Number(last.Position));
+    // Every browser takes the person's own message as a mark.
+    if (last.Info.AuthorUuid !== session.user.id) room.markRead(Number(last.Position));
   });
   $effect(() => {
     if (!isCellInView || !room.isJoined) return;
@@ -54,14 +61,10 @@
     return () => clearInterval(timer);
   });
 
-  /** Returns the changes between a message and the next. A message's position is its stamp. */
-  function changesAfter(index: number) {
-    const from = Number(room.messages[index].Position);
-    const to = Number(room.messages[index + 1]?.Position ?? Infinity);
-    return changes.filter(
-      ({ Stamp, To }) => Stamp > from && Stamp <= to && !attached.has(To ?? ''),
-    );
-  }
+  /** Returns true for a time between a message and the next. A message's position is its stamp. */
+  const isAfter = (index: number, stamp: number) =>
+    stamp > Number(room.messages[index]?.Position ?? 0) &&
+    stamp <= Number(room.messages[index + 1]?.Position ?? Infinity);
 
   function ondragover(event: DragEvent) {
     if (onattach && event.dataTransfer?.types.includes('Files')) event.preventDefault();
@@ -88,6 +91,13 @@
 
 <svelte:document bind:visibilityState />
 
+{#snippet eventsAfter(index: number)}
+  <MemberLines members={members.filter(({ GrantedAt }) => isAfter(index, GrantedAt))} />
+  <ChangeLines
+    changes={changes.filter(({ Stamp, To }) => isAfter(index, Stamp) && !attached.has(To ?? ''))}
+  />
+{/snippet}
+
 {#if type === 'WORKSPACE'}
   {const names = $derived(room.isJoined ? formatList(room.online) : '')}
   <p class="online small soft clip">{names && t`Online: ${names}`}</p>
@@ -105,7 +115,7 @@
 >
   {#if room.hasOlder}<button class="btn btn-s" onclick={() => room.loadOlder()}>
       {t`Show older messages`}
-    </button>{/if}
+    </button>{:else if room.hasOlder === false}{@render eventsAfter(-1)}{/if}
   {#each room.messages as message, index (message.Uuid)}
     {const name = $derived(message.Info.AuthorName || message.Author)}
     {const path = $derived(attachedPath(message.Message))}
@@ -125,7 +135,7 @@
           />
         </span>{/if}
     </div>
-    <ChangeLines changes={changesAfter(index)} />
+    {@render eventsAfter(index)}
   {:else}
     {#if room.hasOlder === false && !room.outbox.length}<p class="small soft">{empty}</p>{/if}
   {/each}

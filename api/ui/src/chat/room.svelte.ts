@@ -42,6 +42,7 @@ export class Room {
 
   #room: { Type: RoomType; RoomTypeObject: string };
   #position?: string;
+  #readUntil = 0;
   #socket?: ReturnType<typeof openSocket>;
 
   constructor(type: RoomType, id: string) {
@@ -69,6 +70,13 @@ export class Room {
 
   askWhoIsOnline() {
     this.#send('ONLINE', { Room: this.#room });
+  }
+
+  /** Tells the server how far the person has read. Joining again repeats it if it was lost. */
+  markRead(position: number) {
+    if (position <= this.#readUntil) return;
+    this.#readUntil = position;
+    this.#send('READ', { Room: this.#room, Position: String(position) });
   }
 
   loadOlder() {
@@ -108,6 +116,7 @@ export class Room {
         [this.isJoined, this.canModerate, this.error] = [true, frame.Room.CanModerate, undefined];
         if (this.hasOlder === undefined) this.loadOlder();
         this.outbox.forEach((outgoing) => this.deliver(outgoing));
+        this.#reconcileMark(Number(frame.ReadUntil));
         break;
       case 'ONLINE':
         this.online = frame.Names;
@@ -124,6 +133,12 @@ export class Room {
       case undefined:
         this.#add(frame);
     }
+  }
+
+  #reconcileMark(stored: number) {
+    const own = this.#readUntil;
+    this.#readUntil = stored;
+    this.markRead(own);
   }
 
   #add(message: Message) {

@@ -1,7 +1,8 @@
 // Counts the unread messages of all cells. Joining their rooms also shows the person as online.
 //
-// The browser remembers how far each chat was read. Writing a message, in any browser, counts as
-// having read the earlier ones.
+// The server knows how far each chat was read, and tells all of the person's browsers. Each also
+// keeps a copy, which changes without a delay. Writing a message counts as having read the earlier
+// ones.
 
 import { openSocket } from '../core/live.svelte';
 import { session } from '../core/session.svelte';
@@ -47,7 +48,11 @@ export function followUnread() {
 function follow(cells: string[]) {
   const failed = new Set<string>();
   const join = (cell: string): boolean =>
-    socket.send({ '@type': 'JOIN', Room: { Type: 'WORKSPACE', RoomTypeObject: cell } });
+    socket.send({
+      '@type': 'JOIN',
+      Room: { Type: 'WORKSPACE', RoomTypeObject: cell },
+      WithReads: true,
+    });
   const socket = openSocket('/ws/chat', {
     onOpen: () => cells.forEach(join),
     onMessage(frame) {
@@ -55,8 +60,10 @@ function follow(cells: string[]) {
       if (type === 'ROOM_UPDATE') {
         failed.delete(Room.Uuid);
         unread[Room.Uuid] = {};
+        markRead(Room.Uuid, Number(frame.ReadUntil));
         if (Number(frame.Position) > readUpTo(Room.Uuid)) socket.send({ '@type': 'HISTORY', Room });
-      } else if (type === 'DELETE_MSG') delete unread[Message.RoomUuid][Message.Uuid];
+      } else if (type === 'READ') markRead(RoomUuid, Number(frame.Position));
+      else if (type === 'DELETE_MSG') delete unread[Message.RoomUuid][Message.Uuid];
       else if (type === 'error' && RoomUuid) failed.add(RoomUuid);
       else if (!type) count(RoomUuid, frame);
     },

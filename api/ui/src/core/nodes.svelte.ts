@@ -29,9 +29,10 @@ async function probe(origin: string) {
   return origin;
 }
 
+export const responds = async (origin: string) => !!(await probe(origin).catch(() => false));
+
 /** Tells a silent node from a slow request. Without another node, waiting is all that is left. */
-export const isSilent = async (origin: string) =>
-  peers.length > 0 && !(await probe(origin).catch(() => false));
+export const isSilent = async (origin: string) => peers.length > 0 && !(await responds(origin));
 
 /** Changes to the node that responds first, unless another request has done so already. */
 export async function leaveNode(failed: string) {

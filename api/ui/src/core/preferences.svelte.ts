@@ -5,7 +5,8 @@ export const preferences = $state({
   density: 'auto' as 'auto' | 'comfortable' | 'compact' | 'touch',
   view: 'list' as 'list' | 'grid',
   foldersFirst: true,
-  hiddenColumns: [] as string[],
+  /** The hidden columns of lists, by the kind of workspace. */
+  hiddenColumnsIn: { home: [] as string[], cell: [] as string[], workspace: [] as string[] },
   closedSections: [] as string[],
   ...recall('preferences', {}),
 });

@@ -75,6 +75,9 @@ export interface components {
             force?: boolean;
             node: string;
         } | {
+            action: "forget_node";
+            node: string;
+        } | {
             action: "set_zone";
             node: string;
             zone: string;
@@ -138,6 +141,7 @@ export interface components {
             action: "create_datasource";
         });
         ClusterActionResult: {
+            estimate?: components["schemas"]["DrainEstimate"] | null;
             join_token?: string | null;
             message: string;
         };
@@ -164,12 +168,16 @@ export interface components {
             nodes: components["schemas"]["NodeStatus"][];
             pools: components["schemas"]["PoolStatus"][];
             progress?: components["schemas"]["ProgressStatus"] | null;
+            protocols: components["schemas"]["ProtocolStatus"][];
             quotas: components["schemas"]["QuotaStatus"][];
             removed_nodes: string[];
             repair_queue: number;
             scrubs: components["schemas"]["ScrubStatus"][];
             settled: boolean;
+            setups: components["schemas"]["NodeSetup"][];
+            transfers: components["schemas"]["TransferStatus"];
             unlinked_bytes: number;
+            unreadable_chunks: number;
             warnings: string[];
             workers: components["schemas"]["WorkerStatus"][];
         };
@@ -204,8 +212,10 @@ export interface components {
             locks: number;
             logical_bytes: number;
             name: string;
+            old_version_bytes: number;
             policy: string;
             pool: number;
+            pruning_paused: boolean;
             quota_bytes: number;
             quota_entries: number;
             stored_bytes: number;
@@ -232,6 +242,10 @@ export interface components {
             reclaimable_bytes: number;
             total_bytes: number;
         };
+        DrainEstimate: {
+            paused: boolean;
+            seconds?: number | null;
+        };
         DryRunLines: {
             Count: number;
             Examples: components["schemas"]["logLogMessage"][];
@@ -242,6 +256,10 @@ export interface components {
             Read: number;
             Refused: components["schemas"]["DryRunLines"];
             Unchanged: components["schemas"]["DryRunLines"];
+        };
+        EarlierDevice: {
+            id: number;
+            shards: number;
         };
         ExternalAllowance: {
             Max: number;
@@ -264,13 +282,20 @@ export interface components {
         };
         GroupStatus: {
             applied: number;
+            committed: number;
+            election_reason?: string | null;
+            election_seconds_ago?: number | null;
             entries_since_snapshot: number;
             id: number;
             lag: number;
+            lag_ms: number;
+            lagging_node?: number | null;
             leader?: number | null;
             learners: number[];
+            log_bytes: number;
             name: string;
             preferred_leader?: number | null;
+            snapshot_age_seconds?: number | null;
             term: number;
             voters: number[];
         };
@@ -350,6 +375,7 @@ export interface components {
             LastUpdated: number;
             Notice?: string | null;
             PoliciesContextEditable: boolean;
+            RootDatasources: string[];
             RootNames: string[];
             RootUUIDs: string[];
             Scope: string;
@@ -358,6 +384,19 @@ export interface components {
         };
         ItemPath: {
             Path: string;
+        };
+        JobDetails: {
+            CanRunAgain: boolean;
+            Job: components["schemas"]["jobsJob"];
+            Log: components["schemas"]["JobLogLine"][];
+            Steps: components["schemas"]["JobStep"][];
+            Target: string;
+        };
+        JobLogLine: {
+            Event: string;
+            Node: number;
+            Time: number;
+            UserName: string;
         };
         jobsJob: {
             AutoStart: boolean;
@@ -390,6 +429,10 @@ export interface components {
             progress_permille: number;
             state: string;
         };
+        JobStep: {
+            Path: string;
+            Status: components["schemas"]["StepState"];
+        };
         ListSharedResourcesResponseSharedResource: {
             Cells?: components["schemas"]["restCell"][] | null;
             Link?: components["schemas"]["restShareLink"] | null;
@@ -413,6 +456,7 @@ export interface components {
             NodeUuid: string;
             Outcome: string;
             Profile: string;
+            Protocol: string;
             RemoteAddress: string;
             RequestMethod: string;
             RequestURI: string;
@@ -436,15 +480,32 @@ export interface components {
             SiteUrl: string;
             User: string;
         };
+        MergedRole: {
+            Kind: string;
+            Label: string;
+        };
         NewDatasource: {
             degraded_writes_device: boolean;
             name: string;
             profile: string;
             quota_bytes: number;
         };
+        NodeSetup: {
+            api_listen: string;
+            connections_max: number;
+            file: string;
+            https_certificate_expires_at?: number | null;
+            https_certificate_file?: string | null;
+            memory_budget_bytes: number;
+            node: number;
+            public_url?: string | null;
+            rpc_listen: string;
+            trusted_proxies: string[];
+        };
         NodeStatus: {
             alive: boolean;
             api: string;
+            certificate_expires_at?: number | null;
             clock_offset_ms?: number | null;
             id: number;
             name: string;
@@ -465,9 +526,24 @@ export interface components {
             StorageType: string;
             VersioningPolicyName: string;
         };
+        PersonalFolder: {
+            Bytes: string;
+            Files: string;
+            QuotaBytes: string;
+            Workspace: string;
+        };
         PersonalTokenResponse: {
             AccessToken: string;
             TokenUuid: string;
+        };
+        PlacementContents: {
+            bytes: number;
+            chunks: number;
+            earlier_devices: components["schemas"]["EarlierDevice"][];
+            is_estimate: boolean;
+            queue_at_least: boolean;
+            queued_bytes: number;
+            queued_chunks: number;
         };
         PlacementHealth: "clean" | "moving" | "short" | "unreadable";
         PlacementRow: {
@@ -500,6 +576,17 @@ export interface components {
             seconds_left?: number | null;
             total_bytes: number;
         };
+        ProtocolStatus: {
+            errors: number;
+            last_error?: string | null;
+            last_error_seconds_ago?: number | null;
+            name: string;
+            node: number;
+            open: number;
+            rate_per_second: number;
+            requests: number;
+            state: string;
+        };
         QuotaStatus: {
             available: boolean;
             kind: string;
@@ -528,6 +615,7 @@ export interface components {
         restCellAcl: {
             Actions: components["schemas"]["skepMemberAction"][];
             External: boolean;
+            GrantedAt: number;
             Group?: unknown;
             IsUserRole: boolean;
             Label: string;
@@ -568,8 +656,11 @@ export interface components {
         };
         restSearchResults: {
             Counts?: components["schemas"]["skepSearchCounts"] | null;
+            CutShort: boolean;
+            Datasources: number;
             Incomplete: boolean;
             Results: components["schemas"]["treeNode"][];
+            Silent: components["schemas"]["skepSilentDatasource"][];
             Total: number;
         };
         restShareLink: components["schemas"]["skepShareCard"] & {
@@ -583,14 +674,26 @@ export interface components {
             PasswordRequired: boolean;
             Permissions: string[];
             QuotaBytes: string;
+            RestrictToTargetUsers: boolean;
+            TargetUsers?: {
+                [key: string]: components["schemas"]["restShareLinkTargetUser"];
+            } | null;
             UserLogin: string;
             UserUuid: string;
             ViewTemplateName: string;
+        };
+        restShareLinkTargetUser: {
+            Display: string;
+            DownloadCount: number;
+            LinkUrl: string;
         };
         restTimeRangeResultCollection: {
             Complete: boolean;
             Links: components["schemas"]["ChartLink"][];
             Results: components["schemas"]["ChartBucket"][];
+        };
+        restUserJobResponse: {
+            JobUuid: string;
         };
         restUserJobsCollection: {
             Jobs: components["schemas"]["jobsJob"][];
@@ -650,6 +753,22 @@ export interface components {
             Refused: components["schemas"]["skepRefusedMember"][];
             SeeCard: number;
         };
+        skepCountedValue: {
+            Count: number;
+            Label: string;
+            Value: string;
+        };
+        skepFileSums: {
+            Bytes: number;
+            Files: number;
+        };
+        skepFolderUsage: {
+            Extensions: {
+                [key: string]: components["schemas"]["skepFileSums"];
+            };
+            IsComplete: boolean;
+            Recycled: components["schemas"]["skepFileSums"];
+        };
         skepLock: {
             Deep: boolean;
             ExpiresAt: string;
@@ -672,6 +791,8 @@ export interface components {
             Bytes: string;
             BytesFreed: string;
             Files: string;
+            FilesProtected: string;
+            OldestKept?: string | null;
             Versions: string;
         };
         skepRecentChange: {
@@ -684,6 +805,7 @@ export interface components {
         skepRecentChanges: {
             Changes: components["schemas"]["skepRecentChange"][];
             IsComplete: boolean;
+            KeptSince: number;
             Now: number;
         };
         skepRefusedMember: {
@@ -717,6 +839,7 @@ export interface components {
         };
         skepSearchCounts: {
             All: number;
+            Authors: components["schemas"]["skepCountedValue"][];
             Days: {
                 [key: string]: number;
             };
@@ -728,6 +851,7 @@ export interface components {
             Sizes: {
                 [key: string]: number;
             };
+            Tags: components["schemas"]["skepCountedValue"][];
             Workspaces: {
                 [key: string]: number;
             };
@@ -759,6 +883,10 @@ export interface components {
             NoCells: boolean;
             NoLinks: boolean;
         };
+        skepSilentDatasource: {
+            Name: string;
+            Workspaces: string[];
+        };
         skepStart: {
             DisplayName: string;
             IsAdmin: boolean;
@@ -787,6 +915,7 @@ export interface components {
             Uuid: string;
         };
         SmtpSecurity: "starttls" | "tls" | "none";
+        StepState: "Queued" | "Running" | "Finished" | "Error" | "Interrupted" | "Skipped";
         StorageGrowth: {
             bytes_per_day: number;
             days: number;
@@ -812,6 +941,10 @@ export interface components {
         Tolerance: {
             pools: components["schemas"]["PoolTolerance"][];
             voters?: number | null;
+        };
+        TransferStatus: {
+            sources: number[];
+            targets: number[];
         };
         treeNode: {
             AppearsIn?: components["schemas"]["treeWorkspaceRelativePath"][];
@@ -850,6 +983,10 @@ export interface components {
             WsScope: string;
             WsSlug: string;
             WsUuid: string;
+        };
+        UserSummary: {
+            Folders: components["schemas"]["PersonalFolder"][];
+            Roles: components["schemas"]["MergedRole"][];
         };
         WorkerStatus: {
             done: number;

@@ -74,11 +74,12 @@
     sorting(paging ? [] : expected, { ...kept.order, isMixed: !preferences.foldersFirst }),
   );
   const shown = stepwise(() => {
-    if (at) return filtering(all.items, onlyChanges ? history.since : undefined);
-    const wanted = folded(filter || searchBox.text);
+    const wanted = folded((!at && filter) || searchBox.text);
     const matches = (item: Item) =>
       keyOf(item).includes(wanted) ||
       (item.notes?.['usermeta-tags'] && folded(tagsOf(item).join()).includes(wanted));
+    if (at && onlyChanges)
+      return filtering(all.items, (item) => matches(item) && history.since(item));
     return filtering(all.items, wanted ? matches : undefined);
   });
   const isLoading = $derived(folder.isLoading || all.isBusy || shown.isBusy);
@@ -172,7 +173,9 @@
     {:else if all.items.length > 0}
       <Empty
         icon="filter"
-        title={at ? t`None of these items has changed` : t`No name or tag matches`}
+        title={at && !searchBox.text
+          ? t`None of these items has changed`
+          : t`No name or tag matches`}
         text={searchBox.text && t`Press Enter to search everywhere.`}
       />
     {:else if isBin && (isMissing || !folder.error)}
@@ -215,11 +218,7 @@
           <h2 class="grow">{t`Chat`}</h2>
           <IconButton small icon="close" label={t`Hide chat`} onclick={toggleChat} />
         </header>
-        <CellChat
-          {workspace}
-          changes={history.changes}
-          folder={listing?.canEdit && !isBin ? path : undefined}
-        />
+        <CellChat {workspace} folder={listing?.canEdit && !isBin ? path : undefined} />
       </aside>
     {/if}
   {/snippet}

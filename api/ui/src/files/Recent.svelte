@@ -6,6 +6,7 @@
   import Skeleton from '../ui/Skeleton.svelte';
   import Browser from './Browser.svelte';
   import { liveSearch } from './live-search.svelte';
+  import MissingResults from './MissingResults.svelte';
   import { sorted, type Order } from './order';
 
   let order = $state<Order>();
@@ -23,9 +24,7 @@
   >
     <div class="place"><h1>{t`Recent`}</h1></div>
     <Problem error={found.error} retry={found.refresh} />
-    {#if found.value?.isIncomplete}<p class="note note-top is-warn">
-        {t`Some items may be missing: the server is still indexing, or a datasource doesn’t respond.`}
-      </p>{/if}
+    <MissingResults answer={found.value?.answer} />
     {#snippet empty()}
       {#if found.value}<Empty
           icon="clock"

@@ -1,6 +1,6 @@
 <script lang="ts">
-  import { formatNumber, plural } from '../core/format';
-  import { debounced } from '../core/forms';
+  import { formatDate, formatExactTime, formatNumber, plural } from '../core/format';
+  import { debounced, nowSeconds } from '../core/forms';
   import { resource } from '../core/resource.svelte';
   import { navigate, route } from '../core/router.svelte';
   import type { Schema } from '../core/schema';
@@ -11,37 +11,51 @@
   import Icon from '../ui/Icon.svelte';
   import Problem from '../ui/Problem.svelte';
   import Skeleton from '../ui/Skeleton.svelte';
+  import AuthorFilter from './AuthorFilter.svelte';
   import Browser from './Browser.svelte';
   import { liveSearch, RESULTS_MAX } from './live-search.svelte';
+  import MissingResults from './MissingResults.svelte';
   import { sorted, type Order } from './order';
   import { FILTERS } from './search-filters';
+  import { SECOND, stampOf } from './time/history.svelte';
+
+  const TAGS_SHOWN = 6;
 
   const text = $derived(route.query.get('q') ?? '');
   const place = $derived(route.query.get('in') ?? '');
   let order = $state<Order>();
 
-  const tag = $derived(route.query.get('tag'));
+  const at = $derived(route.query.get('at') ?? '');
+  const seconds = $derived(Math.floor(stampOf(at) / SECOND));
+  // Tags and authors can be searched only in the present.
+  const tag = $derived((!at && route.query.get('tag')) || '');
+  const author = $derived((!at && route.query.get('by')) || '');
   const filters = $derived(
     [...route.query].filter(([name, value]) => value && Object.hasOwn(FILTERS, name)),
   );
-  const isAsked = $derived(text.trim() || tag || filters.length);
-  const found = liveSearch(() =>
-    isAsked
-      ? Object.assign(
-          { FreeString: text, Tags: tag ?? '', PathPrefix: place ? [place] : [] },
-          ...filters.map(([name, value]) => FILTERS[name].conditions(value)),
-        )
-      : undefined,
+  const isAsked = $derived(text.trim() || tag || author || filters.length);
+  const found = liveSearch(
+    () =>
+      isAsked
+        ? Object.assign(
+            { FreeString: text, Tags: tag, Author: author, PathPrefix: place ? [place] : [] },
+            ...filters.map(([name, value]) =>
+              FILTERS[name].conditions(value, seconds || nowSeconds()),
+            ),
+          )
+        : undefined,
+    () => at,
   );
   const items = $derived(found.value?.items ?? []);
   // Counting reads many more results, so it follows the search instead of delaying it.
   const counted = resource(async (signal) => {
-    const Query = found.value?.Query;
-    if (!Query) return;
-    const wanted = { Query, Size: 1, WithCounts: true };
+    const request = found.value?.request;
+    if (!request) return;
+    const wanted = { ...request, Size: 1, WithCounts: true };
     return (await debounced<Schema<'restSearchResults'>>('/a/search/nodes', wanted, signal)).Counts;
   });
   const counts = $derived(counted.error ? undefined : counted.value);
+  const offeredTags = $derived(counts && !tag ? counts.Tags.slice(0, TAGS_SHOWN) : []);
   const atLeast = (count = 0) => `${formatNumber(count)}${counts?.HasMore ? '+' : ''}`;
   const summary = $derived.by(() => {
     const shown = plural(items.length, 'result');
@@ -52,6 +66,11 @@
   /** Adds the count to an option. Once its filter is set, the results say nothing about the others. */
   const withCount = (filter: string, label: string, count?: number) =>
     counts && !route.query.get(filter) ? `${label} (${atLeast(count)})` : label;
+
+  $effect(() => {
+    if (at) document.documentElement.dataset.when = 'past';
+    return () => delete document.documentElement.dataset.when;
+  });
 
   const search = (changed: object) =>
     navigate(`/search?${new URLSearchParams({ ...Object.fromEntries(route.query), ...changed })}`, {
@@ -66,7 +85,16 @@
     isStale={!!found.error}
     bind:order
   >
-    <h1 class="unseen">{t`Search`}</h1>
+    {#if at}
+      <div class="past">
+        <Icon name="travel" />
+        <h1 class="grow">
+          {formatDate(seconds)}, {formatExactTime(seconds)}
+          <span class="nobreak">{t`Names only`}</span>
+        </h1>
+        <button class="btn" onclick={() => search({ at: '' })}>{t`Back to now`}</button>
+      </div>
+    {:else}<h1 class="unseen">{t`Search`}</h1>{/if}
     <div class="place" role="search">
       <label class="search grow">
         <Icon small name="search" />
@@ -102,27 +130,40 @@
               {withCount(name, text, counts ? count(value, counts) : 0)}
             </option>{/each}
         </select>{/each}
-      <input
-        class={['chip', tag && 'chip-on']}
-        aria-label={t`Tag`}
-        placeholder={t`Tag`}
-        size="8"
-        bind:value={() => tag ?? '', (tag) => search({ tag })}
-      />
+      {#if !at}
+        <AuthorFilter
+          login={author}
+          authors={counts?.Authors}
+          formatCount={atLeast}
+          onchoose={(by) => search({ by })}
+        />
+        <input
+          class={['chip', tag && 'chip-on']}
+          aria-label={t`Tag`}
+          placeholder={t`Tag`}
+          size="8"
+          bind:value={() => tag, (tag) => search({ tag })}
+        />
+        {#each offeredTags as { Value, Count } (Value)}
+          <button class="chip" onclick={() => search({ tag: Value })}>
+            <Icon small name="tag" /><bdi class="clip">{Value}</bdi> ({atLeast(Count)})
+          </button>
+        {/each}
+      {/if}
       <span class="small soft" role="status">
         {summary}
       </span>
     </div>
-    {#if found.value?.isIncomplete}<p class="note note-top is-warn">
-        {t`Some items may be missing: the server is still indexing, or a datasource doesn’t respond.`}
-      </p>{/if}
+    <MissingResults answer={found.value?.answer} />
     <Problem error={found.error} retry={found.refresh} />
     {#snippet empty()}
       {#if found.value && !found.error}
         <Empty
           icon="search"
           title={isAsked ? t`Nothing found` : t`What are you looking for?`}
-          text={t`Search looks at names, tags and the text of documents.`}
+          text={at
+            ? t`In the past, search looks only at names.`
+            : t`Search looks at names, tags and the text of documents.`}
         />
       {:else if found.loading}<Skeleton />{/if}
     {/snippet}
@@ -132,6 +173,9 @@
 <style>
   .filters-line {
     padding: 0 18px var(--s2);
+  }
+  button.chip {
+    cursor: pointer;
   }
   .chip::placeholder {
     color: var(--text);

@@ -74,7 +74,7 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
       short: t`Show in folder`,
       icon: 'folder',
       when: isOne && !listing,
-      run: () => navigate(itemUrl(item.path)),
+      run: () => navigate(itemUrl(item.path, item.at)),
     },
     {
       label: t`Download`,

@@ -1,10 +1,11 @@
-// Dropping the page's own items, or files from the computer, on a folder.
+// Dropping the page's own items, or files from the computer, on a folder, and dragging a file out.
 
+import { encodePath } from '../core/api';
 import { openMenu, report } from '../core/overlays.svelte';
 import { workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
 import { uploadDropped } from '../upload/choose';
-import { isWithin, labelOf, parentOf, type Item } from './item';
+import { isWithin, labelOf, parentOf, pathInTime, type Item } from './item';
 import { copy, move } from './operations';
 
 const ITEMS = 'application/x-skep-items';
@@ -15,7 +16,18 @@ export function startDrag(event: DragEvent, items: Item[]) {
   dragged = items;
   event.dataTransfer!.setData(ITEMS, String(items.length));
   event.dataTransfer!.effectAllowed = 'copyMove';
+  if (items.length === 1 && !items[0].isFolder)
+    event.dataTransfer!.setData('DownloadURL', downloadOf(items[0]));
   addEventListener('dragend', () => (dragged = []), { once: true });
+}
+
+/**
+ * Describes the download that Chromium starts if the file is dropped outside the browser. A drag
+ * cannot wait for a signed address, so this one relies on the cookie, and contains no secret.
+ */
+function downloadOf(item: Item) {
+  const url = `${location.origin}/web/file/${encodePath(pathInTime(item))}`;
+  return `application/octet-stream:${item.name.replaceAll(':', '_')}:${url}`;
 }
 
 function accepts({ dataTransfer }: DragEvent, folder: string) {

@@ -8,21 +8,25 @@ export const RESULTS_MAX = 200;
 
 const INDEXING_POLL_MS = 2000;
 
-/** Searches while the component lives, and again after changes and while the node is indexing. */
-export function liveSearch(conditions: () => object | undefined) {
+/**
+ * Searches while the component lives, and again after changes and while the node is indexing. If
+ * `at` returns an instant, it searches the names at that time.
+ */
+export function liveSearch(conditions: () => object | undefined, at = () => '') {
   const found = resource(async (signal) => {
-    const Query = conditions();
-    if (!Query) return { items: [], isIncomplete: false };
-    const { Results, Incomplete } = await debounced<Schema<'restSearchResults'>>(
+    const [Query, At] = [conditions(), at()];
+    if (!Query) return { items: [] };
+    const answer = await debounced<Schema<'restSearchResults'>>(
       '/a/search/nodes',
-      { Query, Size: RESULTS_MAX },
+      { Query, At, Size: RESULTS_MAX },
       signal,
     );
-    return { items: Results.map(itemOfNode), isIncomplete: Incomplete, Query };
+    const items = answer.Results.map((node) => ({ ...itemOfNode(node), at: At }));
+    return { items, answer, request: { Query, At } };
   });
-  $effect(() => watchFolder('', found.refresh, 3000));
+  $effect(() => (at() ? undefined : watchFolder('', found.refresh, 3000)));
   $effect(() => {
-    if (!found.value?.isIncomplete) return;
+    if (!found.value?.answer?.Incomplete) return;
     const timer = setTimeout(found.refresh, INDEXING_POLL_MS);
     return () => clearTimeout(timer);
   });

@@ -1,7 +1,6 @@
 // The filters of the search, by their parameter in the address.
 
 import { formatBytes } from '../core/format';
-import { nowSeconds } from '../core/forms';
 import type { Schema } from '../core/schema';
 import { t } from '../language/language';
 import { EXTENSIONS } from './item';
@@ -11,7 +10,8 @@ export type Counts = Schema<'skepSearchCounts'>;
 interface Filter {
   label: string;
   options: Record<string, string>;
-  conditions(value: string): object;
+  /** Ages count back from `seconds`, the time that the search looks at. */
+  conditions(value: string, seconds: number): object;
   count(value: string, counts: Counts): number | undefined;
 }
 
@@ -46,7 +46,7 @@ export const FILTERS: Record<string, Filter> = {
       31: t`In the last month`,
       365: t`In the last year`,
     },
-    conditions: (days) => ({ MinDate: nowSeconds() - Number(days) * 86_400 }),
+    conditions: (days, seconds) => ({ MinDate: seconds - Number(days) * 86_400 }),
     count: (days, { Days }) => Days[days],
   },
   size: {

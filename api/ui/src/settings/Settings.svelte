@@ -1,4 +1,5 @@
 <script lang="ts">
+  import WatchedItems from '../activity/WatchedItems.svelte';
   import { navigate, route } from '../core/router.svelte';
   import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
@@ -7,6 +8,7 @@
   import Profile from './Profile.svelte';
   import Security from './Security.svelte';
   import Sessions from './Sessions.svelte';
+  import Storage from './Storage.svelte';
   import Tokens from './Tokens.svelte';
 
   const TABS = [
@@ -14,6 +16,8 @@
     { id: 'security', label: t`Security`, View: Security },
     { id: 'tokens', label: t`Tokens`, View: Tokens },
     { id: 'sessions', label: t`Sessions`, View: Sessions },
+    { id: 'notifications', label: t`Watched items`, View: WatchedItems },
+    { id: 'storage', label: t`Storage`, View: Storage },
   ];
   const tab = $derived(TABS.find(({ id }) => id === route.parts[1]) ?? TABS[0]);
 </script>

@@ -11,8 +11,10 @@
   import Checkbox from '../ui/Checkbox.svelte';
   import Checkboxes from '../ui/Checkboxes.svelte';
   import Dialog from '../ui/Dialog.svelte';
+  import Field from '../ui/Field.svelte';
   import Fold from '../ui/Fold.svelte';
   import Outcome from '../ui/Outcome.svelte';
+  import SelectField from '../ui/SelectField.svelte';
   import TextField from '../ui/TextField.svelte';
   import LinkAddress from './LinkAddress.svelte';
   import { downloadsOf, type Link } from './shares';
@@ -26,6 +28,10 @@
     Download: t`Download`,
     ...(isFolder && { Upload: t`Upload` }),
   };
+  // The layouts have their names in Cells. The first is the default.
+  const LAYOUTS: Record<string, string> = isFolder
+    ? { pydio_shared_folder: t`List`, pydio_film_strip: t`Grid` }
+    : { pydio_unique_strip: t`Preview`, pydio_unique_dl: t`Download only` };
 
   const formOf = (link?: Link) => ({
     label: link?.Label ?? '',
@@ -35,6 +41,10 @@
     expires: dayOf(link?.AccessEnd),
     downloadsMax: Number(link?.MaxDownloads) || null,
     address: '',
+    layout:
+      link && link.ViewTemplateName in LAYOUTS ? link.ViewTemplateName : Object.keys(LAYOUTS)[0],
+    recipients: Object.keys(link?.TargetUsers ?? {}).join('\n'),
+    onlyRecipients: link?.RestrictToTargetUsers ?? false,
   });
 
   let link = $state.raw(stored);
@@ -89,6 +99,7 @@
     const latest = link && (await reread(link));
     const wanted = withEdits(latest?.link);
     const newPassword = password === savedPassword ? '' : password;
+    const names = wanted.recipients.split('\n').map((name) => name.trim());
     const body = {
       ShareLink: {
         ...(latest?.link ?? { RootNodes: [{ Uuid: item!.id, Path: item!.path }] }),
@@ -97,6 +108,9 @@
         AccessStart: startOfDay(wanted.starts, latest?.link.AccessStart),
         AccessEnd: endOfDay(wanted.expires, latest?.link.AccessEnd),
         MaxDownloads: wanted.downloadsMax ?? 0,
+        ViewTemplateName: wanted.layout,
+        TargetUsers: Object.fromEntries(names.filter(Boolean).map((name) => [name, {}])),
+        RestrictToTargetUsers: wanted.onlyRecipients,
       },
       PasswordEnabled: wanted.hasPassword || !!newPassword,
       UpdatePassword: newPassword,
@@ -167,12 +181,27 @@
       bind:value={form.address}
     />
   </Fold>
+  <Fold label={t`Layout, recipients`}>
+    <SelectField label={t`Layout`} options={LAYOUTS} bind:value={form.layout} />
+    <Field
+      label={t`Recipients`}
+      hint={t`One name or email address per line. Each gets a link of their own.`}
+    >
+      <textarea class="input" rows="3" bind:value={form.recipients}></textarea>
+    </Field>
+    <Checkbox
+      label={t`Only the recipients’ links work`}
+      hint={t`Removing a recipient then ends their access.`}
+      bind:checked={form.onlyRecipients}
+    />
+  </Fold>
   <Outcome icon="globe">
     {#if verbs.length}
       <b class="strong">
         {const what = $derived(isFolder ? t`files in this folder` : t`this file`)}
         {#if form.hasPassword}{t`Anyone with the link and the password can ${formatList(verbs)} ${what}.`}{:else}{t`Anyone with the link can ${formatList(verbs)} ${what}.`}{/if}
       </b>
+      {#if form.onlyRecipients}{t`Only the recipients’ links work.`}{/if}
       {#if form.starts}{t`It starts on ${formatDate(startOfDay(form.starts))}.`}{/if}
       {#if form.expires}{t`It expires on ${formatDate(endOfDay(form.expires))}.`}{:else}{t`It works until you turn it off.`}{/if}
       {#if form.permissions.join() === 'Upload'}{t`People who upload can’t see each other’s files.`}{:else if link}{t`${downloadsOf(

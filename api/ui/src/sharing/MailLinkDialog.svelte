@@ -12,7 +12,11 @@
   let { link, isFolder, onclose }: { link: Link; isFolder: boolean; onclose: () => void } =
     $props();
 
-  let addresses = $state('');
+  let addresses = $state(
+    Object.keys(link.TargetUsers ?? {})
+      .filter((name) => name.includes('@'))
+      .join(','),
+  );
   let message = $state('');
 
   async function onsubmit() {

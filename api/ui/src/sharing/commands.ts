@@ -23,11 +23,12 @@ export function commandsOf(share: Cell | Link): MenuEntry[] {
   };
   const entries = isLink(share)
     ? [
-        share.CanManage && {
-          label: t`Copy public link`,
-          icon: 'copy',
-          run: () => copyText(addressOf(share)),
-        },
+        share.CanManage &&
+          !share.RestrictToTargetUsers && {
+            label: t`Copy public link`,
+            icon: 'copy',
+            run: () => copyText(addressOf(share)),
+          },
         share.CanManage && { label: t`Edit link`, icon: 'edit', run: () => openShare(share) },
         visibility,
         share.CanManage && {

@@ -10,7 +10,8 @@ export type Link = Schema<'restShareLink'>;
 export type Member = Party & { canEdit: boolean };
 
 export const isLink = (share: Cell | Link): share is Link => 'LinkHash' in share;
-export const addressOf = (link: Link) => new URL(link.LinkUrl, location.origin).href;
+export const addressOf = ({ LinkUrl }: { LinkUrl: string }) =>
+  new URL(LinkUrl, location.origin).href;
 export const lastName = (path: string) => path.split('/').findLast(Boolean) ?? '';
 
 export async function listShares(filter: object, signal: AbortSignal) {
@@ -44,7 +45,11 @@ export function summaryOf(share: Cell | Link) {
   const expiry =
     end && (end < nowSeconds() ? t`expired ${formatDate(end)}` : t`expires ${formatDate(end)}`);
   const parts = isLink(share)
-    ? [share.PasswordRequired && t`password`, downloadsOf(share)]
+    ? [
+        share.RestrictToTargetUsers && t`recipients only`,
+        share.PasswordRequired && t`password`,
+        downloadsOf(share),
+      ]
     : [share.Description, plural(membersOf(share).length, 'member')];
   return [...parts, expiry].filter(Boolean).join(' · ');
 }

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { connection } from '../core/nodes.svelte';
   import { overlays, report } from '../core/overlays.svelte';
+  import { release } from '../core/release.svelte';
   import { route } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
   import { t } from '../language/language';
@@ -32,6 +33,12 @@
       <a class="btn" href={connection.origin + route.path + route.search}>
         {t`Continue on another`}
       </a>
+    </p>
+  {:else if release.isOutdated}
+    <p class="toast">
+      {t`A new version is ready.`}
+      <button class="btn" onclick={() => location.reload()}>{t`Reload`}</button>
+      <button class="btn" onclick={() => (release.isOutdated = false)}>{t`Later`}</button>
     </p>
   {/if}
 </div>

@@ -24,6 +24,10 @@
   let { title, crumbs, side, children }: Props = $props();
 
   const trail = $derived(crumbs ?? [{ label: title }]);
+  const searchUrl = $derived.by(() => {
+    const at = route.query.get('at');
+    return `/search?${new URLSearchParams({ q: searchBox.text, ...(at && { at }) })}`;
+  });
   let search = $state<HTMLInputElement>();
   let isSideOpen = $state(false);
 
@@ -46,7 +50,7 @@
 
   function onsubmit(event: SubmitEvent) {
     event.preventDefault();
-    navigate(`/search?q=${encodeURIComponent(searchBox.text)}`);
+    navigate(searchUrl);
   }
 
   function closeSide(event: MouseEvent) {
@@ -125,7 +129,7 @@
         />
         <kbd aria-hidden="true">/</kbd>
       </form>
-      <a class="btn-icon only-phone" href="/search" aria-label={t`Search everywhere`}>
+      <a class="btn-icon only-phone" href={searchUrl} aria-label={t`Search everywhere`}>
         <Icon name="search" />
       </a>
     {/if}

@@ -1,22 +1,23 @@
 <script lang="ts">
   import { formatBytes, formatDuration, plural } from '../core/format';
   import { confirm, openDialog } from '../core/overlays.svelte';
-  import { nameOf, parentOf } from '../files/item';
+  import { resource } from '../core/resource.svelte';
   import { t } from '../language/language';
-  import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Level from '../ui/Level.svelte';
-  import { chooseUploads } from './choose';
   import ConflictDialog from './ConflictDialog.svelte';
   import { totalsOf, uploads, type Upload } from './queue.svelte';
+  import { sourcesOf } from './sources';
   import TrayLine from './TrayLine.svelte';
   import { discard, unfinished } from './unfinished';
+  import UnfinishedLine from './UnfinishedLine.svelte';
 
   const LINES_MAX = 50;
   const SPEED_WINDOW_MS = 8000;
   const URGENCY = ['failed', 'conflict', 'running', 'queued', 'done'];
 
   let earlier = $state.raw(unfinished());
+  const sources = resource(() => sourcesOf(() => unfinished().map(({ id }) => id)));
   let bytesPerSecond = $state(0);
   let samples: { ms: number; bytes: number }[] = [];
 
@@ -136,17 +137,10 @@
       </p>
     {/if}
     <ul hidden={!isExpanded}>
-      {#each earlier as { id, path, share } (id)}
-        <li>
-          <Icon name="pause" /><bdi class="clip">{nameOf(path)}</bdi>
-          <span class="sub">
-            {t`${Math.floor(share * 100)}% is already uploaded.`}
-            <button class="linkish textlink" onclick={() => chooseUploads(parentOf(path), 'files')}>
-              {t`Choose it again`}
-            </button>
-          </span>
-        </li>
-      {/each}
+      {#each earlier as upload (upload.id)}<UnfinishedLine
+          {upload}
+          source={sources.value?.[upload.id]}
+        />{/each}
       {#each groups.slice(0, LINES_MAX) as [path, members] (path)}<TrayLine
           {path}
           {members}

@@ -4,6 +4,7 @@ import { createFolder } from '../files/operations';
 import { t } from '../language/language';
 import { Destination } from './destination';
 import { uploads } from './queue.svelte';
+import { handleOf } from './sources';
 
 export function chooseFiles(take: (files: FileList) => void, what: 'files' | 'folder' = 'files') {
   const input = document.createElement('input');
@@ -22,17 +23,18 @@ export async function uploadDropped({ items }: DataTransfer, folder: string) {
   const failed: string[] = [];
   const destination = new Destination(folder);
 
-  async function walk(entry: FileSystemEntry) {
+  async function walk(entry: FileSystemEntry, handle?: FileSystemHandle | null) {
     try {
       if (entry.isFile) {
         const file = await new Promise<File>((...settle) =>
           (entry as FileSystemFileEntry).file(...settle),
         );
-        return uploads.add(file, destination, entry.fullPath.slice(1));
+        const source = handle ? { handle, below: entry.fullPath.split('/').slice(2) } : undefined;
+        return uploads.add(file, destination, entry.fullPath.slice(1), { source });
       }
       const members = await membersOf(entry as FileSystemDirectoryEntry);
       if (members.length === 0) await createFolder(folder + entry.fullPath, true);
-      for (const member of members) await walk(member);
+      for (const member of members) await walk(member, handle);
     } catch {
       failed.push(entry.fullPath.slice(1));
     }
@@ -40,9 +42,10 @@ export async function uploadDropped({ items }: DataTransfer, folder: string) {
 
   // The browser empties `items` at the first await.
   const dropped = [...items].map((item) => item.webkitGetAsEntry() ?? item.getAsFile());
-  for (const found of dropped) {
+  const handles = [...items].map(handleOf);
+  for (const [index, found] of dropped.entries()) {
     if (found instanceof File) uploads.add(found, destination, found.name);
-    else if (found) await walk(found);
+    else if (found) await walk(found, await handles[index]);
   }
   if (failed.length > 0) throw new Error(t`These items were left out: ${failed.join(', ')}`);
 }

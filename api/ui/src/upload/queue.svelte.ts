@@ -5,6 +5,7 @@ import { changed } from '../files/changes';
 import type { Item } from '../files/item';
 import { freePath } from '../files/operations';
 import type { Destination } from './destination';
+import type { Source } from './sources';
 import { Transfer } from './transfer';
 
 const RUNNING_MAX = 3;
@@ -35,10 +36,10 @@ class UploadQueue {
     file: File,
     destination: Destination,
     below: string,
-    options?: Pick<Upload, 'needsFreeName' | 'onDone'>,
+    { source, ...options }: Pick<Upload, 'needsFreeName' | 'onDone'> & { source?: Source } = {},
   ) {
     const { folder } = destination;
-    const transfer = new Transfer(file, `${folder}/${below}`, destination);
+    const transfer = new Transfer(file, `${folder}/${below}`, destination, source);
     this.#all.push({
       transfer,
       group: `${folder}/${below.split('/')[0]}`,

@@ -21,6 +21,7 @@ import type { Schema } from '../core/schema';
 import { noteOf, type Item } from '../files/item';
 import { ifMissing, stat } from '../files/listing';
 import type { Destination } from './destination';
+import { keepSource, type Source } from './sources';
 import { discard, forget, note, unfinished, uploadUrl } from './unfinished';
 
 type Progress = Schema<'skepUpload'>;
@@ -42,6 +43,7 @@ export class Transfer {
     readonly file: File,
     public path: string,
     readonly destination: Destination,
+    readonly source?: Source,
   ) {}
 
   /** Sends the file, and waits out failures. Returns the item that is in its way, if any. */
@@ -111,6 +113,7 @@ export class Transfer {
     const progress = (await this.#resume(options)) ?? (await this.#open(options));
     if (!progress) return this.#sendWhole(options);
     const [id, parts] = [(this.#id = progress.Id), Math.ceil(this.file.size / PART_BYTES)];
+    if (this.source) void keepSource(id, this.source);
     for (let part = progress.Parts; part < parts; part++) {
       note({ id, path: this.path, share: part / parts });
       const headers = {

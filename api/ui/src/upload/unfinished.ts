@@ -3,6 +3,7 @@
 import { del, encodePath } from '../core/api';
 import { session } from '../core/session.svelte';
 import { recall, remember } from '../core/storage';
+import { dropSource } from './sources';
 
 export interface Unfinished {
   id: string;
@@ -20,8 +21,12 @@ export const unfinished = () =>
   recall<Unfinished[]>(key(), []).filter(({ usedAtMs }) => Date.now() - usedAtMs < LEASE_MS);
 export const note = (upload: Omit<Unfinished, 'usedAtMs'>) =>
   remember(key(), [...without(upload.id), { ...upload, usedAtMs: Date.now() }]);
-export const forget = (id: string) => remember(key(), without(id));
 export const uploadUrl = (id: string, path: string) => `/a/skep/uploads/${id}/${encodePath(path)}`;
+
+export function forget(id: string) {
+  remember(key(), without(id));
+  void dropSource(id);
+}
 
 /** Frees an upload's parts. If that fails, they expire by themselves. */
 export function discard(id: string, path: string) {

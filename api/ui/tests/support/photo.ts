@@ -1,5 +1,5 @@
 /** Returns the EXIF segment of a photo from a "Hive One", taken with 1/250 s at ISO 400. */
-function exifSegment(order: 'LE' | 'BE') {
+export function exifSegment(order: 'LE' | 'BE') {
   const tiff = Buffer.alloc(128);
   const short = (at: number, value: number) => tiff[`writeUInt16${order}`](value, at);
   const long = (at: number, value: number) => tiff[`writeUInt32${order}`](value, at);

@@ -22,7 +22,11 @@ export async function upload(page: Page, path: string | string[], through = 'Upl
 }
 
 /** Starts an upload and holds its second part back once. Returns all part numbers that are sent. */
-export async function uploadFirstPart(page: Page, path: string) {
+export async function uploadFirstPart(
+  page: Page,
+  path: string,
+  begin: (page: Page, path: string) => Promise<void> = upload,
+) {
   const sent: string[] = [];
   let held: Route | undefined;
   await page.route('**/a/skep/uploads/**', (route) => {
@@ -31,7 +35,7 @@ export async function uploadFirstPart(page: Page, path: string) {
     if (part === '1' && !held) held = route;
     else void route.continue();
   });
-  await upload(page, path);
+  await begin(page, path);
   await expect.poll(() => !!held).toBe(true);
   sent.length = 0;
   return { sent, held: held! };

@@ -54,7 +54,7 @@
     {#snippet children({ Workspaces })}
       <Table
         label={t`Workspaces`}
-        columns={[t`Workspace`, t`All colleagues`, t`Quota`, t`Recycle bin`]}
+        columns={[t`Workspace`, t`All colleagues`, t`Quota`, t`Recycle bin`, t`Versioning`]}
         rows={Workspaces.filter(({ Scope }) => Scope === 'ADMIN')}
         {menu}
       >
@@ -68,6 +68,12 @@
           <td>{ACCESS[settings.DEFAULT_RIGHTS]}</td><td>
             {settings.QUOTA ? formatBytes(settings.QUOTA) : t`No limit`}
           </td><td>{settings.SKIP_RECYCLE ? t`Off` : t`On`}</td>
+          <td>
+            {#each new Set(workspace.RootDatasources) as name (name)}
+              {cluster.value?.status.datasources.find((row) => row.name === name)?.policy}
+              <span class="detail">{t`from the datasource ${name}`}</span>
+            {/each}
+          </td>
         {/snippet}
       </Table>
     {/snippet}

@@ -17,6 +17,7 @@
     actionOf,
     AuditSearch,
     FIELDS,
+    PROTOCOLS,
     termsOf,
     type AuditEvent,
     type Filters,
@@ -40,6 +41,11 @@
   const days = $derived(Math.round((nowSeconds() - period.since) / DAY_SECONDS));
   $effect(() => search.follow());
 
+  /** Typed text carries over between fields, but is no protocol. */
+  function clearIfUnfit() {
+    if (field === 'Protocol' || typed in PROTOCOLS) typed = '';
+  }
+
   function addFilter(event: SubmitEvent) {
     event.preventDefault();
     filters[field] = field === 'Action' ? typed.replaceAll(' ', '-') : typed;
@@ -56,16 +62,24 @@
     </button>
   </header>
   <form class="filters" onsubmit={addFilter}>
-    <select class="input" aria-label={t`Filter by`} bind:value={field}>
+    <select class="input" aria-label={t`Filter by`} bind:value={field} onchange={clearIfUnfit}>
       {#each Object.entries(FIELDS) as [value, label]}<option {value}>{label}</option>{/each}
     </select>
-    <input
-      class="input grow"
-      required
-      aria-label={t`Filter`}
-      placeholder={t`Filter events`}
-      bind:value={typed}
-    />
+    {#if field === 'Protocol'}<select
+        class="input grow"
+        required
+        aria-label={t`Protocol`}
+        bind:value={typed}
+      >
+        <option value="" disabled>{t`Choose a protocol`}</option>
+        {#each Object.entries(PROTOCOLS) as [value, label]}<option {value}>{label}</option>{/each}
+      </select>{:else}<input
+        class="input grow"
+        required
+        aria-label={t`Filter`}
+        placeholder={t`Filter events`}
+        bind:value={typed}
+      />{/if}
     <button class="btn">{t`Add filter`}</button>
   </form>
   <div class="filters small">
@@ -92,7 +106,7 @@
         onremove={() => (period = { since: nowSeconds() - DAY_SECONDS, until: 0 })}
       />{/if}
     {#each Object.keys(filters) as (keyof Filters)[] as key (key)}<Chip
-        label="{FIELDS[key]}: {filters[key]}"
+        label="{FIELDS[key]}: {key === 'Protocol' ? PROTOCOLS[filters[key]!] : filters[key]}"
         onremove={() => delete filters[key]}
       />{/each}
   </div>

@@ -6,7 +6,7 @@
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import SidePanel from '../../ui/SidePanel.svelte';
-  import { actionOf, type AuditEvent, type Filters } from './search.svelte';
+  import { actionOf, PROTOCOLS, type AuditEvent, type Filters } from './search.svelte';
 
   const RELATED = [
     ['SpanUuid', t`Same request`],
@@ -31,10 +31,13 @@
       [t`Times`]: event.Count > 1 && event.Count,
       [t`Size`]: Number(event.TransferSize) && formatBytes(Number(event.TransferSize)),
       [t`IP address`]: event.RemoteAddress,
-      [t`Request`]: `${event.RequestMethod} ${event.RequestURI}`.trim(),
+      [t`Protocol`]: PROTOCOLS[event.Protocol],
+      [t`Request`]: `${event.RequestMethod} ${event.RequestURI} ${event.HttpProtocol}`.trim(),
       [t`App`]: event.UserAgent,
       [t`Node`]: event.Node,
       [t`Request ID`]: event.SpanUuid,
+      [t`Item ID`]: event.NodeUuid,
+      [t`Workspace ID`]: event.WsUuid,
     }).filter(([, value]) => value),
   );
 

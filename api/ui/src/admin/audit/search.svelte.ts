@@ -17,8 +17,17 @@ export const FIELDS = {
   Action: t`Action`,
   NodePath: t`Item`,
   RemoteAddress: t`IP address`,
+  Protocol: t`Protocol`,
   UserAgent: t`App`,
   SpanUuid: t`Request ID`,
+};
+export const PROTOCOLS: Record<string, string> = {
+  rest: t`REST and this page`,
+  webdav: 'WebDAV',
+  link: t`Public link`,
+  web: t`Sign-in and basic pages`,
+  socket: t`Events and chat`,
+  none: t`Command line and cluster`,
 };
 export type Filters = Partial<Record<keyof typeof FIELDS, string>>;
 

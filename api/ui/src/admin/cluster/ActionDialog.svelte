@@ -1,6 +1,7 @@
 <!-- Changes the cluster. The server first says what the change would do, or why it refuses. -->
 <script lang="ts">
   import { ApiError, messageOf } from '../../core/errors';
+  import { formatDuration } from '../../core/format';
   import { debounced } from '../../core/forms';
   import { toast } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
@@ -57,6 +58,13 @@
   {:else if trial.value}<Outcome>
       <b class="strong">{t`Preview`}:</b>
       <span dir="auto">{textOf(trial.value)}</span>
+      {#if trial.value.estimate}
+        {const { seconds, paused } = $derived(trial.value.estimate)}
+        {seconds == null
+          ? t`Moves have no speed limit, so the time depends on the disks and the network.`
+          : t`That takes about ${formatDuration(seconds)} at the speed limit for moves, and longer if the hardware is slower.`}
+        {#if paused}{t`Moves are paused now.`}{/if}
+      {/if}
     </Outcome>{/if}
   {#if 'force' in action && (force || (trial.error instanceof ApiError && trial.error.status === 409))}<Checkbox
       label={t`Do it anyway, even if data is lost`}

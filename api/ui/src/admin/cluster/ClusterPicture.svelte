@@ -15,6 +15,7 @@
   const status = $derived(overview.status);
   const zones = $derived(Map.groupBy(status.nodes, (node) => node.zone));
   const devicesByNode = $derived(Map.groupBy(status.devices, (device) => device.node));
+  const targets = $derived(new Set(status.transfers.targets));
   const isDense = $derived(status.nodes.length > ROOMY_NODES_MAX);
 
   // Pointing at a device marks the nodes that share a placement group with it.
@@ -80,7 +81,7 @@
                 {node.alive ? spaceOf(devices).text : offlineText(node, overview.time)}
               </span>{/if}
           </header>
-          <Vessels {devices} />
+          <Vessels {devices} {targets} />
         </article>
       {/each}
     </section>

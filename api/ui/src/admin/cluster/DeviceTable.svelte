@@ -23,6 +23,12 @@
         tone={device.state === 'active' ? 'good' : isLeaving(device) ? 'warn' : 'bad'}
         text={stateOf(device)}
       />
+      {#if status.transfers.sources.includes(device.id)}<span class="detail">
+          {t`its data is moved or rebuilt`}
+        </span>{/if}
+      {#if status.transfers.targets.includes(device.id)}<span class="detail">
+          {t`receiving data`}
+        </span>{/if}
     </td>
     <td>{spaceOf([device]).text}</td><td>{formatNumber(device.weight)}</td>
     <td>

@@ -5,6 +5,7 @@
   import { countOf, isUnreachable, spaceOf, sum, type Overview } from './cluster';
   import Forecast from './Forecast.svelte';
   import Progress from './Progress.svelte';
+  import Transfers from './Transfers.svelte';
 
   let { overview }: { overview: Overview } = $props();
 
@@ -21,6 +22,7 @@
     {#if status.progress}<Progress progress={status.progress} />{:else}<p class="big">
         {#if status.repair_queue}{t`${plural(status.repair_queue, 'chunk')} to repair`}{:else}{t`Nothing queued`}{/if}
       </p>{/if}
+    <Transfers {status} />
     <p class="small soft">
       {#if isWaiting}{t`Skep waits for offline hardware to return.`}
         <a class="textlink" href="/admin/nodes">{t`Declare it lost to rebuild its data now.`}</a>

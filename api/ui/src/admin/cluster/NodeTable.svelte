@@ -4,13 +4,14 @@
   import State from '../State.svelte';
   import { nodeMenu } from './actions';
   import { isLeaving, offlineText, stateOf, type Node } from './cluster';
+  import Expiry from './Expiry.svelte';
 
   let { label, rows, time }: { label: string; rows: Node[]; time: number } = $props();
 </script>
 
 <Table
   {label}
-  columns={[t`Node`, t`Zone`, t`State`, t`Version`, t`Clock offset`]}
+  columns={[t`Node`, t`Zone`, t`State`, t`Version`, t`Clock offset`, t`Certificate`]}
   {rows}
   menu={nodeMenu}
 >
@@ -27,5 +28,6 @@
     <td>{node.version}</td><td>
       {node.clock_offset_ms == null ? t`unknown` : t`${node.clock_offset_ms} ms`}
     </td>
+    <td><Expiry at={node.certificate_expires_at} /></td>
   {/snippet}
 </Table>

@@ -77,6 +77,9 @@
             />
           </svg>{t`used disk space`}
         </span>
+        {#if status.transfers.targets.length}<span>
+            <span class="key stripes"></span>{t`receiving data`}
+          </span>{/if}
         <span class="line grow"><Icon name="crown" small />{t`leads a Raft group`}</span>
         <span class="pair">
           <IconButton

@@ -9,6 +9,7 @@
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
   import { nameOf, stateOf, type Status } from './cluster';
+  import GroupContents from './GroupContents.svelte';
 
   const STATES = {
     clean: t`clean`,
@@ -91,6 +92,7 @@
             <dt>{t`Shard ${shard + 1}`}</dt>
             <dd>{device ? `${devices[id]} · ${stateOf(device)}` : t`No device`}</dd>
           {/each}
+          {#key chosenId}<GroupContents path="{path}/{chosenId}" {status} />{/key}
         </dl>{/if}
     </div>
   {/snippet}

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { formatNumber, plural } from '../../core/format';
+  import { formatBytes, formatDuration, formatNumber, formatWhen, plural } from '../../core/format';
   import { t } from '../../language/language';
   import CopyBox from '../../ui/CopyBox.svelte';
   import Loaded from '../../ui/Loaded.svelte';
@@ -10,7 +10,20 @@
   import { groupMenu } from './actions';
   import { nameOf, useCluster } from './cluster';
 
+  const ELECTIONS: Record<string, string> = {
+    only_voter: t`it was the only voter`,
+    timeout: t`no leader responded`,
+    shutdown: t`the last leader shut down`,
+    balance: t`to spread the leaders`,
+    preference: t`chosen by an administrator`,
+    membership: t`the last leader gave up its vote`,
+    clock: t`the last leader’s clock was wrong`,
+    disk_full: t`the last leader’s disk was full`,
+    damage: t`the last leader’s replica was damaged`,
+  };
+
   const cluster = useCluster();
+  const lagTime = (ms: number) => (ms < 1000 ? t`${ms} ms` : formatDuration(ms / 1000));
   const isAlive = (id: number) =>
     cluster.value!.status.nodes.some((node) => node.id === id && node.alive);
   function zonesOf(voters: number[]) {
@@ -27,7 +40,7 @@
   subtitle={t`Each group works while a majority of its voters is online.`}
 >
   <Loaded resource={cluster}>
-    {#snippet children({ status })}
+    {#snippet children({ status, time })}
       {const names = $derived(
         (ids: number[]) =>
           ids
@@ -41,7 +54,8 @@
           t`Leader`,
           t`Voters`,
           t`Learners`,
-          t`Applied index`,
+          t`Commit index`,
+          t`Log size`,
           t`Largest lag`,
           t`Quorum`,
         ]}
@@ -59,14 +73,32 @@
               >
                 {t`preferred: ${nameOf(status, group.preferred_leader)}`}
               </span>{/if}
+            {#if group.election_reason}<span class="detail">
+                {t`Elected: ${formatWhen(time - group.election_seconds_ago!)}`}
+              </span>
+              <span class="detail">{ELECTIONS[group.election_reason]}</span>{/if}
           </td><td>
             {names(group.voters)}<span class="detail">{zonesOf(group.voters)}</span>
           </td><td>{names(group.learners)}</td>
           <td>
-            {formatNumber(group.applied)}<span class="detail">
+            {formatNumber(group.committed)}
+            <span class="detail">{t`${formatNumber(group.applied)} applied`}</span>
+          </td><td>
+            {formatBytes(group.log_bytes)}
+            <span class="detail">
               {t`${formatNumber(group.entries_since_snapshot)} since the snapshot`}
             </span>
-          </td><td>{plural(group.lag, 'entry', 'entries')}</td>
+            <span class="detail">
+              {group.snapshot_age_seconds == null
+                ? t`No snapshot since the start`
+                : t`Snapshot age: ${formatDuration(group.snapshot_age_seconds)}`}
+            </span>
+          </td><td>
+            {plural(group.lag, 'entry', 'entries')}
+            {#if group.lagging_node}<span class="detail">
+                {t`${nameOf(status, group.lagging_node)} is ${lagTime(group.lag_ms)} behind`}
+              </span>{/if}
+          </td>
           <td>
             {#if spare > 0}<State
                 tone="good"

@@ -101,6 +101,17 @@ export function nodeMenu(subject: Node) {
   };
 }
 
+export function removedNodeMenu(node: string) {
+  const name = t`removed node ${node}`;
+  const forgetting = entry('bin', {
+    label: t`Forget`,
+    name,
+    text: t`It disappears from this list. The machine can only join again as a new node.`,
+    plan: () => [{ action: 'forget_node', node }, ['node', 'forget', node]],
+  });
+  return { name, entries: [forgetting] };
+}
+
 export function deviceMenu(subject: Device) {
   const { id: device, weight } = subject;
   const name = t`device ${device}`;

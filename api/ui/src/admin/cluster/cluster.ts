@@ -55,6 +55,13 @@ export const profileOf = ({ code, domain }: Status['pools'][number]) =>
 
 export const nameOf = (status: Status, id: number) =>
   status.nodes.find((node) => node.id === id)?.name ?? `#${id}`;
+
+/** Names a device with its node. The status doesn't list lost devices. */
+export function deviceName(status: Status, id: number) {
+  const device = status.devices.find((device) => device.id === id);
+  return device ? t`Device ${id} of node ${nameOf(status, device.node)}` : t`Lost device ${id}`;
+}
+
 export const sum = <T>(rows: T[], value: (row: T) => number) =>
   rows.reduce((total, row) => total + value(row), 0);
 

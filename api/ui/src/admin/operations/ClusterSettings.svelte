@@ -12,6 +12,7 @@
   import Screen from '../../ui/Screen.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
+  import NodeSetups from './NodeSetups.svelte';
   import SettingsForm from './SettingsForm.svelte';
 
   const SHARING_LIMITS = [
@@ -59,7 +60,10 @@
         label={t`Require two-step sign-in for these profiles`}
         options={PROFILES}
         bind:value={rules.SecondFactorProfiles}
-      />{/snippet}
+      />
+      <p class="small soft">
+        {t`People sign in with their Skep accounts. External providers aren’t supported.`}
+      </p>{/snippet}
   </SettingsForm>
   <SettingsForm title={t`Audit`} action={t`Save audit settings`} path="/a/skep/audit/settings">
     {#snippet fields(audit: Schema<'AuditSettingsMessage'>)}
@@ -144,4 +148,5 @@
       </Fold>
     {/snippet}
   </SettingsForm>
+  <NodeSetups />
 </Screen>

@@ -8,33 +8,21 @@
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
   import Table from '../../ui/Table.svelte';
-  import { asking } from '../menu';
   import State from '../State.svelte';
-
-  const STATES: Record<string, string> = {
-    Queued: t`Queued`,
-    Running: t`Running`,
-    Finished: t`Finished`,
-    Error: t`Error`,
-    Interrupted: t`Interrupted`,
-  };
+  import JobPanel from './JobPanel.svelte';
+  import { STATES, stopping, toneOf } from './jobs';
 
   const jobs = resource(
     (signal) => query<Schema<'restUserJobsCollection'>>('/a/jobs/user', { Owner: '*' }, { signal }),
     { everyMs: 2000 },
   );
+  let chosenId = $state<string>();
 
   const menu = ({ ID, Label: name, Tasks }: Schema<'jobsJob'>) => ({
     name,
     entries: [
-      Tasks[0].CanStop &&
-        asking({
-          label: t`Stop job`,
-          icon: 'pause',
-          name,
-          text: t`Steps that are already finished aren’t undone.`,
-          call: ['PUT', '/a/jobs/user', { Cmd: 'Stop', JobId: ID }],
-        }),
+      { label: t`Steps and log`, icon: 'eye', run: () => (chosenId = ID) },
+      Tasks[0].CanStop && stopping(ID, name),
     ],
   });
 </script>
@@ -51,20 +39,20 @@
       >
         {#snippet cells(job)}
           {const [task] = $derived(job.Tasks)}
-          <td class="strong">{job.Label}<span class="detail">{task.StatusMessage}</span></td><td>
+          <td>
+            <button class="row-link" onclick={() => (chosenId = job.ID)}>
+              {job.Label}<span class="detail">{task.StatusMessage}</span>
+            </button>
+          </td><td>
             {job.Owner}
           </td><td>{formatWhen(job.CreatedAt)}</td>
-          <td>
+          <td class="nobreak">
             {#if task.CanStop}{STATES[task.Status] ?? task.Status}<Level
                 thin
                 value={task.Progress}
                 label={t`Progress`}
               />{:else}<State
-                tone={task.Status === 'Finished'
-                  ? 'good'
-                  : task.Status === 'Error'
-                    ? 'bad'
-                    : 'warn'}
+                tone={toneOf(task.Status)}
                 text={STATES[task.Status] ?? task.Status}
               />{/if}
           </td>
@@ -73,3 +61,7 @@
     {/snippet}
   </Loaded>
 </Screen>
+{#if chosenId}{#key chosenId}<JobPanel
+      id={chosenId}
+      onchoose={(id) => (chosenId = id)}
+    />{/key}{/if}

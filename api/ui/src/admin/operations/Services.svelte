@@ -1,15 +1,16 @@
 <script lang="ts">
   import { get } from '../../core/api';
-  import { formatBytes, formatNumber, formatWhen } from '../../core/format';
-  import { nowSeconds } from '../../core/forms';
+  import { formatBytes, formatNumber } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
   import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
   import Table from '../../ui/Table.svelte';
   import { workerMenu } from '../cluster/actions';
-  import { nameOf, stateOf, sum, type Status, type Worker } from '../cluster/cluster';
+  import { stateOf, sum, type Status, type Worker } from '../cluster/cluster';
   import State from '../State.svelte';
+  import LastError from './LastError.svelte';
+  import Protocols from './Protocols.svelte';
 
   const PURPOSES: Record<string, string> = {
     placement: t`Chooses the devices for new data`,
@@ -43,6 +44,7 @@
   });
   let chosen = $state(0);
 
+  const isChosen = ({ node }: { node: number }) => !chosen || node === chosen;
   const amountOf = (amount: number, { unit }: Worker) =>
     unit === 'bytes' ? formatBytes(amount) : formatNumber(amount);
   const speedOf = (amount: number, worker: Worker) => `${amountOf(amount, worker)}/s`;
@@ -63,12 +65,11 @@
     </div>{/snippet}
   <Loaded resource={cluster}>
     {#snippet children(status)}
-      {const shown = $derived(status.workers.filter(({ node }) => !chosen || node === chosen))}
-
+      <Protocols rows={status.protocols.filter(isChosen)} {status} />
       <Table
         label={t`Services`}
         columns={[t`Service`, t`State`, t`Queue`, t`Finished since start`, t`Speed`]}
-        rows={[...Map.groupBy(shown, ({ name }) => name).values()]}
+        rows={[...Map.groupBy(status.workers.filter(isChosen), ({ name }) => name).values()]}
         menu={workerMenu}
       >
         {#snippet cells(reports)}
@@ -77,17 +78,10 @@
               (a, b) => STATES_BY_URGENCY.indexOf(a.state) - STATES_BY_URGENCY.indexOf(b.state),
             ),
           )}
-          {const [failed] = $derived(
-            reports
-              .filter(({ last_error }) => last_error)
-              .sort((a, b) => a.last_error_seconds_ago! - b.last_error_seconds_ago!),
-          )}
           {const rate = $derived(sum(reports, (report) => report.rate_per_second))}
           <td class="strong">
             {first.name}<span class="detail">{PURPOSES[first.name]}</span>
-            {#if failed}<span class="detail">
-                {t`Last error on ${nameOf(status, failed.node)}, ${formatWhen(nowSeconds() - failed.last_error_seconds_ago!)}: ${failed.last_error}`}
-              </span>{/if}
+            <LastError {reports} {status} />
           </td>
           <td class="nobreak">
             <State
@@ -109,6 +103,9 @@
           </td>
         {/snippet}
       </Table>
+      <p class="small soft">
+        {t`No service can be restarted alone, because a node runs them all in one process. Restart the node instead: the others take over meanwhile.`}
+      </p>
     {/snippet}
   </Loaded>
 </Screen>

@@ -15,7 +15,7 @@
   import { skep } from '../calls';
   import { asking, editing } from '../menu';
   import State from '../State.svelte';
-  import { DISABLED, locksOf } from './accounts';
+  import { DISABLED, lastSignInOf, locksOf } from './accounts';
   import DeletePersonDialog from './DeletePersonDialog.svelte';
   import ImportDialog from './ImportDialog.svelte';
   import PersonDialog from './PersonDialog.svelte';
@@ -97,7 +97,7 @@
     {#snippet children({ Users, Total })}
       <Table
         label={t`People`}
-        columns={[t`Name`, t`Username`, t`Profile`, t`Group`, t`Roles and teams`]}
+        columns={[t`Name`, t`Username`, t`Profile`, t`Group`, t`Roles and teams`, t`Last sign-in`]}
         rows={Users}
         empty={t`Nobody matches “${search}”.`}
         {menu}
@@ -119,6 +119,7 @@
               .map((role) => role.Label)
               .join(', ')}
           </td>
+          <td>{lastSignInOf(user)}</td>
         {/snippet}
       </Table>
       <Pager bind:offset size={PAGE_SIZE} total={Total} />

@@ -9,7 +9,9 @@
   import { deviceOf } from '../../settings/device';
   import Loaded from '../../ui/Loaded.svelte';
   import SidePanel from '../../ui/SidePanel.svelte';
+  import { lastSignInOf } from './accounts';
   import PersonAccess from './PersonAccess.svelte';
+  import PersonSummary from './PersonSummary.svelte';
 
   let { user, onclose }: { user: User; onclose: () => void } = $props();
 
@@ -24,12 +26,14 @@
 </script>
 
 <SidePanel title={partyOf(user).Label} subtitle={user.Login} {onclose}>
+  <PersonSummary login={user.Login} />
   <section class="section">
     <h3>{t`Access`}</h3>
     <PersonAccess login={user.Login} />
   </section>
   <section class="section">
     <h3>{t`Sessions`}</h3>
+    <p class="small soft">{t`Last sign-in`}: {lastSignInOf(user)}</p>
     <Loaded resource={sessions}>
       {#snippet children({ Sessions })}
         <ul class="people" aria-label={t`Sessions`}>

@@ -1,4 +1,5 @@
 import { query } from '../../core/api';
+import { formatWhen } from '../../core/format';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
 import type { User } from '../../people/contacts';
@@ -20,3 +21,9 @@ export async function listGroups(signal: AbortSignal) {
 
 export const groupOptions = (paths: string[]) =>
   Object.fromEntries(['/', ...paths].map((path) => [path, path.slice(1) || t`None`]));
+
+/** A sign-in begins a session. Requests with a personal token or with WebDAV's password do not. */
+export function lastSignInOf({ Attributes }: User) {
+  const seconds = Number(Attributes['skep:last_sign_in']);
+  return seconds ? formatWhen(seconds) : t`Never`;
+}

@@ -10,7 +10,8 @@
   import { editing } from '../menu';
   import State from '../State.svelte';
   import DatasourceDialog from './DatasourceDialog.svelte';
-  import { listPolicies } from './versioning';
+  import OldVersions from './OldVersions.svelte';
+  import { listPolicies, pausingRemoval } from './versioning';
 
   let { status }: { status: Status } = $props();
 
@@ -23,11 +24,16 @@
 
 <Table
   label={t`Datasources`}
-  columns={[t`Name`, t`Profile`, t`Files`, t`Stored`, t`Versioning`]}
+  columns={[t`Name`, t`Profile`, t`Files`, t`Stored`, t`Versioning`, t`Raft group`]}
   rows={status.datasources}
-  menu={({ name, frozen }) => ({
-    name,
-    entries: [editing(() => edit(name)), changingProfile(name), freezing(name, !frozen)],
+  menu={(row) => ({
+    name: row.name,
+    entries: [
+      editing(() => edit(row.name)),
+      changingProfile(row.name),
+      freezing(row.name, !row.frozen),
+      pausingRemoval(row),
+    ],
   })}
 >
   {#snippet cells(row)}
@@ -52,9 +58,21 @@
       {#if row.quota_bytes}<span class="soft">{t`of ${formatBytes(row.quota_bytes)}`}</span>{/if}
     </td>
     <td>
-      {row.policy}{#if row.available}<span class="detail">
-          {plural(row.versions, 'version')}
+      {row.policy}
+      {#if row.pruning_paused}<span class="chip chip-flat">{t`paused`}</span>{/if}
+      {#if row.available}<span class="detail">
+          {plural(row.versions, 'version')} · <OldVersions {row} />
         </span>{/if}
+    </td>
+    <td>
+      {const voters = $derived(status.groups.find(({ id }) => id === row.id)?.voters ?? [])}
+      {const online = $derived(
+        status.nodes.filter(({ id, alive }) => alive && voters.includes(id)).length,
+      )}
+      <State
+        tone={online * 2 <= voters.length ? 'bad' : online < voters.length ? 'warn' : 'good'}
+        text={t`${online} of ${voters.length} voters online`}
+      />
     </td>
   {/snippet}
 </Table>

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { formatBytes, formatList, plural } from '../../core/format';
+  import { formatBytes, formatDate, formatList, plural } from '../../core/format';
   import { debounced } from '../../core/forms';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
@@ -21,6 +21,9 @@
   );
   const total = (field: keyof Preview) =>
     sum(previews.value ?? [], (preview) => Number(preview[field]));
+  const oldest = $derived(
+    Math.min(...(previews.value ?? []).map(({ OldestKept }) => Number(OldestKept ?? Infinity))),
+  );
 </script>
 
 {#if previews.error}<Problem error={previews.error} retry={previews.refresh} />
@@ -30,6 +33,10 @@
     {:else}<b class="strong">
         {t`This would remove ${plural(total('Versions'), 'version')} (${formatBytes(total('Bytes'))})`}
       </b>
-      {t`from ${formatList(datasources)} now. Current versions always stay.`}{/if}
+      {t`from ${formatList(datasources)} now. Current versions always stay.`}
+      {oldest < Infinity
+        ? t`Of the old versions that stay, the oldest is from ${formatDate(oldest)}.`
+        : t`No old version stays.`}
+      {#if total('FilesProtected')}{t`The recently replaced versions of ${plural(total('FilesProtected'), 'file')} are kept for now.`}{/if}{/if}
   </Outcome>
 {/if}

@@ -10,17 +10,32 @@
   import Loaded from '../../ui/Loaded.svelte';
   import Screen from '../../ui/Screen.svelte';
   import Table from '../../ui/Table.svelte';
+  import { useCluster } from '../cluster/cluster';
   import { asking, editing } from '../menu';
+  import State from '../State.svelte';
+  import OldVersions from './OldVersions.svelte';
   import PeriodRail from './PeriodRail.svelte';
-  import { AFTER_DELETION, listPolicies, policyPath, type Policy } from './versioning';
+  import {
+    AFTER_DELETION,
+    listPolicies,
+    pausingRemoval,
+    policyPath,
+    type Policy,
+  } from './versioning';
   import VersioningDialog from './VersioningDialog.svelte';
 
+  const cluster = useCluster();
   const loaded = liveResource(async (signal) => ({
     policies: await listPolicies(signal),
     datasources: (await get<Schema<'restDataSourceCollection'>>('/a/config/datasource', { signal }))
       .DataSources,
   }));
 
+  const isWorkerPaused = $derived(
+    cluster.value?.status.workers.some(
+      ({ name, state }) => name === 'pruning' && state === 'paused',
+    ),
+  );
   const usersOf = ({ Uuid }: Policy) =>
     loaded
       .value!.datasources.filter((row) => row.VersioningPolicyName === Uuid)
@@ -80,4 +95,23 @@
       </Table>
     {/snippet}
   </Loaded>
+  {#if cluster.value}<section class="section">
+      <h2>{t`Removing old versions`}</h2>
+      <Table
+        label={t`Removing old versions`}
+        columns={[t`Datasource`, t`Size`, t`State`]}
+        rows={cluster.value.status.datasources}
+        menu={(row) => ({ name: t`the datasource ${row.name}`, entries: [pausingRemoval(row)] })}
+      >
+        {#snippet cells(row)}
+          <td class="strong">{row.name}</td><td><OldVersions {row} /></td>
+          <td>
+            {#if row.pruning_paused || isWorkerPaused}<State
+                tone="warn"
+                text={t`paused`}
+              />{:else}<State tone="good" text={t`automatic`} />{/if}
+          </td>
+        {/snippet}
+      </Table>
+    </section>{/if}
 </Screen>

@@ -3,11 +3,12 @@
   import { onMount, untrack, type Snippet } from 'svelte';
   import { openDialog } from '../../core/overlays.svelte';
   import { preferences } from '../../core/preferences.svelte';
+  import { workspaceOf } from '../../core/session.svelte';
   import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { dropTarget, startDrag } from '../drag';
-  import type { Item } from '../item';
+  import { iconOfWorkspace, type Item } from '../item';
   import { BY_NAME, folded, keyOf, type Order } from '../order';
   import type { Paging } from '../paging';
   import { isSaving, pendingText } from '../pending';
@@ -72,9 +73,11 @@
   const active = $derived(selection.active < 0 ? -1 : skip + selection.active);
   const shownOrder = $derived(paging ? BY_NAME : order);
 
+  const workspace = $derived(workspaceOf(items[0]?.path ?? ''));
+  const kind = $derived(workspace ? iconOfWorkspace(workspace) : 'workspace');
   // In a narrow list, one column makes room for the names.
   const hiddenColumns = $derived([
-    ...(isColumnNarrow ? preferences.hiddenColumns : []),
+    ...(isColumnNarrow ? preferences.hiddenColumnsIn[kind] : []),
     ...(width && width < ALL_COLUMNS_WIDTH_MIN ? [isColumnNarrow ? 'author' : 'modified'] : []),
   ]);
   const perLine = $derived(isGrid ? Math.max(1, Math.floor(width / TILE_WIDTH_MIN)) : 1);
@@ -272,7 +275,7 @@
           class="only-wide"
           icon="settings"
           label={t`View options`}
-          onclick={() => openDialog(ViewDialog, {})}
+          onclick={() => openDialog(ViewDialog, { kind })}
         />{/if}
     </span>
   </div>

@@ -3,15 +3,17 @@
   import { resource } from '../../core/resource.svelte';
   import { t } from '../../language/language';
   import { readBytes } from '../content';
-  import type { Item } from '../item';
+  import { extensionOf, type Item } from '../item';
   import { readExif } from './exif';
 
   let { item }: { item: Item } = $props();
 
-  const HEAD_BYTES = 128 << 10;
+  const READ_BYTES = 128 << 10;
 
   const facts = resource(async (signal) => {
-    const exif = readExif(await readBytes(item, HEAD_BYTES, signal));
+    // WebP has its EXIF data behind the picture.
+    const from = extensionOf(item) === 'webp' ? Math.max(0, item.size - READ_BYTES) : 0;
+    const exif = readExif(await readBytes(item, READ_BYTES, signal, from));
     const [make, model] = [String(exif.make ?? ''), String(exif.model ?? '')];
     // The time has no zone. Reading it as local time shows what the camera's clock showed.
     const takenMs = Date.parse(String(exif.taken).replace(/^(\d+):(\d+):(\d+) /, '$1-$2-$3T'));

@@ -73,7 +73,9 @@
       {:else if kind === 'pdf'}<Pdf {item} />
       {:else if /\.(zip|tar|tar\.gz|tgz)$/i.test(item.name)}<Archive {item} />
       {:else}<Text {item} extension={extensionOf(item)} />{/if}
-      {#if ['jpg', 'jpeg'].includes(extensionOf(item))}<CameraFacts {item} />{/if}
+      {#if ['jpg', 'jpeg', 'png', 'webp', 'avif'].includes(extensionOf(item))}<CameraFacts
+          {item}
+        />{/if}
     {/key}
   </div>
 </dialog>

@@ -1,10 +1,12 @@
-// Reads the camera's notes from the beginning of a JPEG file (CIPA DC-008, 4.5.4 and 4.6).
+// Reads the camera's notes from a part of an image file (CIPA DC-008, 4.5.4 and 4.6).
 
 const START_OF_IMAGE = 0xffd8;
 const START_OF_SCAN = 0xffda;
 const APP1 = 0xffe1;
 const EXIF = 0x45786966;
 const LITTLE_ENDIAN = 0x4949;
+/** The start of EXIF data in each byte order, with the first directory right behind it. */
+const TIFF_HEADERS = [0x49492a0008000000n, 0x4d4d002a00000008n];
 const FIELD_BYTES = 12;
 const TEXT_BYTES_MAX = 100;
 const [ASCII, SHORT, LONG, RATIONAL] = [2, 3, 4, 5];
@@ -38,10 +40,18 @@ export function readExif(bytes: ArrayBuffer): Exif {
 }
 
 function findTiff(file: DataView) {
-  if (file.getUint16(0) !== START_OF_IMAGE) return;
+  if (file.getUint16(0) !== START_OF_IMAGE) return searchTiff(file);
   for (let at = 2; file.getUint16(at) !== START_OF_SCAN; at += 2 + file.getUint16(at + 2)) {
     if (file.getUint16(at) === APP1 && file.getUint32(at + 4) === EXIF)
       return new DataView(file.buffer.slice(at + 10));
+  }
+}
+
+/** Finds EXIF data without walking the containers of PNG, WebP and AVIF, which all differ. */
+function searchTiff(file: DataView) {
+  for (let at = 0; at + 8 <= file.byteLength; at++) {
+    if (file.getUint8(at) === file.getUint8(at + 1) && TIFF_HEADERS.includes(file.getBigUint64(at)))
+      return new DataView(file.buffer.slice(at));
   }
 }
 

@@ -1,5 +1,11 @@
 <script lang="ts">
-  import { formatDate, formatExactTime, formatList, formatNumber } from '../../core/format';
+  import {
+    formatDate,
+    formatExactTime,
+    formatList,
+    formatMoment,
+    formatNumber,
+  } from '../../core/format';
   import { copyText, openDialog } from '../../core/overlays.svelte';
   import { folderUrl } from '../../core/router.svelte';
   import { workspaceOf } from '../../core/session.svelte';
@@ -70,6 +76,9 @@
     </button>
   {/if}
 </div>
+{#if stampOf(at) < history.keptSince}<p class="group">
+    {t`Contents from before ${formatMoment(history.keptSince / SECOND)} may not be available.`}
+  </p>{/if}
 
 <style>
   .bar {

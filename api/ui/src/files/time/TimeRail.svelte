@@ -15,12 +15,13 @@
   const BAR_PITCH_PX = 9;
   const SETTLE_MS = 120;
 
+  const id = $props.id();
   let track: HTMLElement;
   let width = $state(0);
   let drag = $state<{ start: number; stamp: number }>();
   let timer: number;
 
-  const { changes, now } = $derived(history);
+  const { changes, now, keptSince } = $derived(history);
   const chosen = $derived(Math.min(drag?.stamp ?? (stampOf(at) || now), now));
   // The rail reaches a little further back than the oldest change, and holds still during a drag.
   const start = $derived(
@@ -34,6 +35,7 @@
     ),
   ]);
   const tallest = $derived(Math.max(4, ...bars.map(([, group]) => group.length)));
+  const prunedShare = $derived(Math.min((keptSince - start) / span, 1));
   const previous = $derived(changes.findLast(({ Stamp }) => Stamp <= chosen));
 
   const x = (share: number) => `${(isRightToLeft ? 1 - share : share) * 100 || 0}%`;
@@ -110,6 +112,23 @@
     onpointercancel={release}
   >
     <svg aria-hidden="true">
+      {#if keptSince && prunedShare > 0}
+        <pattern {id} width="6" height="14" y="20" patternUnits="userSpaceOnUse">
+          <path class="hatch" d="M0 14 6 0" />
+        </pattern>
+        <rect
+          class="pruned"
+          x={isRightToLeft ? x(prunedShare) : 0}
+          y="20"
+          width="{prunedShare * 100}%"
+          height="14"
+          fill="url(#{id})"
+        >
+          <title>
+            {t`Contents from before ${formatMoment(keptSince / SECOND)} may not be available.`}
+          </title>
+        </rect>
+      {/if}
       <rect class="axis" y="33.5" width="100%" height="1.5" />
       {#each bars as [slot, group] (slot)}
         {const height = $derived(2 + 24 * Math.sqrt(group.length / tallest))}

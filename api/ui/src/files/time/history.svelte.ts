@@ -82,6 +82,10 @@ export function folderHistory(path: () => string, at: () => string) {
     get now() {
       return recent.value?.Now ?? Date.now() * 1000;
     },
+    /** The stamp before which contents may have been pruned, or 0. */
+    get keptSince() {
+      return recent.value?.KeptSince ?? 0;
+    },
     get isCompared() {
       return !!present.value;
     },
