@@ -16,6 +16,8 @@ const SCREENS: Record<string, string[]> = {
   '/me/security': ['Change password', 'Add authenticator app'],
   '/me/tokens': ['New token'],
   '/me/sessions': [],
+  '/me/notifications': [],
+  '/me/storage': [],
   '/admin/overview': [],
   '/admin/nodes': ['Add a node'],
   '/admin/placement': [],
