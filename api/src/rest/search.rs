@@ -132,6 +132,8 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     let size = if size == 0 { limits::PAGE_DEFAULT } else { size };
     let (terms, mut folders) = (query.terms(&caller)?, query.folders(&caller)?);
     let at = query.instant(&caller, &at)?;
+    // These are counted first, so that the answer does not show whether a login exists.
+    let asked: BTreeSet<_> = folders.iter().map(|folder| folder.subject().datasource()).collect();
     // An unknown author has written nothing, just like many known ones.
     if !query.author.is_empty() && terms.author.is_none() {
         folders.clear();
@@ -143,7 +145,6 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     }
     let wanted = (from + size).max(if with_counts { limits::COUNTED_MAX } else { 0 });
     let mut memory = caller.service().collected_size();
-    let asked: BTreeSet<_> = folders.iter().map(|folder| folder.subject().datasource()).collect();
     let outcome = if let Some(at) = at {
         let mut then = Vec::new();
         for folder in folders {

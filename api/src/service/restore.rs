@@ -7,6 +7,9 @@
 //!   whatever the size of the folder. If the comparison has a gap, the restore is refused.
 //! - An entry that does not differ from its past is not touched, and neither is one whose past is
 //!   hidden from the caller.
+//! - A restore gives contents no readers by accident. The past of one lineage is never put into an
+//!   entry of another if either has rights of its own; the restore is refused instead. And what was
+//!   written elsewhere since the instant is not moved to where more people may read it.
 //! - What is removed goes to the recycle bin, if the workspace has one.
 //! - A step is one command. If the subtree changes after planning, the command is rejected and
 //!   planned again. Only a job takes several steps.
@@ -108,8 +111,12 @@ impl Service {
         let why = "it kept changing during the restore; try again";
         let mut failure = Failure::new(ErrorCode::Conflict, why);
         for _ in 0..TRIES {
-            let page = self.differences(proof, settings, &context.continued().once()).await;
-            let (steps, restored) = match page.and_then(|it| self.plan(&place, settings, &it)) {
+            let once = context.continued().once();
+            let planned = match self.differences(proof, settings, &once).await {
+                Ok(page) => self.plan(&place, settings, &page, &once).await,
+                Err(refusal) => Err(refusal),
+            };
+            let (steps, restored) = match planned {
                 Ok(planned) => planned,
                 Err(refusal) => {
                     failure = refusal;
@@ -223,12 +230,33 @@ impl Service {
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
+    /// Refuses the restore if it would put the past of other entries into `namesakes`, and one of
+    /// them has readers of its own.
+    async fn refuse_publication(
+        &self,
+        place: &Place,
+        namesakes: &BTreeSet<Bytes>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        if namesakes.is_empty() {
+            return Ok(());
+        }
+        let view = self.metadata().system(context.continued().deadline()).await?;
+        if !rights::opens_any(&view, place.datasource(), namesakes)? {
+            return Ok(());
+        }
+        let why = "a shared file or folder has taken the name of another one, whose contents the \
+                   restore would share too; rename the shared one, or stop sharing it";
+        Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
     /// Plans the batch that undoes the listed differences.
-    fn plan(
+    async fn plan(
         &self,
         place: &Place,
         settings: &RestoreSettings,
         page: &DiffPage,
+        context: &RequestContext,
     ) -> Result<(Vec<BatchStep>, Restored), Failure> {
         if let Some(difference) = &page.first_pruned {
             let mut failure = self.pruned(place);
@@ -238,9 +266,10 @@ impl Service {
         }
         let left = differences_left(settings, page)?;
         let differences: Vec<&Difference> = page.differences.iter().collect();
-        let UndoPlan { mut steps, made, reverted, moved, removed } =
+        let UndoPlan { mut steps, made, reverted, moved, removed, namesakes } =
             undo(&place.entry(), &differences, &mut || self.draw_id());
         check_spared(page, &steps)?;
+        self.refuse_publication(place, &namesakes, context).await?;
         self.recycle_removed(place, page, &mut steps);
         let as_compared = match &page.folder {
             Some(folder) => {

@@ -40,6 +40,9 @@ pub struct UndoPlan {
     /// The number of entries to delete because they did not exist at the instant. A folder counts
     /// as one.
     pub removed: u64,
+    /// The ids of the current entries that get contents or members of another lineage, only
+    /// because they have its path now.
+    pub namesakes: BTreeSet<Bytes>,
 }
 
 /// Plans the steps that undo `differences` at or below `base`. Calls `draw` to generate new ids.
@@ -160,6 +163,7 @@ impl UndoPlanner<'_> {
         let path = self.path(&difference.names);
         self.plan.steps.extend(recreate_parents(&path, &difference.former_parents, self.draw));
         let stays = difference.is.as_ref().filter(|_| self.stays(difference));
+        self.plan.namesakes.extend(difference.namesakes.iter().cloned());
         if difference.moved {
             self.plan.steps.push(moving(&was.entry, path));
             self.plan.moved += 1;
@@ -174,6 +178,8 @@ impl UndoPlanner<'_> {
             if !difference.pruned && stays.is_some_and(|is| is_same_file(was, is)) {
                 return;
             }
+            let namesake = stays.filter(|is| !lineage::are_related(&is.entry, &was.entry));
+            self.plan.namesakes.extend(namesake.map(|is| is.entry.clone()));
             let use_version = self.file(difference, was, stays);
             self.plan.steps.push(What::UseVersion(use_version));
             if stays.is_some() { self.plan.reverted += 1 } else { self.plan.made += 1 }

@@ -398,3 +398,70 @@ async fn saving_by_rename_keeps_the_links_and_cells_of_a_file() {
     assert_eq!(download().await.status, 404);
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_puts_no_other_file_behind_a_link() {
+    let office = Office::with(&["common-files/w/report.txt", "common-files/w/clean.txt"]).await;
+    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
+    let link = node.create_link(&ana.token, "common-files/w/clean.txt", &["Download"]).await;
+    let (url, then) = (format!("/public/{}/download/", text_of(&link.card["LinkHash"])), now());
+    office.play(ana, "MOVE ~/w/clean.txt ~/w/report.txt 204\nPUT ~/w/report.txt clean 204").await;
+    for path in ["common-files/w", "common-files/w/report.txt"] {
+        office.restore(path, &then, "Error").await;
+    }
+    assert_eq!(node.visit("GET", &url, &[], "").await.text(), "clean");
+    office.play(ana, "GET ~/w/clean.txt 404\nMOVE ~/w/report.txt ~/public.txt 201").await;
+    office.restore("common-files/w", &then, "Finished").await;
+    assert_eq!(node.visit("GET", &url, &[], "").await.text(), "clean");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_fills_no_namesake_that_has_readers_of_its_own() {
+    let office = Office::with(&["common-files/w/a/pay.txt", "common-files/v/a/pay.txt"]).await;
+    let (_jobs, ana, then) = (office.node.start_worker(), &office.ana, now());
+    office.play(ana, "DELETE ~/w/a 204\nMKCOL ~/w/a 201\nDELETE ~/v/a 204\nMKCOL ~/v/a 201").await;
+    office.share(&["common-files/w/a"], "r").await;
+    let guest = office.node.external(ana, "guest").await;
+    office.set(&guest.id, "read", "common-files/v/a").await;
+    for path in ["w", "w/a", "w/a/pay.txt", "v", "v/a", "v/a/pay.txt"] {
+        office.restore(&format!("common-files/{path}"), &then, "Error").await;
+    }
+    office.play(ana, "GET ~/w/a/pay.txt 404\nGET ~/v/a/pay.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_takes_no_later_version_into_a_granted_folder() {
+    let office = Office::with(&["common-files/open/d/g.txt", "common-files/open/e/g.txt"]).await;
+    let (_jobs, ana) = (office.node.start_worker(), &office.ana);
+    let guest = office.node.external(ana, "guest").await;
+    office.set(&guest.id, "read", "common-files/open").await;
+    let (kept, then) = (office.id("common-files/open/e").await, now());
+    let script = "MOVE ~/open/d ~/d 201
+        PUT ~/d/g.txt pay 204
+        PUT ~/open/e/g.txt second 204
+        DELETE ~/open/e 204";
+    office.play(ana, script).await;
+    office.restore("common-files", &then, "Finished").await;
+    let body = json!({"NodePaths": ["common-files/open/d/g.txt"], "Versions": true});
+    let seen = office.node.call_as(&guest, "POST", "/a/tree/stats", body).await;
+    assert_eq!(column(&seen["Nodes"], "/Etag").len(), 1, "{seen}");
+    assert_eq!(office.dav(ana, "GET", "common-files/recycle_bin/d/g.txt", "").await.text(), "pay");
+    assert_eq!(office.id("common-files/open/e").await, kept, "it enters no other folder");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_step_of_a_restore_takes_later_contents_into_a_cell() {
+    let office = Office::with(&["common-files/open/d/a", "common-files/open/d/g.txt"]).await;
+    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
+    crate::restore::fill(node, &ana.token, "common-files/open/d/a", 10_001).await;
+    let (cell, then) = (office.share(&["common-files/open"], "r").await, now());
+    office.play(ana, "MOVE ~/open/d ~/d 201\nPUT ~/d/g.txt pay 204").await;
+    office.destroy("common-files/d/a").await;
+    office.restore("common-files", &then, "Finished").await;
+    assert_eq!(office.versions(&format!("{cell}/d/g.txt")).await.len(), 1);
+    assert_eq!(office.dav(ana, "GET", "common-files/recycle_bin/d/g.txt", "").await.text(), "pay");
+    office.node.stop().await;
+}

@@ -24,6 +24,8 @@ async fn results_are_filtered_by_their_last_author_and_counted_by_tag() {
         assert_eq!(saved.status, 204);
         assert_eq!([by("admin").await, by("bob").await], [[b], [a]]);
         assert!(by("nobody").await.is_empty());
+        let unknown = json!({"Query": {"Author": "nobody"}});
+        assert_eq!(node.call_as(&bob, "POST", "/a/search/nodes", unknown).await["Datasources"], 2);
 
         let counting = json!({"Query": {"Extension": "txt"}, "WithCounts": true});
         let answer = node.call_as(&bob, "POST", "/a/search/nodes", counting).await;

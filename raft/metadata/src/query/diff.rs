@@ -86,6 +86,7 @@ fn walk(
         names: Vec::new(),
         former_trail,
         former_chain: Vec::new(),
+        stand_ins: Vec::new(),
         spared: BTreeSet::new(),
         paths_bytes: 0,
     };
@@ -134,6 +135,9 @@ struct DiffWalk<'a> {
     former_trail: Trail,
     /// The ids that the names in `names` had at the instant.
     former_chain: Vec<Bytes>,
+    /// The former folders above the current position that are restored in place, each with the
+    /// current folder that gets its members.
+    stand_ins: Vec<(EntryId, EntryId)>,
     /// The current entries that a restore must not delete.
     spared: BTreeSet<EntryId>,
     /// The memory that the listed paths take.
@@ -174,6 +178,7 @@ impl DiffWalk<'_> {
             };
             self.note_if_replaced(&bytes_of(*was), &is);
             here = read::stored_id(&is.entry, "an entry id")?;
+            self.stand_ins.push((*was, here));
         }
         Ok(())
     }
@@ -192,14 +197,23 @@ impl DiffWalk<'_> {
         }
     }
 
+    /// Returns the folders above the current position that stand in for an unrelated one.
+    fn namesakes(&self) -> Vec<Bytes> {
+        let unrelated = self.stand_ins.iter().filter(|it| !lineage::are_related(&it.0.0, &it.1.0));
+        unrelated.map(|(_, is)| bytes_of(*is)).collect()
+    }
+
     /// Compares the old members of folder `was` with the new members of `is`, which is the same
     /// folder or its replacement.
     fn compare(&mut self, was: EntryId, is: EntryId) -> Result<(), StateError> {
+        self.stand_ins.push((was, is));
         if was == is && self.until == 0 {
-            self.compare_itself(is)
+            self.compare_itself(is)?;
         } else {
-            self.compare_two(was, is)
+            self.compare_two(was, is)?;
         }
+        self.stand_ins.pop();
+        Ok(())
     }
 
     fn compare_itself(&mut self, folder: EntryId) -> Result<(), StateError> {
@@ -448,12 +462,15 @@ impl DiffWalk<'_> {
             }
             _ => false,
         };
+        let namesakes = if is_restore && was.is_some() { self.namesakes() } else { Vec::new() };
+        self.paths_bytes += size_of_val(namesakes.as_slice());
         let mut difference = Difference {
             names: self.names.clone(),
             was,
             is,
             pruned,
             displaced,
+            namesakes,
             ..Difference::default()
         };
         if let Some(located) = moved {

@@ -1,7 +1,13 @@
 //! Finds the entries that a restore can move back, so that they keep their ids and versions.
 //!
-//! Invariant: nothing that may have been written in a restricted folder is moved out of it.
+//! Invariant: a restore gives no new readers to contents that were written after the instant. A
+//! changed file is never moved back. A changed folder is moved back only if it thereby enters no
+//! folder, since any folder may have readers of its own, and leaves no restricted one. Otherwise it
+//! is recreated, and only its unchanged members are moved. This holds after each step.
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::{DiffWalk, is_folder};
@@ -27,21 +33,46 @@ impl DiffWalk<'_> {
         Ok(can_move.then_some(located))
     }
 
-    /// Returns true if an entry is in a restricted folder, or was deleted from one, and was not in
-    /// that folder at the instant.
+    /// Returns true if more people may be able to read a folder after it is moved back to the
+    /// current position.
     fn would_uncover(&self, located: &Located) -> Result<bool, StateError> {
         let Some(restricted) = &self.restricted else { return Ok(false) };
-        let is_left = |folder: &[u8]| {
-            restricted.contains(lineage::of(folder))
-                && !self.former_chain.iter().any(|former| lineage::are_related(former, folder))
+        let around = self.folders_around(located)?;
+        let is_entered = |former: &Bytes| {
+            let mut stand_ins = self.stand_ins.iter().filter(|(was, _)| former[..] == was.0);
+            !EntryId::try_from(former.as_ref()).is_ok_and(|former| around.contains(&former))
+                && !stand_ins.any(|(_, is)| around.contains(is))
         };
-        for entry in self.below_root(&located.chain_with_self()) {
+        if self.former_chain.iter().any(is_entered) {
+            return Ok(true);
+        }
+        let is_left = |folder: &EntryId| {
+            !self.former_chain.iter().any(|former| lineage::are_related(former, &folder.0))
+                && !self.stand_ins.iter().any(|(_, is)| is == folder)
+        };
+        for entry in around.into_iter().filter(is_left) {
             let record = read::get(self.sight.state, &ByIdKey { entry })?.unwrap_or_default();
-            if is_left(&entry.0) || record.recycled_from.iter().any(|folder| is_left(folder)) {
+            // An earlier step can move this folder back, and take the entry along. The answer must
+            // not depend on that.
+            let has_moved = record.former_places.iter().any(|place| place.left_at > self.at);
+            if has_moved || restricted.contains(lineage::of(&entry.0)) {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// Returns an entry and the folders that it is in, or was deleted from, below the compared one.
+    fn folders_around(&self, located: &Located) -> Result<BTreeSet<EntryId>, StateError> {
+        let mut around = BTreeSet::new();
+        for entry in self.below_root(&located.chain_with_self()) {
+            let record = read::get(self.sight.state, &ByIdKey { entry })?.unwrap_or_default();
+            for folder in &record.recycled_from {
+                around.insert(read::stored_id::<EntryId>(folder, "an entry id")?);
+            }
+            around.insert(entry);
+        }
+        Ok(around)
     }
 
     /// Returns the part of a chain that is below the compared folder.

@@ -254,6 +254,30 @@ pub fn restricts_any(view: &SystemView, entries: &[Bytes]) -> Result<bool, State
     Ok(restrictions(view)?.entries.iter().any(|named| lineages.contains(lineage::of(named))))
 }
 
+/// Returns true if one of these entries may have readers that its folder does not have. This is so
+/// if it is the root of a workspace, cell or link, or if a grant gives a right on it.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn opens_any(
+    view: &SystemView,
+    datasource: DatasourceId,
+    entries: &BTreeSet<Bytes>,
+) -> Result<bool, StateError> {
+    for entry in entries {
+        if !view.workspaces_at(datasource, read::stored_id(entry, "an entry id")?)?.is_empty() {
+            return Ok(true);
+        }
+    }
+    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)? {
+        let mut rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
+        if rows.any(|row| row.rights != 0 && entries.contains(&row.entry)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Returns the entries and notes by which grants, denials and security policies can withhold a
 /// right from anybody.
 ///
