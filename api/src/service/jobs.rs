@@ -31,6 +31,7 @@ mod carried_notes;
 mod claimed_job;
 mod endpoints;
 mod leftovers;
+mod pins;
 mod plan;
 mod position;
 pub mod record;
@@ -165,12 +166,13 @@ impl Service {
         }
         let label = transfer_label(kind, nodes.len());
         let submitted = StoredConditions::of(&context.conditions);
-        let parameters = TransferParameters {
+        let mut parameters = TransferParameters {
             nodes,
             target: target.subject().path().to_string(),
             submitted,
             ..parameters
         };
+        self.pin_entries(&target, sources, &mut parameters, context).await?;
         self.create_job(&target, kind, label, parameters.to_json(), context).await
     }
 

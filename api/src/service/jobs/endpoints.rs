@@ -34,6 +34,8 @@ pub(super) struct TransferEndpoints {
     pub(super) condition: Option<Precondition>,
     /// The precondition on the target.
     pub(super) target_condition: Option<Precondition>,
+    /// The folder that the target must be in, if it is known.
+    target_folder: Option<EntryId>,
 }
 
 impl TransferEndpoints {
@@ -64,7 +66,14 @@ impl TransferEndpoints {
             overwrite: parameters.overwrite,
             condition: parameters.condition.clone().map(Into::into),
             target_condition: parameters.target_condition.clone().map(Into::into),
+            target_folder: parameters.target_folder.parse().ok(),
         })
+    }
+
+    /// Adds to a condition on the target that it is still in the folder that the job began with.
+    pub(super) fn in_same_folder(&self, condition: Option<Precondition>) -> Option<Precondition> {
+        let Some(folder) = self.target_folder else { return condition };
+        Some(Precondition { within: vec![id_bytes(folder.0)], ..condition.unwrap_or_default() })
     }
 
     /// Returns the current entry at a path in the source datasource, and the stamp it was read at.
@@ -150,7 +159,7 @@ impl TransferEndpoints {
             recycle_root: bin_root(place).filter(|_| self.overwrite),
             recycle_note_json: note_of_place(place),
             bin: id_bytes(derived_id(running.id(), running.position().item, "bin", b"")),
-            target_condition: self.target_condition.clone(),
+            target_condition: self.in_same_folder(self.target_condition.clone()),
             ..MoveEntry::default()
         }
     }

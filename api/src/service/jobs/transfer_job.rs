@@ -382,7 +382,7 @@ async fn copy_at_once(
             entry: id_bytes(source.0),
             ..endpoints.condition.clone().unwrap_or_default()
         }),
-        target_condition: endpoints.target_condition.clone(),
+        target_condition: endpoints.in_same_folder(endpoints.target_condition.clone()),
         ..CopyEntry::default()
     };
     step_and_verify(

@@ -117,3 +117,40 @@ async fn an_item_that_arrived_just_before_the_stop_is_not_repeated() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_repeated_job_refuses_entries_that_have_only_taken_the_names() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let mut jobs = Vec::new();
+    for kind in ["copy", "move"] {
+        for workspace in ["common-files", "personal-files"] {
+            for is_target in [true, false] {
+                let number = jobs.len();
+                let (from, to) =
+                    (format!("common-files/s{number}"), format!("{workspace}/t{number}"));
+                node.mkdir(&from).await;
+                node.mkdir(&to).await;
+                let sent = json!({"nodes": [from], "target": to, "targetParent": true});
+                let job = begin(&node, &token, kind, &sent).await;
+                stop_job(&node, &token, &job).await;
+                let replaced = if is_target { &to } else { &from };
+                assert_eq!(
+                    node.dav("DELETE", &format!("/dav/{replaced}"), &[], "").await.status,
+                    204
+                );
+                node.mkdir(replaced).await;
+                jobs.push((job, from, to));
+            }
+        }
+    }
+    let worker = node.start_worker();
+    for (job, from, to) in jobs {
+        let second = text_of(&again(&node, &job).await.json()["JobUuid"]);
+        assert_eq!(end_of(&node, &token, &second).await["Status"], "Error", "{from} to {to}");
+        assert!(node.names(&token, &to).await.is_empty(), "{from} has arrived in {to}");
+        assert!(node.stat(&token, &from).await["Uuid"].is_string(), "{from} is gone");
+    }
+    worker.stop().await;
+    node.stop().await;
+}

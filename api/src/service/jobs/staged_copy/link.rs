@@ -64,7 +64,7 @@ impl StagedCopy<'_> {
         self.running.save().await?;
         let mut moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
         if seen.is_some() {
-            moved.target_condition.clone_from(&seen);
+            moved.target_condition = self.endpoints.in_same_folder(seen.clone());
         }
         let what = tree_command::What::MoveEntry(moved);
         let linked =
