@@ -12,6 +12,8 @@ use axum::extract::multipart::Field;
 use axum::extract::{FromRequest, Multipart, Request};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
+use percent_encoding::percent_decode_str;
+use skep_metadata::wire::meta::v1::{Entry, Precondition};
 use tokio::sync::mpsc;
 
 use crate::app::Caller;
@@ -33,6 +35,9 @@ const FILES: usize = 1_000;
 const AHEAD_BYTES: usize = 128 * 1024;
 /// The maximum length of the `proof` field, in bytes.
 const PROOF_BYTES: usize = 1_024;
+
+/// A file field whose file name is percent-encoded. A plain form cannot carry every name.
+const ENCODED_FILE: &str = "encoded-file";
 
 /// The number of bytes that the parser has consumed since it last produced output.
 #[derive(Clone, Default)]
@@ -105,6 +110,8 @@ async fn store_all(
         Multipart::from_request(request, &()).await.map_err(|error| bad(&error.body_text()))?;
     let mut proven = session.is_none();
     let mut stored = 0;
+    // The folder that got the first file must get the others too.
+    let mut within = Vec::new();
     while let Some(field) =
         ahead.found(form.next_field().await).map_err(|error| bad(&error.body_text()))?
     {
@@ -117,16 +124,15 @@ async fn store_all(
                 }
                 proven = true;
             }
-            Some("file") if proven && stored < FILES => {
-                // If no file was selected, browsers send a field with an empty file name.
-                let Some(name) = field.file_name().map(file_name).filter(|name| !name.is_empty())
-                else {
-                    continue;
-                };
-                store(caller, &folder.child(&name)?, field, ahead).await?;
+            // If no file was selected, browsers send a field with an empty file name.
+            Some("file") if proven && field.file_name() == Some("") => {}
+            Some("file" | ENCODED_FILE) if proven && stored < FILES => {
+                let name = name_in(&field).ok_or_else(|| bad("the file's name cannot be read"))?;
+                let file = store(caller, &folder.child(&name)?, within, field, ahead).await?;
+                within = vec![file.parent];
                 stored += 1;
             }
-            Some("file") if proven => {
+            Some("file" | ENCODED_FILE) if proven => {
                 return Err(Failure::new(
                     ErrorCode::TooLarge,
                     format!("a form may contain at most {FILES} files"),
@@ -157,9 +163,21 @@ async fn short_text(mut field: Field<'_>, ahead: &ReadAhead) -> Result<String, F
     String::from_utf8(text).map_err(|_other| bad("proof: must be UTF-8"))
 }
 
-/// Strips the directory path that some browsers send with a file name.
+/// Returns the name of the file in a field.
+fn name_in(field: &Field<'_>) -> Option<String> {
+    let sent = field.file_name()?;
+    if field.name() == Some(ENCODED_FILE) {
+        return Some(percent_decode_str(sent).decode_utf8().ok()?.into_owned());
+    }
+    Some(file_name(sent))
+}
+
+/// Strips the directory path that some browsers send with a file name, and restores its quotes.
+/// Source: HTML Standard, "multipart/form-data encoding algorithm".
 fn file_name(sent: &str) -> String {
-    sent.rsplit(['/', '\\']).next().unwrap_or_default().to_owned()
+    let is_windows_path = sent.get(1..3) == Some(":\\") || sent.starts_with("\\\\");
+    let name = sent.rsplit(|sign| sign == '/' || (sign == '\\' && is_windows_path)).next();
+    name.unwrap_or_default().replace("%22", "\"")
 }
 
 /// Stores one file. The field borrows the form and cannot become an owned stream, so it is copied
@@ -167,22 +185,24 @@ fn file_name(sent: &str) -> String {
 async fn store(
     caller: &Caller,
     path: &UserPath,
+    within: Vec<Bytes>,
     field: Field<'_>,
     ahead: &ReadAhead,
-) -> Result<(), Failure> {
+) -> Result<Entry, Failure> {
     let proof = caller.at::<WriteContent>(path)?;
     let media_type = field
         .content_type()
         .filter(|kind| *kind != "application/octet-stream")
         .unwrap_or_default()
         .to_owned();
-    let request = PutRequest { media_type, ..PutRequest::default() };
+    let condition = Some(Precondition { within, ..Precondition::default() });
+    let request = PutRequest { media_type, condition, ..PutRequest::default() };
     let (sender, mut receiver) = mpsc::channel::<Result<Bytes, BodyError>>(PIECES_WAITING);
     let body: ByteStream = Box::pin(stream::poll_fn(move |context| receiver.poll_recv(context)));
     let context = caller.context().continued();
     let writing = caller.service().put_file(proof, request, body, &context);
     let (put, ()) = tokio::join!(writing, pump(field, sender, ahead));
-    put.map(|_put| ())
+    put.map(|put| put.entry)
 }
 
 /// Forwards the data of a field until it ends or the receiver is dropped.

@@ -23,7 +23,7 @@ use serde::Deserialize;
 use skep_metadata::state::rights::bits;
 
 use self::layout::FolderLayout;
-use self::visit::{Arrival, Visit};
+use self::visit::{Arrival, OpenLink, Visit};
 use crate::app::App;
 use crate::auth::credentials::Credentials;
 use crate::auth::secret::Secret;
@@ -98,7 +98,8 @@ async fn serve(
         is_webdav,
     };
     let visit = Visit::begin(app, arrival, &context.continued()).await?;
-    let mut response = act(&visit, address, parts, body).await.map_err(for_strangers)?;
+    let acted = act(&visit, address, parts, body).await;
+    let mut response = acted.map_err(|failure| for_strangers(failure, &visit.link))?;
     if !visit.has_returned {
         let is_secure = parts.extensions.get::<Transport>().is_some_and(|used| used.secure);
         let cookie = format!(
@@ -134,6 +135,9 @@ async fn act(
         ("upload", "POST") => {
             let (folder, form) = (visit.path(&below)?, Request::from_parts(parts.clone(), body));
             let stored = form_upload::store_files(&visit.caller, &folder, form, None).await?;
+            if stored == 0 {
+                return Err(Failure::new(ErrorCode::BadRequest, "choose a file to upload"));
+            }
             // The page's script sends one file per request, and needs no page (RFC 7240).
             if page::accepts(&parts.headers, HeaderName::from_static("prefer"), "return=minimal") {
                 return Ok(StatusCode::NO_CONTENT.into_response());
@@ -144,12 +148,15 @@ async fn act(
     }
 }
 
-/// Removes details that name the people behind a link, or say how much they store.
-fn for_strangers(mut failure: Failure) -> Failure {
+/// Removes details that name a link's people or workspace, or say how much they store.
+fn for_strangers(mut failure: Failure, link: &OpenLink) -> Failure {
+    let slug = &link.share.slug;
+    let below = failure.detail.replace(&format!("{slug}/"), "").replace(slug, &link.label);
     let detail = match failure.code {
         ErrorCode::QuotaExceeded | ErrorCode::NoSpace => "there is no room for more files here",
         ErrorCode::Locked => "this folder is locked; try again later",
-        _ => return failure,
+        ErrorCode::ParentNotFound => "this folder does not exist; it may have been moved",
+        _ => &below,
     };
     detail.clone_into(&mut failure.detail);
     failure

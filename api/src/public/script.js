@@ -1,6 +1,8 @@
 // Adds the upload tray and keyboard shortcuts to the page of a public link.
 //
-// Invariant: a file is sent again only if the visitor asks, because each copy is stored.
+// Invariants:
+// - A file is sent again only if the visitor asks, because each copy is stored.
+// - The script never leaves the page by itself, because a file can be dropped at any moment.
 
 const RUNNING_MAX = 3;
 
@@ -9,6 +11,7 @@ const [form, tray, keys] = [find('.upload'), find('.tray'), find('.keys')];
 
 /** The uploads. Their `state` is `queued`, `running`, `failed` or `done`. */
 let uploads = [];
+const receipt = new XMLHttpRequest();
 const inState = (...states) => uploads.filter(({ state }) => states.includes(state));
 
 function add(file, isFolder) {
@@ -55,7 +58,7 @@ function showTotal() {
 
 function send(upload) {
   const [{ call, file }, body] = [upload, new FormData()];
-  body.append('file', file);
+  body.append('encoded-file', file, encodeURIComponent(file.name));
   enter(upload, 'running');
   call.open('POST', form.action);
   call.setRequestHeader('prefer', 'return=minimal');
@@ -85,13 +88,30 @@ function advance() {
     `${done} / ${uploads.length}`,
   );
   showTotal();
-  // The server's page shows the new files and the receipt.
-  if (done > 0 && done === uploads.length) location.replace(`?sent=${done}`);
+  receipt.abort();
+  if (done > 0 && done === uploads.length) showReceipt();
+}
+
+/** Replaces everything above the form with the server's page, which shows the new files. */
+function showReceipt() {
+  receipt.open('GET', `?sent=${uploads.length}`);
+  receipt.responseType = 'document';
+  receipt.onload = () => {
+    if (receipt.status !== 200) return;
+    const above = (page) => page.querySelectorAll('main > :has(~ .upload)');
+    above(document).forEach((old) => old.remove());
+    form.before(...above(receipt.response));
+    find('header').replaceWith(find('header', receipt.response));
+    for (const { line } of uploads.splice(0)) line.remove();
+    advance();
+  };
+  receipt.send();
 }
 
 function takeOverForm() {
   const input = find('input', form);
   find('button', form).hidden = true;
+  find('label', form).className = 'btn';
   find('.drop', form).hidden = false;
   input.required = false;
   input.onchange = () => {
@@ -134,7 +154,7 @@ function actionOf(key) {
   const control = {
     Backspace: find('.trail a:last-of-type'),
     v: find('.layouts a:not([aria-current])'),
-    d: focused ? find('.btn-icon', focused) : find('header .btn'),
+    d: focused ? find('td .btn-icon', focused) : find('header .btn'),
     u: find('.upload input'),
   }[key];
   return control ? () => control.click() : move(key);

@@ -98,6 +98,52 @@ async fn an_upload_by_the_script_gets_no_page() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_uploaded_file_keeps_its_name_or_is_refused() {
+    let office = Office::open().await;
+    let link = office.link(PLANS, json!({"Permissions": ["Upload"]})).await;
+    let path = format!("{}/upload", link.url);
+    let headers =
+        [("content-type", "multipart/form-data; boundary=b"), ("prefer", "return=minimal")];
+    for (field, sent, stored) in [
+        ("encoded-file", "report%5C", Some("report%5C")),
+        ("encoded-file", "50%2522", Some("50%2522")),
+        ("encoded-file", "a%2Fb", None),
+        ("file", "a\\b.txt", Some("a%5Cb.txt")),
+        ("file", "say%22hi%22", Some("say%22hi%22")),
+        ("file", "report\\", None),
+        ("file", "", None),
+    ] {
+        let head = format!("Content-Disposition: form-data; name=\"{field}\"; filename=\"{sent}\"");
+        let body = format!("--b\r\n{head}\r\n\r\nx\r\n--b--");
+        let answer = office.node.visit("POST", &path, &headers, &body).await;
+        assert_eq!(answer.status, if stored.is_some() { 204 } else { 400 }, "{sent}");
+        if let Some(name) = stored {
+            let file = office.send(&office.ana, "GET", &format!("/dav/{PLANS}/{name}")).await;
+            assert_eq!(file.text(), "x", "{sent}");
+        }
+    }
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refusal_does_not_name_the_workspace_of_a_link() {
+    let office = Office::open().await;
+    let link = office.link(PLANS, json!({"Permissions": ["Preview", "Upload"]})).await;
+    let field = "Content-Disposition: form-data; name=\"file\"; filename=\"cv\"";
+    let body = format!("--b\r\n{field}\r\n\r\nx\r\n--b--");
+    let form = [("content-type", "multipart/form-data; boundary=b")];
+    for (method, below) in [("POST", "upload/gone"), ("POST", "upload/plan.txt"), ("GET", "dav/x")]
+    {
+        let answer =
+            office.node.visit(method, &format!("{}/{below}", link.url), &form, &body).await;
+        let text = answer.text();
+        assert!(answer.status.is_client_error(), "{text}");
+        assert!(!text.contains("link-") && !text.contains("create it"), "{text}");
+    }
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_closed_link_looks_like_an_unknown_one() {
     let office = Office::open().await;
     office.write("personal-files/gone.txt", "gone").await;
