@@ -1,8 +1,9 @@
 // The script and options of public links, and what the file page adds where a browser allows it.
 
 import { randomBytes } from 'node:crypto';
-import type { Page } from '@playwright/test';
-import { button, choose, folderWith, names, row } from './support/files';
+import { mkdirSync } from 'node:fs';
+import type { Page, Route } from '@playwright/test';
+import { button, choose, folderWith, names, replaceFolder, row } from './support/files';
 import { checkAccessibility, expect, signIn, test, type Client } from './support/fixture';
 import { exifSegment } from './support/photo';
 import { goTo, press, submit } from './support/steps';
@@ -38,6 +39,32 @@ test('visitors upload through a tray, and retry what failed @long', async ({ pag
   await expect(page.getByRole('status')).toHaveText('2 files uploaded.');
   await expect(page.locator('a.item')).toHaveText(['offer.txt', 'terms.txt']);
   expect(String(await admin.get(`${folder}/offer.txt`))).toBe('offer');
+});
+
+test('a file that is added while the receipt loads is stored, once @long', async ({
+  page,
+  admin,
+}) => {
+  const folder = await folderWith(admin);
+  await page.goto((await createLink(admin, folder, ['Preview', 'Upload'])).LinkUrl);
+  const hold = (url: string | RegExp) =>
+    new Promise<Route>((resolve) => void page.route(url, resolve));
+  const add = (name: string) =>
+    page.evaluate((name) => {
+      const dataTransfer = new DataTransfer();
+      dataTransfer.items.add(new File(['text'], name));
+      document.dispatchEvent(new DragEvent('drop', { dataTransfer }));
+    }, name);
+  const receipt = hold(/sent=1/);
+  await add('say "hi"');
+  expect((await receipt).request().isNavigationRequest()).toBe(false);
+  const second = hold('**/upload');
+  await add('report\\');
+  const stored = await (await second).fetch();
+  await button(page, 'Cancel').press('d');
+  await (await second).fulfill({ response: stored });
+  await expect(page.getByRole('status')).toHaveText('2 files uploaded.');
+  await expect(page.locator('a.item')).toHaveText(['report\\', 'say "hi"']);
 });
 
 test('visitors browse, switch the layout and download by keys @long', async ({ page, admin }) => {
@@ -119,12 +146,8 @@ test('a dragged file carries its download, also from the past @long', async ({ p
   expect(await draggedContent()).toBe('first');
 });
 
-test('a dropped file resumes after a reload without being chosen @long', async ({
-  page,
-  admin,
-}) => {
-  const [folder, bytes] = [await folderWith(admin), Buffer.alloc(TWO_PARTS, 7)];
-  await signIn(page, admin, `/f/${folder}`);
+/** Drops the folder `Survey` into the open folder, and pauses its file after the first part. */
+async function dropAndPause(page: Page) {
   // A test cannot answer the prompt for a real file, so the handle is one of the origin's own.
   await page.evaluate(async (length) => {
     const root = await navigator.storage.getDirectory();
@@ -134,16 +157,54 @@ test('a dropped file resumes after a reload without being chosen @long', async (
     await writer.close();
     Object.assign(DataTransferItem.prototype, { getAsFileSystemHandle: async () => handle });
   }, TWO_PARTS);
-  const dropped = onDisk('Survey/big', bytes).replace(/\/big$/, '');
+  const dropped = onDisk('Survey/big', Buffer.alloc(TWO_PARTS, 7)).replace(/\/big$/, '');
   await expect(page.getByText('This folder is empty')).toBeVisible();
   const { sent } = await uploadFirstPart(page, dropped, (page, path) => dropFiles(page, [path]));
   await press(page, 'Pause all');
   page.on('dialog', (question) => question.accept());
+  return sent;
+}
+
+test('a dropped file resumes after a reload without being chosen @long', async ({
+  page,
+  admin,
+}) => {
+  const [folder, bytes] = [await folderWith(admin), Buffer.alloc(TWO_PARTS, 7)];
+  await signIn(page, admin, `/f/${folder}`);
+  const sent = await dropAndPause(page);
   await page.reload();
   await press(page, 'Resume');
   await expect(page.getByText('1 file uploaded')).toBeVisible();
   expect(sent).toEqual(['1']);
   expect(bytes.equals(await admin.get(`${folder}/Survey/big`))).toBe(true);
+});
+
+test('a dropped file does not resume into a namesake of its folder @long', async ({
+  page,
+  admin,
+}) => {
+  const folder = await folderWith(admin);
+  await signIn(page, admin, `/f/${folder}`);
+  await dropAndPause(page);
+  await replaceFolder(admin, folder);
+  await page.reload();
+  await press(page, 'Resume');
+  await expect(page.getByText('1 failed')).toBeVisible();
+  expect((await admin.send('GET', `/a/tree/stat/${folder}/Survey`)).status).toBe(404);
+});
+
+test('an empty folder is not dropped into a namesake @long', async ({ page, admin }) => {
+  const [folder, dropped] = [await folderWith(admin), test.info().outputPath('Survey')];
+  mkdirSync(`${dropped}/Empty`, { recursive: true });
+  await signIn(page, admin, `/f/${folder}`);
+  await expect(page.getByText('This folder is empty')).toBeVisible();
+  await page.route('**/a/tree/stat/**/Survey', async (route) => {
+    await replaceFolder(admin, folder);
+    await route.continue();
+  });
+  await dropFiles(page, [dropped]);
+  await expect(page.getByText('left out: Survey/Empty')).toBeVisible();
+  expect((await admin.send('GET', `/a/tree/stat/${folder}/Survey`)).status).toBe(404);
 });
 
 test('a missing script reloads the page once, but not during an upload @long', async ({

@@ -9,20 +9,24 @@
 
   type Props = ComponentProps<typeof Dialog> & {
     calls: Call[];
+    /** Runs before the calls, and throws to prevent them. */
+    check?: () => Promise<void>;
     command?: string;
     text?: string;
     /** The name that must be typed to confirm a change that cannot be undone. */
     confirmation?: string;
   };
-  let { calls, command, text, confirmation, disabled, children, ...dialog }: Props = $props();
+  let { calls, check, command, text, confirmation, disabled, children, ...dialog }: Props =
+    $props();
   let typed = $state('');
+
+  async function onsubmit() {
+    await check?.();
+    return send(calls);
+  }
 </script>
 
-<Dialog
-  onsubmit={() => send(calls)}
-  disabled={disabled || typed !== (confirmation ?? '')}
-  {...dialog}
->
+<Dialog {onsubmit} disabled={disabled || typed !== (confirmation ?? '')} {...dialog}>
   {#if text}<p>{text}</p>{/if}
   {@render children?.()}
   {#if confirmation}<TextField label={t`Type ${confirmation} to confirm`} bind:value={typed} />{/if}

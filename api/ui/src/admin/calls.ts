@@ -2,6 +2,7 @@
 
 import { del, post, put } from '../core/api';
 import { changed } from '../core/changes.svelte';
+import { t } from '../language/language';
 
 export type Call = [method: 'PUT' | 'POST' | 'DELETE', path: string, body?: object];
 
@@ -15,6 +16,12 @@ export async function send<T>(calls: Call[]) {
     changed();
   }
   return response as T;
+}
+
+/** Guards a call that replaces a whole record, and so would undo somebody else's change. */
+export function refuseIfChanged<T>(shown: T, latest: T) {
+  if (JSON.stringify(shown) !== JSON.stringify(latest))
+    throw new Error(t`Somebody has changed this meanwhile. Open it again.`);
 }
 
 const quote = (word: string) =>

@@ -10,6 +10,7 @@ interface Change {
   name: string;
   text: string;
   call: Call;
+  check?: () => Promise<void>;
   command?: string;
   confirmation?: string;
 }

@@ -80,6 +80,8 @@
   }
 
   const dateOf = (message?: Message) => message && formatDate(Number(message.Timestamp));
+  const dayOf = (message: Message) =>
+    dateOf(message) === formatDate(Date.now() / 1000) ? t`Today` : dateOf(message);
 
   function send(event: Event) {
     event.preventDefault();
@@ -120,7 +122,7 @@
     {const name = $derived(message.Info.AuthorName || message.Author)}
     {const path = $derived(attachedPath(message.Message))}
     {#if dateOf(message) !== dateOf(room.messages[index - 1])}<span class="day">
-        {dateOf(message)}
+        {dayOf(message)}
       </span>{/if}
     <div class="msg">
       <Avatar {name} size="m" />

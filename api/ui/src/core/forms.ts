@@ -33,6 +33,31 @@ export const randomUuid = () => draw('0123456789abcdef', 'xxxxxxxx-xxxx-4xxx-8xx
 export const toggled = <T>(list: T[], value: T) =>
   list.includes(value) ? list.filter((other) => other !== value) : [...list, value];
 
+/** A value as a form first showed it, as it was edited there, and as it is stored now. */
+interface Versions<T> {
+  shown: T;
+  edited: T;
+  latest: T;
+}
+
+/** Takes from a form only the fields that were edited, as others may have changed the rest. */
+export const mergedFields = <T extends object>({ shown, edited, latest }: Versions<T>): T => ({
+  ...latest,
+  ...Object.fromEntries(Object.entries(edited).filter(([key, it]) => it !== shown[key as keyof T])),
+});
+
+/** Applies to the latest list only the additions and removals that were made in a form. */
+export function mergedList<T>(lists: Versions<T[]>, keyOf: (item: T) => string = String) {
+  const [shown, edited, latest] = [lists.shown, lists.edited, lists.latest].map((list) => {
+    const keys = new Set(list.map(keyOf));
+    return (item: T) => keys.has(keyOf(item));
+  });
+  return [
+    ...lists.latest.filter((item) => edited(item) || !shown(item)),
+    ...lists.edited.filter((item) => !shown(item) && !latest(item)),
+  ];
+}
+
 /** Sends a query once typing pauses. It reads `body` at once, so a resource depends on all of it. */
 export async function debounced<T>(path: string, body: object | undefined, signal: AbortSignal) {
   const text = JSON.stringify(body);

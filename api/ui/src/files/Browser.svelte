@@ -10,7 +10,7 @@
   import IconButton from '../ui/IconButton.svelte';
   import { commandsFor, isInBin, paste, putOnClipboard } from './commands';
   import { dropTarget } from './drag';
-  import { locationOf, type Item } from './item';
+  import { locationOf, shortLocationOf, type Item } from './item';
   import ItemList from './list/ItemList.svelte';
   import type { Listing } from './listing';
   import type { Order } from './order';
@@ -127,7 +127,7 @@
 <svelte:window {onkeydown} />
 
 {#snippet location(item: Item)}<span class="clip" title={locationOf(item.path)}>
-    {locationOf(item.path)}
+    {shortLocationOf(item.path)}
   </span>{/snippet}
 
 <main class="main" aria-busy={isLoading} {@attach dropTarget(writable)}>

@@ -59,6 +59,12 @@ export const trailOf = (path: string) =>
 
 export const locationOf = (path: string) => trailOf(parentOf(path)).map(labelOf).join(' › ');
 
+/** Like `locationOf`, but leaves out the middle of a deep path, so that its end stays visible. */
+export function shortLocationOf(path: string) {
+  const labels = trailOf(parentOf(path)).map(labelOf);
+  return (labels.length > 3 ? [labels[0], '…', labels.at(-1)] : labels).join(' › ');
+}
+
 export const describe = (items: Item[]) =>
   items.length === 1 ? labelOf(items[0].path) : plural(items.length, 'item');
 

@@ -41,11 +41,12 @@
 
   async function showVisibility() {
     const target = path;
-    const of = await get<User | Role>(target);
+    const load = () => get<User | Role>(target);
     openDialog(VisibilityDialog, {
       name: contact.Label,
       seen: t`${contact.Label} in Contacts`,
-      of,
+      of: await load(),
+      load,
       save: (Policies) => put(target, { Policies }),
     });
   }

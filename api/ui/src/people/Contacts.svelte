@@ -65,22 +65,24 @@
         bind:value={() => filter.search, (search) => show({ search })}
       />
     </label>
-    <div class="line wrap alphabet" role="group" aria-label={t`Jump to a name`}>
-      {#each 'abcdefghijklmnopqrstuvwxyz' as letter (letter)}
-        <button
-          class="btn-icon btn-icon-s small"
-          aria-pressed={filter.after === letter}
-          onclick={() => show({ after: letter })}
-        >
-          {letter.toUpperCase()}
-        </button>
-      {/each}
-    </div>
+    {#if filter.after || page.value?.Next}
+      <div class="line wrap alphabet" role="group" aria-label={t`Jump to a name`}>
+        {#each 'abcdefghijklmnopqrstuvwxyz' as letter (letter)}
+          <button
+            class="btn-icon btn-icon-s small"
+            aria-pressed={filter.after === letter}
+            onclick={() => show({ after: letter })}
+          >
+            {letter.toUpperCase()}
+          </button>
+        {/each}
+      </div>
+    {/if}
     <Loaded resource={page}>
       {#snippet children({ Contacts, Next, Externals })}
         <Table
           label={t`Contacts`}
-          columns={[t`Name`, t`Details`, t`Shared cells`]}
+          columns={[t`Name`, filter.kind === 'teams' ? t`Members` : t`Email`, t`Shared cells`]}
           rows={Contacts}
           empty={filter.search || filter.after.length === 1
             ? t`Nobody matches “${filter.search || filter.after.toUpperCase()}”.`
@@ -88,7 +90,11 @@
         >
           {#snippet cells(contact)}
             <td>
-              <button class="row-link line" onclick={() => (chosenId = contact.Uuid)}>
+              <button
+                class="row-link line"
+                aria-current={contact === chosen}
+                onclick={() => (chosenId = contact.Uuid)}
+              >
                 <PartyName party={contact} />
               </button>
             </td>

@@ -1,6 +1,7 @@
 <!-- Edits who can see and edit a person, team, cell or public link. -->
 <script lang="ts">
   import { changed } from '../core/changes.svelte';
+  import { mergedList } from '../core/forms';
   import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import Icon from '../ui/Icon.svelte';
@@ -17,14 +18,17 @@
     /** Completes the sentence "These people can see …". */
     seen: string;
     of: { Policies?: VisibilityRow[] | null; PoliciesContextEditable: boolean };
+    /** Reads the rules again, because somebody else may have changed them. */
+    load: () => Promise<Props['of']>;
     save: (rows: VisibilityRow[]) => Promise<unknown>;
     onclose: () => void;
   }
-  let { name, seen, of, save, onclose }: Props = $props();
+  let { name, seen, of, load, save, onclose }: Props = $props();
 
   const id = $props.id();
   const isEditable = of.PoliciesContextEditable;
-  let rows = $state(of.Policies ?? []);
+  const shown = of.Policies ?? [];
+  let rows = $state([...shown]);
   let subjects = $state([...new Set([...rows.map((row) => row.Subject), COLLEAGUES])]);
 
   const rowsFor = (subject: string, action: string) =>
@@ -37,7 +41,8 @@
   }
 
   async function onsubmit() {
-    await save(rows);
+    const lists = { shown, edited: rows, latest: (await load()).Policies ?? [] };
+    await save(mergedList(lists, (row) => `${row.Subject} ${row.Action} ${row.Effect}`));
     changed();
   }
 </script>

@@ -1,9 +1,17 @@
 <!-- Creates a public link to an item, or edits one. It stays open to show the new address. -->
 <script lang="ts">
-  import { get, messageOf, put, retrying } from '../core/api';
+  import { get, messageOf, put } from '../core/api';
   import { changed } from '../core/changes.svelte';
   import { formatDate, formatList } from '../core/format';
-  import { dayOf, endOfDay, nowSeconds, randomPassword, startOfDay } from '../core/forms';
+  import {
+    dayOf,
+    endOfDay,
+    mergedFields,
+    mergedList,
+    nowSeconds,
+    randomPassword,
+    startOfDay,
+  } from '../core/forms';
   import { resource } from '../core/resource.svelte';
   import type { Schema } from '../core/schema';
   import type { Item } from '../files/item';
@@ -17,12 +25,13 @@
   import SelectField from '../ui/SelectField.svelte';
   import TextField from '../ui/TextField.svelte';
   import LinkAddress from './LinkAddress.svelte';
-  import { downloadsOf, type Link } from './shares';
+  import { downloadsOf, lastName, reread, type Link } from './shares';
 
   const DAY_SECONDS = 86_400;
   let { item, link: stored, onclose }: { item?: Item; link?: Link; onclose: () => void } = $props();
 
   const isFolder = item?.isFolder ?? stored?.RootNodes[0]?.Type === 'COLLECTION';
+  const name = item?.name ?? (lastName(stored?.RootNodes[0]?.Path ?? '') || stored?.Label);
   const VERBS: Record<string, string> = {
     Preview: t`View`,
     Download: t`Download`,
@@ -74,42 +83,33 @@
     password = isRequired && !link?.PasswordRequired ? randomPassword() : '';
   }
 
-  const reread = ({ Uuid }: Link) =>
-    retrying('GET', `/a/share/link/${Uuid}`, {}, async (response) => ({
-      link: (await response.json()) as Link,
-      // A proxy that compresses the response marks its ETag as weak.
-      headers: { 'if-match': response.headers.get('etag')!.replace('W/', '') },
-    }));
-
   /** Applies only what was edited here, because somebody else may have changed the rest. */
-  function withEdits(latest?: Link): typeof form {
-    const [before, now] = [formOf(link), formOf(latest)];
-    const edits = Object.entries(form).filter(
-      ([key, value]) => value !== before[key as keyof typeof before],
-    );
-    const permissions = [...new Set([...form.permissions, ...now.permissions])].filter((verb) => {
-      const isEdited = form.permissions.includes(verb) !== before.permissions.includes(verb);
-      return (isEdited ? form : now).permissions.includes(verb);
-    });
-    return { ...now, ...Object.fromEntries(edits), permissions };
+  function withEdits(stored?: Link) {
+    const [shown, latest] = [formOf(link), formOf(stored)];
+    const merged = (listOf: (values: typeof form) => string[]) =>
+      mergedList({ shown: listOf(shown), edited: listOf(form), latest: listOf(latest) });
+    return {
+      ...mergedFields({ shown, edited: form, latest }),
+      permissions: merged(({ permissions }) => permissions),
+      names: merged(({ recipients }) => recipients.split('\n').map((name) => name.trim())),
+    };
   }
 
   async function onsubmit() {
     if (isSaved) return true;
     const latest = link && (await reread(link));
-    const wanted = withEdits(latest?.link);
+    const wanted = withEdits(latest?.share);
     const newPassword = password === savedPassword ? '' : password;
-    const names = wanted.recipients.split('\n').map((name) => name.trim());
     const body = {
       ShareLink: {
-        ...(latest?.link ?? { RootNodes: [{ Uuid: item!.id, Path: item!.path }] }),
+        ...(latest?.share ?? { RootNodes: [{ Uuid: item!.id, Path: item!.path }] }),
         Label: wanted.label,
         Permissions: wanted.permissions,
-        AccessStart: startOfDay(wanted.starts, latest?.link.AccessStart),
-        AccessEnd: endOfDay(wanted.expires, latest?.link.AccessEnd),
+        AccessStart: startOfDay(wanted.starts, latest?.share.AccessStart),
+        AccessEnd: endOfDay(wanted.expires, latest?.share.AccessEnd),
         MaxDownloads: wanted.downloadsMax ?? 0,
         ViewTemplateName: wanted.layout,
-        TargetUsers: Object.fromEntries(names.filter(Boolean).map((name) => [name, {}])),
+        TargetUsers: Object.fromEntries(wanted.names.filter(Boolean).map((name) => [name, {}])),
         RestrictToTargetUsers: wanted.onlyRecipients,
       },
       PasswordEnabled: wanted.hasPassword || !!newPassword,
@@ -124,7 +124,7 @@
 </script>
 
 <Dialog
-  title={t`Public link to ${item?.name ?? link?.Label}`}
+  title={t`Public link to ${name}`}
   action={isSaved ? t`Done` : link ? t`Save link` : t`Create link`}
   disabled={!verbs.length}
   finished={!!isSaved}

@@ -3,14 +3,14 @@
   import { messageOf, patch, put } from '../core/api';
   import { changed } from '../core/changes.svelte';
   import { formatDate, formatList, plural } from '../core/format';
-  import { dayOf, debounced, endOfDay, toggled } from '../core/forms';
+  import { dayOf, debounced, endOfDay, mergedFields, mergedList, toggled } from '../core/forms';
   import { report } from '../core/overlays.svelte';
   import { resource } from '../core/resource.svelte';
   import { folderUrl, navigate } from '../core/router.svelte';
   import type { Schema } from '../core/schema';
   import { session } from '../core/session.svelte';
   import { refreshWorkspaces } from '../core/workspaces';
-  import type { Item } from '../files/item';
+  import { kindOf, type Item } from '../files/item';
   import { t } from '../language/language';
   import type { Party } from '../people/contacts';
   import PartyName from '../people/PartyName.svelte';
@@ -24,7 +24,7 @@
   import PathField from '../ui/PathField.svelte';
   import Problem from '../ui/Problem.svelte';
   import TextField from '../ui/TextField.svelte';
-  import { grantOf, lastName, membersOf, type Cell, type Member } from './shares';
+  import { grantOf, lastName, membersOf, reread, type Cell, type Member } from './shares';
 
   interface Props {
     items: Item[];
@@ -38,8 +38,9 @@
   const canManage = cell?.CanManage ?? true;
   const canEdit = cell?.CanEdit ?? true;
   const storedMembers = cell ? membersOf(cell).filter(({ Uuid }) => Uuid !== owner.Uuid) : [];
+  const rootsOf = ({ RootNodes }: Cell) => RootNodes.map(({ Uuid, Path }) => ({ Uuid, Path }));
   const firstRoots: { Uuid?: string; Path: string }[] = cell
-    ? cell.RootNodes.map(({ Uuid, Path }) => ({ Uuid, Path }))
+    ? rootsOf(cell)
     : items.map(({ id, path }) => ({ Uuid: id, Path: path }));
 
   let name = $state(
@@ -76,6 +77,15 @@
       : undefined,
   );
 
+  function iconOf(path: string) {
+    const isFolder = cell
+      ? cell.RootNodes.some(({ Path, Type }) => Path === path && Type === 'COLLECTION')
+      : items.some((item) => item.path === path && item.isFolder);
+    // The kind of an item that was just added is not known.
+    if (firstRoots.some(({ Path }) => Path === path))
+      return kindOf({ name: lastName(path), isFolder });
+  }
+
   function addItem() {
     roots = [...roots, { Path: newPath }];
     newPath = '';
@@ -87,7 +97,7 @@
     navigate(folderUrl(created.Slug));
   }
 
-  /** Sends only the members that changed, so that a stale dialog brings nobody back. */
+  /** Sends only what was edited here, so that a stale dialog brings no member or file back. */
   async function update() {
     const isStored = (member: Member) =>
       storedMembers.some(({ Uuid, canEdit }) => Uuid === member.Uuid && canEdit === member.canEdit);
@@ -95,8 +105,30 @@
     const Remove = storedMembers.map(({ Uuid }) => Uuid).filter((id) => !ACLs[id]);
     if (Add.length || Remove.length)
       await patch(`/a/skep/share/cell/${cell!.Uuid}/members`, { Add, Remove });
-    await put('/a/share/cell', body);
+    const { share, headers } = await reread(cell!);
+    await put('/a/share/cell', withEdits(share), { headers });
     changed();
+  }
+
+  function withEdits(latest: Cell) {
+    const fieldsOf = ({ Label, Description, AccessEnd, Chat }: Cell) => ({
+      Label,
+      Description,
+      AccessEnd: Number(AccessEnd),
+      Chat,
+    });
+    const { Label, Description, AccessEnd } = body.Room;
+    const { Chat, ...fields } = mergedFields({
+      shown: fieldsOf(cell!),
+      edited: { Label, Description, AccessEnd, Chat: hasChat },
+      latest: fieldsOf(latest),
+    });
+    const lists = { shown: firstRoots, edited: roots, latest: rootsOf(latest) };
+    const RootNodes = body.Room.RootNodes && mergedList(lists, ({ Uuid, Path }) => Uuid ?? Path);
+    // The server takes an empty list to mean that the files stay as they are.
+    if (RootNodes?.length === 0)
+      throw new Error(t`Somebody has changed this meanwhile. Open it again.`);
+    return { Room: { Uuid: latest.Uuid, ...fields, RootNodes }, Chat };
   }
 </script>
 
@@ -112,6 +144,7 @@
       <span class="label">{t`Files`}</span>
       <div class="line wrap">
         {#each roots as root (root)}<Chip
+            icon={iconOf(root.Path)}
             label={lastName(root.Path)}
             onremove={canManage && roots.length > 1
               ? () => (roots = toggled(roots, root))

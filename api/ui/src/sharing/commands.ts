@@ -11,7 +11,7 @@ import VisibilityDialog from '../people/VisibilityDialog.svelte';
 import Confirm from '../ui/Confirm.svelte';
 import LinkDialog from './LinkDialog.svelte';
 import ShareDialog from './ShareDialog.svelte';
-import { addressOf, isLink, type Cell, type Link } from './shares';
+import { addressOf, isLink, reread, type Cell, type Link } from './shares';
 
 export function commandsOf(share: Cell | Link): MenuEntry[] {
   const isMember =
@@ -69,6 +69,7 @@ function showVisibility(share: Cell | Link) {
     seen: isLink(share)
       ? t`that the link exists, but not its address`
       : t`the cell’s name and members`,
+    load: async () => (await reread(share)).share,
     save: (Policies) => put('/a/share/policies', { Uuid: share.Uuid, Policies }),
   });
 }

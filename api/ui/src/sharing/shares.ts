@@ -1,4 +1,4 @@
-import { query } from '../core/api';
+import { query, retrying } from '../core/api';
 import { formatDate, plural } from '../core/format';
 import { nowSeconds } from '../core/forms';
 import type { Schema } from '../core/schema';
@@ -58,3 +58,16 @@ export const downloadsOf = ({ CurrentDownloads: used, MaxDownloads: most }: Link
   Number(most)
     ? t`${used} of ${plural(Number(most), 'download')} used`
     : plural(Number(used), 'download');
+
+/** Reads a share again. The headers make a change fail if somebody else's comes first. */
+export const reread = <T extends Cell | Link>(share: T) =>
+  retrying(
+    'GET',
+    `/a/share/${isLink(share) ? 'link' : 'cell'}/${share.Uuid}`,
+    {},
+    async (response) => ({
+      share: (await response.json()) as T,
+      // A proxy that compresses the response marks its ETag as weak.
+      headers: { 'if-match': response.headers.get('etag')!.replace('W/', '') },
+    }),
+  );

@@ -70,6 +70,9 @@
     block-size: 48px;
     overflow-wrap: anywhere;
   }
+  tr:has(:global([aria-current='true'])) {
+    background: var(--accent-soft);
+  }
   .actions {
     inline-size: var(--control);
     padding: 0;
@@ -94,6 +97,9 @@
     }
     tr :global(td:is(:first-child, :has(ol))) {
       flex-basis: 100%;
+    }
+    tr :global(td:empty) {
+      display: none;
     }
     tr :global(td[data-label]:not(:empty)::before) {
       content: attr(data-label) ': ';

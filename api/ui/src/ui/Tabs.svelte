@@ -8,6 +8,14 @@
   }
   let { tabs, value = $bindable(), label }: Props = $props();
   let list: HTMLElement;
+  const selected = $derived(tabs.findIndex(({ id }) => id === value));
+
+  // On a phone the tabs scroll sideways, and the selected one may be out of view.
+  $effect(() => {
+    const tab = list.children[selected];
+    if (tab && tab.getBoundingClientRect().right > innerWidth)
+      tab.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  });
 
   function move(event: KeyboardEvent, from: number) {
     const right = isRightToLeft ? -1 : 1;

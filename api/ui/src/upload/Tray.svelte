@@ -82,7 +82,7 @@
             ? uploads.isPaused || totals.arePaused
               ? t`Paused`
               : t`Uploading`
-            : groups.length
+            : totals.done
               ? t`${plural(totals.done, 'file')} uploaded`
               : t`Unfinished uploads`}
         </b>

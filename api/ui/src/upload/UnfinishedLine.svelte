@@ -14,23 +14,23 @@
 
   let isUnreadable = $state(false);
   const canResume = $derived(source && !isUnreadable);
+  const { path, within } = $derived(upload);
 
   async function resume() {
-    const { path } = upload;
     const file = await fileOf(source!).catch(() => undefined);
     isUnreadable = !file;
-    if (file) uploads.add(file, new Destination(parentOf(path)), nameOf(path));
+    if (file) uploads.add(file, new Destination(parentOf(path), within), nameOf(path));
     else toast(t`The browser can’t read this file any more`);
   }
 </script>
 
 <li>
-  <Icon name="pause" /><bdi class="clip">{nameOf(upload.path)}</bdi>
+  <Icon name="pause" /><bdi class="clip">{nameOf(path)}</bdi>
   <span class="sub">
     {t`${Math.floor(upload.share * 100)}% is already uploaded.`}
     <button
       class="linkish textlink"
-      onclick={() => (canResume ? resume() : chooseUploads(parentOf(upload.path), 'files'))}
+      onclick={() => (canResume ? resume() : chooseUploads(parentOf(path), 'files', within))}
     >
       {canResume ? t`Resume` : t`Choose it again`}
     </button>

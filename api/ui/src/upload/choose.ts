@@ -13,11 +13,13 @@ export function chooseFiles(take: (files: FileList) => void, what: 'files' | 'fo
   input.click();
 }
 
-export const chooseUploads = (folder: string, what: 'files' | 'folder') =>
+export function chooseUploads(folder: string, what: 'files' | 'folder', earlierIds?: string[]) {
+  // The folder can be moved while the person chooses.
+  const destination = new Destination(folder, earlierIds);
   chooseFiles((files) => {
-    const destination = new Destination(folder);
     for (const file of files) uploads.add(file, destination, file.webkitRelativePath || file.name);
   }, what);
+}
 
 export async function uploadDropped({ items }: DataTransfer, folder: string) {
   const failed: string[] = [];
@@ -33,8 +35,11 @@ export async function uploadDropped({ items }: DataTransfer, folder: string) {
         return uploads.add(file, destination, entry.fullPath.slice(1), { source });
       }
       const members = await membersOf(entry as FileSystemDirectoryEntry);
-      if (members.length === 0) await createFolder(folder + entry.fullPath, true);
       for (const member of members) await walk(member, handle);
+      if (members.length > 0) return;
+      const path = folder + entry.fullPath;
+      if (await destination.isInPlace(path)) await createFolder(path, true);
+      else failed.push(entry.fullPath.slice(1));
     } catch {
       failed.push(entry.fullPath.slice(1));
     }

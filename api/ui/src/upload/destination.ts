@@ -8,7 +8,11 @@ import { ifMissing, stat } from '../files/listing';
 export class Destination {
   #ids = new Map<string, string>();
 
-  constructor(readonly folder: string) {
+  /** A resumed upload passes the ids that were above it. Its folder may not exist yet. */
+  constructor(
+    readonly folder: string,
+    readonly earlierIds?: string[],
+  ) {
     // The files may wait behind others for a long time. After a failure, they look again.
     this.idsAbove(`${folder}/`).catch(() => {});
   }
@@ -17,21 +21,31 @@ export class Destination {
   async idsAbove(path: string) {
     // A workspace cannot be moved, and its id is not that of a folder.
     const trail = trailOf(parentOf(path)).slice(1);
-    const ids: string[] = [];
+    const ids = new Set(this.earlierIds);
     for (const folder of trail.filter((folder) => isWithin(folder, this.folder))) {
-      const id = this.#ids.get(folder) ?? (await idOf(folder));
+      const id = this.#ids.get(folder) ?? (await this.#idOf(folder));
       if (!id) break;
       this.#ids.set(folder, id);
-      ids.push(id);
+      ids.add(id);
     }
-    return ids;
+    return [...ids];
   }
-}
 
-/** Returns `undefined` if there is no such folder, or if the person may only add files to it. */
-async function idOf(path: string) {
-  const item = await stat(path).catch((error) =>
-    hasCode(error, 'forbidden') ? undefined : ifMissing(error),
-  );
-  return item?.isFolder ? item.id : undefined;
+  /** Tells whether the folders above a path are still those that were seen there. */
+  async isInPlace(path: string) {
+    await this.idsAbove(path);
+    for (const [folder, id] of this.#ids)
+      if (isWithin(path, folder) && id !== (await this.#idOf(folder))) return false;
+    return true;
+  }
+
+  /** Returns `undefined` if the folder is yet to be created, or the person may only add to it. */
+  async #idOf(path: string) {
+    const item = await stat(path).catch((error) => {
+      if (hasCode(error, 'forbidden')) return undefined;
+      if (path === this.folder && !this.earlierIds) throw error;
+      return ifMissing(error);
+    });
+    return item?.isFolder ? item.id : undefined;
+  }
 }

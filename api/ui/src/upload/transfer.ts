@@ -69,12 +69,7 @@ export class Transfer {
   async #attempt(options: RequestOptions) {
     // A file that has changed or vanished would otherwise look like a network failure.
     await this.file.slice(0, 1).arrayBuffer();
-    const headers: Record<string, string> = {
-      [this.replaces ? 'if-match' : 'if-none-match']: this.replaces ? `"${this.replaces}"` : '*',
-      'x-oc-mtime': String(Math.max(0, Math.floor(this.file.lastModified / 1000))),
-    };
-    const within = await this.destination.idsAbove(this.path);
-    if (within.length > 0) headers['x-skep-within'] = within.join();
+    const headers = await this.#conditions();
     try {
       if (this.file.size <= WHOLE_BYTES_MAX) await this.#sendWhole({ ...options, headers });
       else await this.#sendParts({ ...options, headers });
@@ -88,6 +83,15 @@ export class Transfer {
       if (!(await this.#isStoredAs(existing))) return existing;
     }
     if (this.#id) forget(this.#id);
+  }
+
+  async #conditions() {
+    const within = (await this.destination.idsAbove(this.path)).join();
+    return {
+      [this.replaces ? 'if-match' : 'if-none-match']: this.replaces ? `"${this.replaces}"` : '*',
+      'x-oc-mtime': String(Math.max(0, Math.floor(this.file.lastModified / 1000))),
+      ...(within && { 'x-skep-within': within }),
+    };
   }
 
   /** Recognises this file after the answer to its commit was lost, or when it is dropped again. */
@@ -115,7 +119,10 @@ export class Transfer {
     const [id, parts] = [(this.#id = progress.Id), Math.ceil(this.file.size / PART_BYTES)];
     if (this.source) void keepSource(id, this.source);
     for (let part = progress.Parts; part < parts; part++) {
-      note({ id, path: this.path, share: part / parts });
+      // Other uploads may have created more of the folders meanwhile.
+      const within = await this.destination.idsAbove(this.path);
+      options.signal?.throwIfAborted();
+      note({ id, path: this.path, within, share: part / parts });
       const headers = {
         'x-skep-part': String(part),
         'x-skep-digest': await this.#digest(part + 1),
@@ -127,7 +134,10 @@ export class Transfer {
       ]);
       this.obstacle = undefined;
     }
-    await post(uploadUrl(id, this.path), undefined, options);
+    await post(uploadUrl(id, this.path), undefined, {
+      ...options,
+      headers: await this.#conditions(),
+    });
   }
 
   async #resume(options: RequestOptions) {

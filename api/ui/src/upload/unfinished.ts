@@ -8,6 +8,8 @@ import { dropSource } from './sources';
 export interface Unfinished {
   id: string;
   path: string;
+  /** The ids of the folders that must still be above the file. */
+  within: string[];
   /** The part of the file that is stored, from 0 to 1. */
   share: number;
   usedAtMs: number;

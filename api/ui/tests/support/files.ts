@@ -22,6 +22,15 @@ export async function folderWith(client: Client, files: Record<string, string> =
   return folder;
 }
 
+/** Renames a folder, and gives its name to a new one. */
+export const replaceFolder = (client: Client, Path: string) =>
+  client.call('POST', '/a/tree/batch', {
+    Operations: [
+      { Type: 'MOVE', Path, Target: `${Path} 2` },
+      { Type: 'CREATE_FOLDER', Path },
+    ],
+  });
+
 /** Finds the names in the list, once the server has answered all of the page's changes. */
 export const names = (page: Page) => page.locator('[role=grid][aria-busy=false] .file');
 export const row = (page: Page, name: string) =>

@@ -9,7 +9,7 @@
   import Outcome from '../../ui/Outcome.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
-  import { send, type Call } from '../calls';
+  import { refuseIfChanged, type Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import { ACCESS, settingsOf, workspacePath, type Workspace } from './workspaces';
 
@@ -51,12 +51,18 @@
     ],
   ]);
 
-  async function onsubmit() {
+  async function check() {
     // The call that creates a workspace would also overwrite one.
     const { Workspaces } = await query<Schema<'restWorkspaceCollection'>>('/a/workspace', {});
-    if (!workspace && Workspaces.some(({ Slug }) => Slug === slug))
-      throw new Error(t`There is already a workspace at ${slug}`);
-    await send(calls);
+    const latest = Workspaces.find(({ Slug }) => Slug === slug);
+    if (!workspace && latest) throw new Error(t`There is already a workspace at ${slug}`);
+    const fieldsOf = (it?: Workspace) => [
+      it?.Label,
+      it?.Description,
+      it?.RootUUIDs,
+      settingsOf(it),
+    ];
+    refuseIfChanged(fieldsOf(workspace), fieldsOf(latest));
   }
 </script>
 
@@ -65,7 +71,7 @@
   action={workspace ? t`Save workspace` : t`Create workspace`}
   disabled={!count}
   {calls}
-  {onsubmit}
+  {check}
   {onclose}
 >
   <div class="two">

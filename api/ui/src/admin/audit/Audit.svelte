@@ -17,6 +17,7 @@
     actionOf,
     AuditSearch,
     FIELDS,
+    itemOf,
     PROTOCOLS,
     termsOf,
     type AuditEvent,
@@ -145,7 +146,9 @@
                   </b>
                   {actionOf(event)}{/if}
               </td>
-              <td><bdi>{event.NodePath}</bdi></td><td class="log-address soft">
+              <td title={event.NodePath}><bdi>{itemOf(event)}</bdi></td><td
+                class="log-address soft"
+              >
                 {event.RemoteAddress}
               </td>
             </tr>

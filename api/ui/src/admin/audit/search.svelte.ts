@@ -42,6 +42,10 @@ export const actionOf = ({ Action }: AuditEvent) =>
     .replaceAll('-', ' ')
     .replace(/^./, (first) => first.toUpperCase());
 
+/** Returns an event's item with its ids shortened, so that they leave room for the names. */
+export const itemOf = ({ NodePath }: AuditEvent) =>
+  NodePath?.replace(/\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{6}(?=[0-9a-f]{6}\b)/g, '…');
+
 export class AuditSearch {
   events = $state.raw<AuditEvent[]>();
   older = $state<string | null>();

@@ -72,8 +72,10 @@
                     {stateOf(node)}
                   </span>{/if}
               </span>
-            {:else if led.length}<span class="leads">
-                <Icon name="crown" small label={t`Leads ${formatList(led)}`} />{#if !isDense}<span>
+            {:else if led.length}<span class="leads" title={t`Leads ${formatList(led)}`}>
+                <Icon name="crown" small label={t`Leads ${formatList(led)}`} />{#if !isDense}<span
+                    class="clip"
+                  >
                     {t`leads ${led.length > 1 ? plural(led.length, 'group') : led[0]}`}
                   </span>{/if}
               </span>{/if}

@@ -86,7 +86,7 @@
           </td><td>
             {formatBytes(group.log_bytes)}
             <span class="detail">
-              {t`${formatNumber(group.entries_since_snapshot)} since the snapshot`}
+              {plural(group.entries_since_snapshot, 'entry', 'entries')}
             </span>
             <span class="detail">
               {group.snapshot_age_seconds == null

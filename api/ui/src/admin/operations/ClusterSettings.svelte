@@ -17,8 +17,8 @@
 
   const SHARING_LIMITS = [
     ['ExternalsPerUser', t`External contacts per person`, '20'],
-    ['LinkDaysDefault', t`Usual days of a link`, t`No limit`],
-    ['LinkDaysMax', t`Most days of a link`, t`No limit`],
+    ['LinkDaysDefault', t`Link duration (days)`, t`No limit`],
+    ['LinkDaysMax', t`Longest link (days)`, t`No limit`],
   ] as const;
   let recipient = $state('');
 

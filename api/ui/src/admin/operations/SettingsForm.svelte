@@ -7,7 +7,7 @@
   import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
   import Problem from '../../ui/Problem.svelte';
-  import { send, type Call } from '../calls';
+  import { refuseIfChanged, send, type Call } from '../calls';
   import Command from '../Command.svelte';
 
   interface Props {
@@ -19,17 +19,25 @@
   let { title, action, path, fields }: Props = $props();
 
   let values = $state<object>();
+  let shown: object;
   let error = $state.raw<unknown>();
   const stored = resource(async (signal) => {
-    values = await get<object>(path, { signal });
+    shown = await get<object>(path, { signal });
+    values = structuredClone(shown);
     return true;
   });
   const calls = $derived<Call[]>([['PUT', path, values]]);
 
+  async function save() {
+    refuseIfChanged(shown, await get<object>(path));
+    await send(calls);
+    shown = await get<object>(path);
+  }
+
   function onsubmit(event: SubmitEvent) {
     event.preventDefault();
     error = undefined;
-    send(calls).then(
+    save().then(
       () => toast(t`Settings saved`),
       (failure) => (error = failure),
     );

@@ -1,26 +1,34 @@
 <script lang="ts">
+  import { get } from '../../core/api';
   import { randomUuid } from '../../core/forms';
   import { t } from '../../language/language';
   import { PROFILES, type Role } from '../../people/contacts';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Checkboxes from '../../ui/Checkboxes.svelte';
   import TextField from '../../ui/TextField.svelte';
+  import { refuseIfChanged } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
 
   let { role, onclose }: { role?: Role; onclose: () => void } = $props();
 
   const id = role?.Uuid ?? randomUuid();
-  const form = $state({
+  const formOf = (role?: Role) => ({
     Label: role?.Label ?? '',
     AutoApplies: role?.AutoApplies ?? [],
     ForceOverride: role?.ForceOverride ?? false,
   });
+  const form = $state(formOf(role));
+
+  async function check() {
+    if (role) refuseIfChanged(formOf(role), formOf(await get<Role>(`/a/role/${id}`)));
+  }
 </script>
 
 <ChangeDialog
   title={role?.Label ?? t`New role`}
   action={role ? t`Save role` : t`Create role`}
   calls={[['PUT', `/a/role/${id}`, form]]}
+  {check}
   {onclose}
 >
   <TextField label={t`Name`} required bind:value={form.Label} />

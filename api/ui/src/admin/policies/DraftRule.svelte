@@ -11,7 +11,7 @@
   import Problem from '../../ui/Problem.svelte';
   import { send, type Call } from '../calls';
   import Command from '../Command.svelte';
-  import { groupWith, type Draft } from './rules';
+  import { checkGroup, groupWith, type Draft } from './rules';
   import RuleSentence from './RuleSentence.svelte';
 
   const DAY_SECONDS = 86_400;
@@ -30,6 +30,11 @@
     trial.value ? [...trial.value.Refused.Examples, ...trial.value.Allowed.Examples] : [],
   );
   let error = $state.raw<unknown>();
+
+  async function save() {
+    await checkGroup(draft.group);
+    await send(calls);
+  }
 </script>
 
 <section
@@ -54,7 +59,7 @@
     <button class="btn btn-s" onclick={onclose}>{t`Discard`}</button>
     <button
       class="btn btn-s btn-main"
-      onclick={() => send(calls).then(onclose, (failure) => (error = failure))}
+      onclick={() => save().then(onclose, (failure) => (error = failure))}
     >
       {t`Save rule`}
     </button>

@@ -17,7 +17,7 @@
   import { asking, editing } from '../menu';
   import DraftRule from './DraftRule.svelte';
   import RuleDialog from './RuleDialog.svelte';
-  import { groupWith, KINDS, newDraft, type Draft } from './rules';
+  import { checkGroup, groupWith, KINDS, newDraft, type Draft } from './rules';
   import RuleSentence from './RuleSentence.svelte';
   import WhoCan from './WhoCan.svelte';
 
@@ -58,6 +58,7 @@
       name: rule.description || group.Name,
       text: t`It stops applying at once, on all nodes.`,
       call: Policies.length ? ['PUT', '/a/policy', { ...group, Policies }] : whole,
+      check: () => checkGroup(group),
     });
   }
 </script>

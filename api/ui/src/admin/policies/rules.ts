@@ -5,6 +5,7 @@ import { formatList } from '../../core/format';
 import { randomUuid } from '../../core/forms';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
+import { refuseIfChanged } from '../calls';
 
 export type PolicyGroup = Schema<'idmPolicyGroup'>;
 export type Rule = Schema<'idmPolicy'>;
@@ -25,18 +26,22 @@ export const KINDS = [
 /** The subject of rules that apply only where somebody's access names their policy. */
 export const ON_GRANTS = 'policy:<.+>';
 
+const listGroups = async (signal?: AbortSignal) =>
+  (await query<Schema<'idmListPolicyGroupsResponse'>>('/a/policy', {}, { signal })).PolicyGroups;
+
+/** Throws if a group's rules have changed, because a group is stored as a whole. */
+export async function checkGroup({ Uuid, Policies }: PolicyGroup) {
+  const latest = (await listGroups()).find((group) => group.Uuid === Uuid);
+  refuseIfChanged(Policies, latest?.Policies ?? []);
+}
+
 export async function listGrantPolicies(signal: AbortSignal): Promise<Record<string, string>> {
-  const { PolicyGroups } = await query<Schema<'idmListPolicyGroupsResponse'>>(
-    '/a/policy',
-    {},
-    { signal },
-  );
+  const groups = await listGroups(signal);
   const isOnGrants = (rule: Rule) => rule.subjects.some((subject) => subject.startsWith('policy:'));
   return Object.fromEntries(
-    PolicyGroups.filter(({ Policies }) => Policies.some(isOnGrants)).map(({ Uuid, Name }) => [
-      Uuid,
-      Name,
-    ]),
+    groups
+      .filter(({ Policies }) => Policies.some(isOnGrants))
+      .map(({ Uuid, Name }) => [Uuid, Name]),
   );
 }
 

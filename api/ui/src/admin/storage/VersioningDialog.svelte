@@ -5,10 +5,11 @@
   import IconButton from '../../ui/IconButton.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
+  import { refuseIfChanged } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import PeriodRail from './PeriodRail.svelte';
   import PolicyPreview from './PolicyPreview.svelte';
-  import { AFTER_DELETION, policyPath, type Policy } from './versioning';
+  import { AFTER_DELETION, listPolicies, policyPath, type Policy } from './versioning';
 
   const ALL = -1;
   interface Props {
@@ -22,12 +23,18 @@
   let name = $state(stored.Name);
   // The name is kept apart, so that typing it does not repeat the preview.
   const policy = $state({ ...structuredClone(stored), Name: 'Preview' });
+
+  async function check() {
+    const latest = (await listPolicies()).find(({ Uuid }) => Uuid === stored.Uuid);
+    if (latest) refuseIfChanged(stored, latest);
+  }
 </script>
 
 <ChangeDialog
   title={stored.Name || t`New versioning policy`}
   action={t`Save policy`}
   calls={[['POST', policyPath(policy), { ...policy, Name: name }]]}
+  {check}
   {onclose}
 >
   <TextField label={t`Name`} required bind:value={name} />
