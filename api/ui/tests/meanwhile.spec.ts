@@ -154,6 +154,14 @@ test('the console refuses to overwrite a record that has changed @long', async (
     await expectRefusal(page, action);
   }
 
+  await goTo(page, 'People');
+  await fill(page, { 'Filter people': ben.login });
+  await chooseAction(page, ben.name, 'Edit');
+  await page.getByRole('checkbox', { name }).check();
+  const other = await admin.call('PUT', `/a/role/${randomUUID()}`, { Label: unique('other') });
+  await admin.call('PUT', `/a/user/roles/${ben.login}`, { Roles: [{ Uuid: other.Uuid }] });
+  await expectRefusal(page, 'Save account');
+
   await page.goto('/admin/policies');
   await chooseAction(page, `${name} a`, 'Delete rule');
   await rules('a', 'b', 'c');

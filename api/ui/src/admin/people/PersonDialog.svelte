@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { get } from '../../core/api';
   import { randomPassword } from '../../core/forms';
   import { resource } from '../../core/resource.svelte';
   import { session } from '../../core/session.svelte';
@@ -9,7 +10,7 @@
   import Problem from '../../ui/Problem.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
-  import type { Call } from '../calls';
+  import { refuseIfChanged, type Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import { DISABLED, groupOptions, listGroups, locksOf } from './accounts';
 
@@ -24,8 +25,9 @@
     quota: Number(stored['skep:quota_bytes'] ?? 0),
     locks: locksOf(user),
   });
-  const storedRoles =
+  const rolesOf = (user?: User) =>
     user?.Roles?.filter((role) => !role.UserRole && !role.GroupRole).map(({ Uuid }) => Uuid) ?? [];
+  const storedRoles = rolesOf(user);
   let roleIds = $state.raw(storedRoles);
 
   const groups = resource(listGroups);
@@ -59,12 +61,18 @@
     ];
     return roleIds === storedRoles ? [account] : [account, assignment];
   });
+
+  async function check() {
+    if (user && roleIds !== storedRoles)
+      refuseIfChanged(storedRoles, rolesOf(await get<User>(userPath(user.Login))));
+  }
 </script>
 
 <ChangeDialog
   title={user ? partyOf(user).Label : t`New person`}
   action={user ? t`Save account` : t`Create account`}
   {calls}
+  {check}
   {onclose}
 >
   <div class="two">
