@@ -45,6 +45,8 @@ pub enum ErrorCode {
     Conflict,
     /// A folder would be moved or copied into itself.
     IntoItself,
+    /// A restore would put contents into a share that is younger than its instant.
+    IntoShares,
     /// The folder is not empty.
     NotEmpty,
     /// A condition of the request does not hold.
@@ -87,7 +89,7 @@ pub enum ErrorCode {
 
 impl ErrorCode {
     /// Every code.
-    pub const ALL: [ErrorCode; 35] = [
+    pub const ALL: [ErrorCode; 36] = [
         Self::BadRequest,
         Self::NameInvalid,
         Self::ChecksumMismatch,
@@ -104,6 +106,7 @@ impl ErrorCode {
         Self::AlreadyExists,
         Self::Conflict,
         Self::IntoItself,
+        Self::IntoShares,
         Self::NotEmpty,
         Self::PreconditionFailed,
         Self::RangeNotSatisfiable,
@@ -145,6 +148,7 @@ impl ErrorCode {
             Self::AlreadyExists => "already-exists",
             Self::Conflict => "conflict",
             Self::IntoItself => "into-itself",
+            Self::IntoShares => "into-shares",
             Self::NotEmpty => "not-empty",
             Self::PreconditionFailed => "precondition-failed",
             Self::RangeNotSatisfiable => "range-not-satisfiable",
@@ -193,6 +197,7 @@ impl ErrorCode {
             Self::AlreadyExists => "Already exists",
             Self::Conflict => "Changed in between",
             Self::IntoItself => "Into itself",
+            Self::IntoShares => "Shared since then",
             Self::NotEmpty => "Folder not empty",
             Self::PreconditionFailed => "Precondition failed",
             Self::RangeNotSatisfiable => "Range not satisfiable",
@@ -234,7 +239,9 @@ impl ErrorCode {
             Self::TooManyAttempts => StatusCode::TOO_MANY_REQUESTS,
             Self::Forbidden => StatusCode::FORBIDDEN,
             Self::NotFound | Self::ParentNotFound | Self::VersionNotFound => StatusCode::NOT_FOUND,
-            Self::AlreadyExists | Self::Conflict | Self::NotEmpty => StatusCode::CONFLICT,
+            Self::AlreadyExists | Self::Conflict | Self::IntoShares | Self::NotEmpty => {
+                StatusCode::CONFLICT
+            }
             Self::PreconditionFailed | Self::LockLost => StatusCode::PRECONDITION_FAILED,
             Self::RangeNotSatisfiable => StatusCode::RANGE_NOT_SATISFIABLE,
             Self::QuotaExceeded | Self::LimitReached | Self::KeyReused => {

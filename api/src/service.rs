@@ -48,6 +48,7 @@ pub(crate) mod lookup;
 pub(crate) mod mail;
 pub mod metadata;
 pub(crate) mod name;
+mod new_readers;
 pub(crate) mod page_hints;
 mod past_copy;
 pub(crate) mod people;

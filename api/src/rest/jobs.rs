@@ -17,6 +17,7 @@ use crate::limits;
 use crate::service::jobs::{
     TransferParameters, TransferSources, has_ended, job_name, parse_job_name,
 };
+use crate::service::restore::RestorePoint;
 use crate::service::user_path::UserPath;
 
 pub(crate) mod details;
@@ -32,7 +33,7 @@ pub(crate) mod details;
             "JobName" = String,
             Path,
             description = "copy or move, with JsonParameters {nodes, target, targetParent} and \
-                optional nodeIds; or restore-instant, with {node, at}"
+                optional nodeIds; or restore-instant, with {node, at} and optional intoShares"
         )
     ),
     responses((status = 200, body = StartJobResponse), (status = 404, body = RestError))
@@ -89,6 +90,8 @@ pub(crate) async fn start(
 struct RestoreJobRequest {
     node: String,
     at: String,
+    #[serde(default, rename = "intoShares")]
+    into_shares: bool,
 }
 
 async fn restore(caller: &Caller, parameters: &str) -> RestResult {
@@ -101,7 +104,8 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
     let request: RestoreJobRequest = serde_json::from_str(parameters).map_err(bad)?;
     let at = crate::service::instant::parse(&request.at)?;
     let proof = caller.at::<WriteTree>(&request.node.parse()?)?;
-    let job = caller.service().queue_restore(proof, at, caller.context()).await?;
+    let point = RestorePoint { at, into_shares: request.into_shares };
+    let job = caller.service().queue_restore(proof, point, caller.context()).await?;
     Ok(answer(StartJobResponse { job_uuid: job_name(&job) }))
 }
 
@@ -204,6 +208,7 @@ pub(crate) fn job_message(job: &JobRecord) -> JobMessage {
         job_id: id.clone(),
         status: status(job.state()),
         status_message: job.message.clone(),
+        error_code: Some(job.failure.clone()).filter(|code| !code.is_empty()),
         trigger_owner: job.login.clone(),
         start_time: time(job.created_at),
         end_time: if ended { time(job.changed_at) } else { 0 },

@@ -24,6 +24,7 @@ use crate::request_context::RequestContext;
 use crate::request_facts::for_the_record;
 use crate::service::identity::record_id;
 use crate::service::place::Place;
+use crate::service::restore::RestorePoint;
 use crate::service::scan_turns::ScanKind;
 use crate::service::transfer::TransferRequest;
 
@@ -203,7 +204,7 @@ impl Service {
     pub async fn queue_restore(
         &self,
         proof: Authorized<WriteTree, Place>,
-        at: u64,
+        RestorePoint { at, into_shares }: RestorePoint,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
         super::instant::check_past(at, self.now_micros())?;
@@ -212,6 +213,7 @@ impl Service {
         let parameters = RestoreParameters {
             node: path,
             at,
+            into_shares,
             submitted: StoredConditions::of(&context.conditions),
         };
         self.create_job(&proof, JobKind::Restore, label, parameters.to_json(), context).await

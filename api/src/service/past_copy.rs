@@ -5,17 +5,16 @@
 //! files get their latest ones. A copy to its source's own path is a restore: its entries have the
 //! lineage of the originals, so all restrictions still apply.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use skep_metadata::query::path_bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, DeleteEntry, DiffQuery, Entry, EntryPath, HoldsStill, Precondition,
-    TreeBatch, UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
+    BatchStep, CreateFolder, DeleteEntry, Entry, EntryPath, HoldsStill, Precondition, TreeBatch,
+    UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
 };
 
 use super::content::may_hold;
+use super::new_readers::is_own_past;
 use super::recycle::{bin_root, note_of_place};
 use super::transfer::{TransferRequest, Transferred};
 use super::tree::{StatRequest, absent_or_fault, is_folder};
@@ -53,9 +52,7 @@ impl Service {
         } else {
             Vec::new()
         };
-        if from.subject().entry() == to.subject().entry() {
-            self.refuse_replaced_ancestors(&mut from, &was, &below, context).await?;
-        }
+        self.check_return_of_copy(&mut from, to.subject(), context).await?;
         for _ in 0..TRIES {
             let context = context.continued();
             let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;
@@ -100,25 +97,6 @@ impl Service {
             to.subject().path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
-    }
-
-    /// Refuses a copy to its source's own path if a restricted folder above it has been replaced.
-    async fn refuse_replaced_ancestors(
-        &self,
-        from: &mut Authorized<ReadContent, Place>,
-        was: &Entry,
-        below: &[WalkEntry],
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        let (path, at) = (Some(from.subject().entry()), from.subject().instant());
-        let question = DiffQuery { path, at, limit: 1, shallow: true, ..DiffQuery::default() };
-        let found = self.query(from, query::What::Diff(question), &context.continued()).await?;
-        // Without a comparison, the path leads through a file, and the copy itself will fail.
-        let Some(answer::What::Diff(mut page)) = found.what else { return Ok(()) };
-        let mut copied = BTreeSet::from([&was.entry]);
-        copied.extend(below.iter().filter_map(|walked| Some(&walked.entry.as_ref()?.entry)));
-        page.replaced.retain(|entry| !copied.contains(entry));
-        self.refuse_exposure(from.subject(), &page, context).await
     }
 
     async fn past_entry(
@@ -192,8 +170,7 @@ impl Service {
         condition: Option<&Precondition>,
     ) -> (Vec<batch_step::What>, usize) {
         let path = target.entry();
-        let is_restore = source.entry() == path
-            || there.is_some_and(|there| lineage::are_related(&there.entry, &was.entry));
+        let is_restore = keeps_lineage((source, target), was, there);
         let id_for = |of: &Entry| {
             let drawn = self.draw_entry().0;
             id_bytes(if is_restore { lineage::successor(&of.entry, drawn) } else { drawn })
@@ -260,6 +237,17 @@ impl Service {
             ..UseVersion::default()
         })
     }
+}
+
+/// Returns true if a copy of `was` is a restore: it comes from the past, and goes to its own path
+/// or replaces its relative `there`.
+pub(super) fn keeps_lineage(
+    (source, target): (&Place, &Place),
+    was: &Entry,
+    there: Option<&Entry>,
+) -> bool {
+    let replaces_relative = there.is_some_and(|it| lineage::are_related(&it.entry, &was.entry));
+    is_own_past(source, target) || (source.instant() != 0 && replaces_relative)
 }
 
 /// Returns true for a recycle bin and the entries in it. Copies leave them out, because they would

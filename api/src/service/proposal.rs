@@ -19,6 +19,7 @@ use skep_raft::handle::Proposed;
 use tokio::time::Instant;
 
 use super::place::Place;
+use super::restrictions::confine_notes;
 use super::{Service, command_of};
 use crate::auth::gate;
 use crate::auth::rights::{Action, Authorized, Subject};
@@ -75,10 +76,26 @@ impl Service {
         let source = |view: &SystemView, command: &mut Command| {
             command.source_reach =
                 source_reach(from.reach_in(view, self.now_micros())?, command.reach.as_ref());
+            if from.subject().instant() != 0 {
+                confine_notes(view, from.subject(), command)?;
+            }
             Ok(())
         };
         let proposed = self.propose_jointly(to, what, context, &source).await;
         proposed.map_err(|failure| failure.at(&to.subject().shown()))
+    }
+
+    /// Proposes a tree command that brings back the past of the proof's place.
+    pub(super) async fn propose_restore<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        what: tree_command::What,
+        context: &RequestContext,
+    ) -> Result<Proposed, Failure> {
+        let place = proof.subject();
+        let source = |view: &SystemView, command: &mut Command| confine_notes(view, place, command);
+        let proposed = self.propose_jointly(proof, what, context, &source).await;
+        proposed.map_err(|failure| failure.at(&place.shown()))
     }
 
     /// Proposes a tree command that needs further decisions against the same view.

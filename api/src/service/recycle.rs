@@ -102,7 +102,8 @@ impl Service {
     ///
     /// # Errors
     /// [`ErrorCode::AlreadyExists`] if the name is now taken, [`ErrorCode::AcrossDatasources`],
-    /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`], [`ErrorCode::Conflict`] if a folder with other readers has taken a
+    /// parent's name; [`ErrorCode::Unknown`].
     pub async fn restore_recycled(
         &self,
         recycled: RecycledEntry,
@@ -121,6 +122,7 @@ impl Service {
         }
         check_move(&bin, &place)?;
         let former = self.former_parents(&mut from, &entry, &place, context).await?;
+        self.check_parents(&place, &former, context).await?;
         let mut steps =
             Vec::from_iter(recreate_parents(&place.entry(), &former, &mut || self.draw_id()));
         steps.push(batch_step::What::MoveEntry(MoveEntry {

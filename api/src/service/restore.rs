@@ -10,6 +10,7 @@
 //! - A restore gives contents no readers by accident. The past of one lineage is never put into an
 //!   entry of another if either has rights of its own; the restore is refused instead. And what was
 //!   written elsewhere since the instant is not moved to where more people may read it.
+//! - Nothing enters a cell or link that is younger than the instant, unless the request allows it.
 //! - What is removed goes to the recycle bin, if the workspace has one.
 //! - A step is one command. If the subtree changes after planning, the command is rejected and
 //!   planned again. Only a job takes several steps.
@@ -55,9 +56,19 @@ pub struct Restored {
     pub left: u64,
 }
 
+/// The instant to restore, and the caller's consent.
+#[derive(Clone, Copy, Debug)]
+pub struct RestorePoint {
+    /// The stamp to restore.
+    pub at: u64,
+    /// Allows contents to enter cells and links that were created after `at`.
+    pub into_shares: bool,
+}
+
 /// The settings of a restore, which last from one step to the next.
 pub(super) struct RestoreSettings {
     at: u64,
+    into_shares: bool,
     dry_run: bool,
     /// False once it has proved impossible to move entries back.
     moves: bool,
@@ -68,28 +79,35 @@ pub(super) struct RestoreSettings {
 }
 
 impl RestoreSettings {
-    /// Returns the settings for restoring the stamp `at` in one step.
-    pub(super) fn new(at: u64) -> Self {
-        Self { at, dry_run: false, moves: true, in_steps: false, step_size: limits::BATCH_STEPS }
+    /// Returns the settings for a restore in one step.
+    pub(super) fn new(RestorePoint { at, into_shares }: RestorePoint) -> Self {
+        Self {
+            at,
+            into_shares,
+            dry_run: false,
+            moves: true,
+            in_steps: false,
+            step_size: limits::BATCH_STEPS,
+        }
     }
 }
 
 impl Service {
-    /// Restores a place to the stamp `at` atomically. With `dry_run`, only reports what would
-    /// change.
+    /// Restores a place atomically. With `dry_run`, only reports what would change.
     ///
     /// # Errors
     /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if a content was pruned,
     /// [`ErrorCode::TooLarge`] if the differences do not fit into one command,
-    /// [`ErrorCode::Conflict`] if the subtree keeps changing; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::Conflict`] if the subtree keeps changing; [`ErrorCode::IntoShares`],
+    /// [`ErrorCode::Unknown`].
     pub async fn restore(
         &self,
         mut proof: Authorized<WriteTree, Place>,
-        at: u64,
+        point: RestorePoint,
         dry_run: bool,
         context: &RequestContext,
     ) -> Result<Restored, Failure> {
-        let mut settings = RestoreSettings { dry_run, ..RestoreSettings::new(at) };
+        let mut settings = RestoreSettings { dry_run, ..RestoreSettings::new(point) };
         let confirm = |_planned| std::future::ready(Ok(()));
         self.restore_step(&mut proof, &mut settings, context, confirm).await.map_err(unrestored)
     }
@@ -135,7 +153,7 @@ impl Service {
             let is_last = restored.left == 0;
             let context = if is_last { context } else { context.once() };
             let what = tree_command::What::Batch(TreeBatch { steps });
-            match self.propose_tree(proof, what, &context).await {
+            match self.propose_restore(proof, what, &context).await {
                 // An earlier attempt was applied, and this plan only found later changes.
                 Ok(proposed) if proposed.done.replayed => {
                     return Ok(maybe_applied.unwrap_or_default());
@@ -192,7 +210,9 @@ impl Service {
         };
         match self.query_creating_home(proof, query::What::Diff(question), context).await?.what {
             Some(answer::What::Diff(page)) => {
-                self.refuse_exposure(proof.subject(), &page, context).await?;
+                if page.total > 0 {
+                    self.refuse_exposure(proof.subject(), &page.replaced, context).await?;
+                }
                 Ok(page)
             }
             Some(answer::What::Absence(absence)) if absence.horizon == 0 => {
@@ -205,49 +225,6 @@ impl Service {
             }
             other => Err(absent_or_fault(proof.subject(), other)),
         }
-    }
-
-    /// Refuses the restore if an entry with restricted access has since been replaced by an
-    /// unrelated entry of the same name. The old content would end up in the unrestricted entry.
-    pub(super) async fn refuse_exposure(
-        &self,
-        place: &Place,
-        page: &DiffPage,
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        if page.total == 0 || page.replaced.is_empty() {
-            return Ok(());
-        }
-        let view = self.metadata().system(context.continued().deadline()).await?;
-        if !rights::restricts_any(&view, &page.replaced)? {
-            return Ok(());
-        }
-        let why = format!(
-            "{}: a file or folder with restricted access has been replaced by another one of the \
-             same name; rename or delete the newer one first",
-            place.path()
-        );
-        Err(Failure::new(ErrorCode::Conflict, why))
-    }
-
-    /// Refuses the restore if it would put the past of other entries into `namesakes`, and one of
-    /// them has readers of its own.
-    async fn refuse_publication(
-        &self,
-        place: &Place,
-        namesakes: &BTreeSet<Bytes>,
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        if namesakes.is_empty() {
-            return Ok(());
-        }
-        let view = self.metadata().system(context.continued().deadline()).await?;
-        if !rights::opens_any(&view, place.datasource(), namesakes)? {
-            return Ok(());
-        }
-        let why = "a shared file or folder has taken the name of another one, whose contents the \
-                   restore would share too; rename the shared one, or stop sharing it";
-        Err(Failure::new(ErrorCode::Conflict, why))
     }
 
     /// Plans the batch that undoes the listed differences.
@@ -270,6 +247,9 @@ impl Service {
             undo(&place.entry(), &differences, &mut || self.draw_id());
         check_spared(page, &steps)?;
         self.refuse_publication(place, &namesakes, context).await?;
+        if !settings.into_shares {
+            self.refuse_later_shares(place, &page.receivers, settings.at, context).await?;
+        }
         self.recycle_removed(place, page, &mut steps);
         let as_compared = match &page.folder {
             Some(folder) => {

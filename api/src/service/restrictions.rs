@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::{lineage, rights};
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Entry, EntryPath, LocateManyQuery, Query, Restrictions, answer, batch_step, query,
+    BatchStep, Command, Entry, EntryPath, LocateManyQuery, Query, Restrictions, answer, batch_step,
+    query,
 };
 
 use super::place::Place;
@@ -66,7 +68,7 @@ impl Service {
     }
 
     /// Returns the entry at each path, even if it is hidden from the caller.
-    async fn entries_at(
+    pub(super) async fn entries_at(
         &self,
         place: &Place,
         paths: &[EntryPath],
@@ -86,6 +88,21 @@ impl Service {
         }
         Ok(entries)
     }
+}
+
+/// Keeps a command that takes the past of `source` from copying notes that its caller may not read.
+/// A reach does that too, but the owner of a personal folder has none.
+pub(super) fn confine_notes(
+    view: &SystemView,
+    source: &Place,
+    command: &mut Command,
+) -> Result<(), Failure> {
+    if source.home().is_some() {
+        let restrictions = command.restrictions.get_or_insert_default();
+        restrictions.namespaces = rights::restrictions(view)?.namespaces;
+        restrictions.source_home = Some(source.root());
+    }
+    Ok(())
 }
 
 /// Returns the source and then the target of each move or copy that may overwrite, or `None` if the

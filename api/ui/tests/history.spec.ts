@@ -61,6 +61,29 @@ test('time travel shows a folder as it was, and restores from it', async ({ page
   expect(String(await admin.get(`${folder}/edited`))).toBe('then');
 });
 
+test('a restore into a later link asks first', async ({ page, admin }) => {
+  const folder = await folderWith(admin, { offer: 'draft' });
+  await admin.put(`${folder}/offer`, 'clean');
+  await admin.call('PUT', '/a/share/link', {
+    ShareLink: { RootNodes: [{ Path: folder }], Permissions: ['Download'] },
+  });
+  await signIn(page, admin, `/f/${folder}`);
+  await button(page, 'Previous change').click();
+  await expect(page.getByText('1 changed')).toBeVisible();
+  const dialogs = page.getByRole('dialog');
+  const question = dialogs.filter({ hasText: 'link that was created later' });
+  for (const [answer, text] of [
+    ['Cancel', 'clean'],
+    ['Restore and share', 'draft'],
+  ]) {
+    await button(page, 'Restore folder…').click();
+    await button(dialogs, 'Restore').click();
+    await button(question, answer).click();
+    await expect(dialogs).toHaveCount(0);
+    expect(String(await admin.get(`${folder}/offer`))).toBe(text);
+  }
+});
+
 test('the side panel shows an item as it was @long', async ({ page, admin }) => {
   const folder = await folderWith(admin, { lost: 'found' });
   await admin.call('POST', '/a/tree/batch', {

@@ -5,6 +5,7 @@ use skep_api::auth::rights::{Authorized, WriteTree};
 use skep_api::error_code::ErrorCode;
 use skep_api::service::instant;
 use skep_api::service::place::Place;
+use skep_api::service::restore::RestorePoint;
 use skep_metadata::wire::meta::v1::JobState;
 use skep_placement::ids::RecordId;
 use tonic::Status;
@@ -21,11 +22,12 @@ impl AdminParts {
         request: RestoreRequest,
     ) -> Result<RestoreReply, Status> {
         let at = instant::parse(&request.at).map_err(status)?;
+        let point = RestorePoint { at, into_shares: request.into_shares };
         let path = || request.path.parse().map_err(status);
         let proof: Authorized<WriteTree, Place> =
             Authorized::operator_at(&call.view, path()?, &request.login).map_err(status)?;
         let service = self.app.service();
-        let done = match service.restore(proof, at, request.only_say, &call.context).await {
+        let done = match service.restore(proof, point, request.only_say, &call.context).await {
             Err(failure)
                 if failure.code == ErrorCode::TooLarge
                     && !request.only_say
@@ -34,7 +36,7 @@ impl AdminParts {
                 let proof =
                     Authorized::operator_at(&call.view, path()?, &request.login).map_err(status)?;
                 let job = service
-                    .queue_restore(proof, at, &call.context.continued())
+                    .queue_restore(proof, point, &call.context.continued())
                     .await
                     .map_err(status)?;
                 return Ok(RestoreReply {

@@ -51,6 +51,9 @@ pub(super) struct RestoreArguments {
     /// Shows what would change without changing anything.
     #[arg(long)]
     dry_run: bool,
+    /// Allows contents to enter cells and links that were created after that time.
+    #[arg(long)]
+    into_shares: bool,
     /// Prints JSON.
     #[arg(long)]
     json: bool,
@@ -62,6 +65,7 @@ pub(super) fn run(arguments: &RestoreArguments) -> Result<(), CliError> {
         at: arguments.at.clone(),
         login: arguments.login.clone(),
         only_say: arguments.dry_run,
+        into_shares: arguments.into_shares,
     };
     let ask = async |admin: Admin| {
         let done =

@@ -72,6 +72,9 @@ pub(crate) struct TaskMessage {
     pub status: &'static str,
     /// A human-readable progress or error message.
     pub status_message: String,
+    /// The code of the error that ended the task, as in `Meta.code`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error_code: Option<String>,
     /// The login of the user who started the job.
     pub trigger_owner: String,
     /// The start time, in seconds since the Unix epoch.

@@ -105,6 +105,12 @@ impl TransferEndpoints {
         step(running, removal, tree_command::What::Batch(TreeBatch { steps })).await.map(|_done| ())
     }
 
+    /// Refuses a copy from the past to its own path if it would get new readers there.
+    pub(super) async fn check_return(&mut self, running: &ClaimedJob) -> Result<(), Failure> {
+        let (service, context) = (running.service(), running.context());
+        service.check_return_of_copy(&mut self.source, self.target.subject(), &context).await
+    }
+
     /// Returns true if the source and target are in different datasources.
     pub(super) fn is_across(&self) -> bool {
         self.source.subject().datasource() != self.target.subject().datasource()

@@ -41,6 +41,8 @@ pub(crate) struct JobPosition {
     pub taken: bool,
     /// The number of entries staged for this item.
     pub built: u64,
+    /// True if the item is a copy from the past whose entries get the lineage of their sources.
+    pub keeps_lineage: bool,
 }
 
 /// Returns true if a move to another datasource may be revealing its copy or removing its source.

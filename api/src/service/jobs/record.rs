@@ -129,6 +129,9 @@ pub struct RestoreParameters {
     pub node: String,
     /// The stamp to restore it to.
     pub at: u64,
+    /// Allows contents to enter cells and links that were created after `at`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub into_shares: bool,
     /// The lock tokens and state conditions of the original request.
     #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
     pub(crate) submitted: StoredConditions,

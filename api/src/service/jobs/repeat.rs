@@ -76,11 +76,8 @@ impl Service {
         // A job saves its position before each item, so a stopped one may have finished that item.
         if let (Some(target), Some(node)) = (&position.target, parameters.nodes.get(done)) {
             let source = EntryId::try_from(position.source_bytes().as_ref()).unwrap_or_default();
-            let results = [
-                source,
-                copied_entry(job_id(job), done, source),
-                staged_root(job, done, &source.0),
-            ];
+            let results =
+                [source, copied_entry(job_id(job), done, source), staged_root(job, &position)];
             let there = self.entry_at(view, owner, target, context).await?;
             let has_arrived = there.is_some_and(|there| results.contains(&there))
                 && (JobKind::of(job) == Some(JobKind::Copy)

@@ -18,7 +18,9 @@ use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::place::Place;
-use crate::service::restore::{RestoreSettings, Restored, unknown_outcome, unrestored};
+use crate::service::restore::{
+    RestorePoint, RestoreSettings, Restored, unknown_outcome, unrestored,
+};
 
 /// Runs the restore with the rights of the job's user.
 pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
@@ -28,7 +30,8 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
     let place = Place::find(&view, &who, parameters.node.parse()?)?;
     let mut proof = Authorized::decide(&view, who, place)?;
     drop(view);
-    let mut settings = RestoreSettings::new(parameters.at);
+    let RestoreParameters { at, into_shares, .. } = parameters;
+    let mut settings = RestoreSettings::new(RestorePoint { at, into_shares });
     // An earlier owner may have taken the last step. Only a last step can find that out.
     settings.in_steps = !running.position().linked;
     let (mut all, mut is_begun) = (Restored::default(), running.position().stepwise);

@@ -51,17 +51,23 @@ pub(super) fn staged_path(job: RecordId, item: usize) -> EntryPath {
 
 /// Returns the id of an entry that is staged for `source`. For a move, the id keeps the source's
 /// lineage (it stays recognisable as the same entry), so all access restrictions still apply. A
-/// copy is a new entry.
-fn staged_id(job: &JobRecord, source: &[u8], derived: [u8; 16]) -> [u8; 16] {
-    if JobKind::of(job) == Some(JobKind::Copy) {
+/// copy is a new entry, unless it restores its source.
+fn staged_id(
+    job: &JobRecord,
+    position: &JobPosition,
+    source: &[u8],
+    derived: [u8; 16],
+) -> [u8; 16] {
+    if JobKind::of(job) == Some(JobKind::Copy) && !position.keeps_lineage {
         return derived;
     }
     lineage::successor(source, derived)
 }
 
-/// Returns the id of the staged copy of an item whose source entry is `source`.
-pub(super) fn staged_root(job: &JobRecord, item: usize, source: &[u8]) -> EntryId {
-    EntryId(staged_id(job, source, derived_id(super::job_id(job), item, "item", b"")))
+/// Returns the id of the staged copy of the item at `position`.
+pub(super) fn staged_root(job: &JobRecord, position: &JobPosition) -> EntryId {
+    let derived = derived_id(super::job_id(job), position.item, "item", b"");
+    EntryId(staged_id(job, position, &position.source_bytes(), derived))
 }
 
 /// Stages and links one item.
@@ -107,9 +113,9 @@ impl<'a> StagedCopy<'a> {
         }
     }
 
-    /// Returns the id of a staged item's root entry.
-    pub(super) fn root_entry(running: &ClaimedJob, item: usize) -> EntryId {
-        staged_root(&running.job, item, &running.position().source_bytes())
+    /// Returns the id of the current item's staged root entry.
+    pub(super) fn root_entry(running: &ClaimedJob) -> EntryId {
+        staged_root(&running.job, &running.position())
     }
 
     /// Stages the missing entries and links the item.
@@ -140,6 +146,8 @@ impl<'a> StagedCopy<'a> {
                 self.check_totals(position).await?;
             }
         }
+        // The folders above the target may have been replaced while the copy was staged.
+        self.endpoints.check_return(self.running).await?;
         self.link(position, seen).await
     }
 
@@ -359,11 +367,12 @@ impl<'a> StagedCopy<'a> {
 
     fn id_for(&self, names: &[String], source: &Entry) -> [u8; 16] {
         if names.is_empty() {
-            return Self::root_entry(self.running, self.item).0;
+            return Self::root_entry(self.running).0;
         }
         let purpose = if is_folder(source) { "folder" } else { "file" };
         staged_id(
             &self.running.job,
+            &self.running.position(),
             &source.entry,
             self.derived(purpose, names.join("/").as_bytes()),
         )

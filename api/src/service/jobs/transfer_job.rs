@@ -27,6 +27,7 @@ use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::id_bytes;
+use crate::service::past_copy::keeps_lineage;
 use crate::service::place::Place;
 use crate::service::tree::{StatRequest, check_same_entry, entry_id, is_folder};
 use crate::service::user_path::UserPath;
@@ -94,9 +95,13 @@ async fn item(
             .service()
             .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
             .await?;
-        if let Some(there) = there.filter(|_| !endpoints.overwrite) {
-            free_name(running, kind, &mut endpoints, &there).await?;
+        if let Some(there) = there.as_ref().filter(|_| !endpoints.overwrite) {
+            free_name(running, kind, &mut endpoints, there).await?;
         }
+        let ends = (endpoints.source.subject(), endpoints.target.subject());
+        position.keeps_lineage =
+            keeps_lineage(ends, &source, there.as_ref().filter(|_| endpoints.overwrite));
+        endpoints.check_return(running).await?;
         begin(running, &endpoints, &source, stamp, &mut position).await?;
     }
     running.work().begin(position.work, position.work_done);

@@ -28,7 +28,7 @@ impl Office {
     }
 
     /// Like [`Self::expect`], with `~` for `common-files`.
-    async fn play(&self, who: &Person, script: &str) {
+    pub(super) async fn play(&self, who: &Person, script: &str) {
         self.expect(who, &script.replace('~', "common-files")).await;
     }
 

@@ -411,6 +411,7 @@ export interface components {
             CanPause: boolean;
             CanStop: boolean;
             EndTime: number;
+            ErrorCode?: string | null;
             HasProgress: boolean;
             ID: string;
             JobID: string;

@@ -24,7 +24,7 @@ const JOB_POLL_MS = 300;
 
 const leaves: Forecast = () => undefined;
 
-async function change(
+export async function change(
   items: Item[],
   text: string,
   send: (some: Item[]) => Promise<unknown>,
@@ -62,7 +62,7 @@ const sources = (items: Item[]) => ({
   nodeIds: items.map(({ id }) => id),
 });
 
-async function runJob(name: string, parameters: object) {
+export async function runJob(name: string, parameters: object) {
   const { JobUuid } = await put<{ JobUuid: string }>(`/a/jobs/user/${name}`, {
     JsonParameters: JSON.stringify(parameters),
   });
@@ -73,7 +73,8 @@ async function runJob(name: string, parameters: object) {
     });
     const task = Jobs[0]?.Tasks[0];
     if (task?.Status === 'Finished') return;
-    if (!task?.CanStop) throw new Error(task?.StatusMessage || t`The job was stopped`);
+    if (!task?.CanStop)
+      throw new Error(task?.StatusMessage || t`The job was stopped`, { cause: task?.ErrorCode });
   }
 }
 
@@ -168,21 +169,6 @@ export async function restoreRecycled(items: Item[]) {
   await change(items, t`Restoring…`, (some) =>
     post('/a/tree/restore', { Nodes: some.map(({ id, path }) => ({ Path: path, Uuid: id })) }),
   );
-  toast(t`${describe(items)} restored`);
-}
-
-/** Restores items from their instant, over the present ones or as copies beside them. */
-export async function restorePast(items: Item[], where: 'over' | 'beside') {
-  await change(items, t`Restoring…`, async (some) => {
-    for (const item of some) {
-      if (where === 'over') await runJob('restore-instant', { node: item.path, at: item.at });
-      else
-        await runJob('copy', {
-          nodes: [pathInTime(item)],
-          target: await freePath(item.path, item.isFolder),
-        });
-    }
-  });
   toast(t`${describe(items)} restored`);
 }
 

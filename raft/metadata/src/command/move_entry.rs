@@ -60,6 +60,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         reach::check(transaction, &target.folder, bits::ADD)?;
         // If both files are shared, the shares of the one that the user keeps go on.
         if Replacement::Successor(source.entry).lifts_restriction(transaction, existing)?
+            || replacement::lacks_restricted_member(transaction, &source, existing)?
             || (!replacement::is_shared(transaction, &source)
                 && replacement::can_keep_share(transaction, &source, existing)?)
         {

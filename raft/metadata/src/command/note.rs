@@ -15,7 +15,7 @@ use crate::keys::{
     UserNoteKey,
 };
 use crate::state::feed::{self, TreeChange};
-use crate::state::path::Located;
+use crate::state::path::{self, Located, Lookup};
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::{entry, limits, lock, reach, read, tree};
@@ -138,7 +138,12 @@ pub(super) fn copy(
     source: EntryId,
     copy: EntryId,
 ) -> Result<(), StateError> {
-    for (key, mut note) in of_entry(transaction, source)? {
+    let notes = of_entry(transaction, source)?;
+    let has_left = !notes.is_empty() && has_left_home(transaction, source)?;
+    for (key, mut note) in notes {
+        if has_left && !transaction.restrictions().namespaces.contains(&key.namespace.0) {
+            continue;
+        }
         // The restore location of a recycled entry does not apply to its copy.
         let own = EntryMetaKey { entry: copy, namespace: key.namespace.clone() };
         if key.namespace.0 == recycle::NOTE || transaction.get(&own)?.is_some() {
@@ -153,6 +158,23 @@ pub(super) fn copy(
         mark_has_notes(transaction, copy)?;
     }
     Ok(())
+}
+
+/// Returns true if the command takes an entry from the past of a personal folder that it has left.
+/// Its notes may then have been written where the caller cannot read.
+fn has_left_home(transaction: &Transaction<'_>, entry: EntryId) -> Result<bool, StateError> {
+    let Some(home) = &transaction.restrictions().source_home else { return Ok(false) };
+    let base = EntryId::try_from(home.base.as_ref()).unwrap_or_default();
+    let Lookup::Found(home) = path::look_up(transaction.state(), base, &home.names)? else {
+        return Ok(true);
+    };
+    let mut here = entry;
+    while here != home.entry {
+        let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();
+        let Ok(parent) = EntryId::try_from(record.parent.as_ref()) else { return Ok(true) };
+        here = parent;
+    }
+    Ok(false)
 }
 
 /// Writes or deletes a user's private note. Other users see no change, not even in the feed.

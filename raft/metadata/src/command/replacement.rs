@@ -81,6 +81,32 @@ impl Replacement {
     }
 }
 
+/// Returns true if the folder `existing` holds a restricted lineage that the folder `source` lacks.
+/// Even a folder's own past must not replace it then.
+pub(super) fn lacks_restricted_member(
+    transaction: &Transaction<'_>,
+    source: &Located,
+    existing: &Located,
+) -> Result<bool, Stop> {
+    if !existing.is_folder() {
+        return Ok(false);
+    }
+    for named in &transaction.restrictions().entries {
+        let Ok(named) = EntryId::try_from(named.as_ref()) else { continue };
+        let (mut is_held, mut is_kept) = (false, false);
+        for row in lineage::relatives(transaction.state(), named) {
+            transaction.count_inspection()?;
+            let Some(it) = path::locate(transaction.state(), row?.0.entry)? else { continue };
+            is_held |= it.is_within(existing.entry);
+            is_kept |= it.is_within(source.entry);
+        }
+        if is_held && !is_kept {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Returns true if a file below `folder` has a note that a policy tests.
 fn holds_tested_note(transaction: &Transaction<'_>, folder: EntryId) -> Result<bool, Stop> {
     if transaction.restrictions().namespaces.is_empty() {

@@ -15,7 +15,7 @@ use skep_placement::ids::{EntryId, VersionId};
 use super::past::{self, NameState};
 use super::{Found, absent, not_a_folder, path_bytes};
 use crate::keys::{ByIdKey, CurrentKey, SumsKey, VersionByIdKey};
-use crate::state::path::{Located, Lookup};
+use crate::state::path::{self, Located, Lookup};
 use crate::state::reach::{BIN, Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::tree::bytes_of;
@@ -25,6 +25,7 @@ use crate::undo::is_same_file;
 use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
 
 mod moves;
+mod receivers;
 mod spare;
 mod steps;
 
@@ -87,13 +88,13 @@ fn walk(
         former_trail,
         former_chain: Vec::new(),
         stand_ins: Vec::new(),
+        base_chain: path::locate(state, base)?.map(|it| it.chain_with_self()).unwrap_or_default(),
+        receivers: BTreeSet::new(),
         spared: BTreeSet::new(),
         paths_bytes: 0,
     };
-    if is.as_ref().is_none_or(|is| is.entry != was.entry) {
-        walk.note_replaced_ancestors(&was.chain, names)?;
-    }
-    let former_parents = if is.is_none() { was.chain.clone() } else { Vec::new() };
+    walk.note_replaced_ancestors(&was.chain, names)?;
+    walk.page.former_parents = was.chain.iter().skip(1).copied().map(bytes_of).collect();
     if let Some(is) = &is {
         let place = is.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
         walk.page.folder = Some(if query.until == 0 {
@@ -107,7 +108,7 @@ fn walk(
         Some(is) if names.is_empty() && is.is_folder() => walk.compare(was.entry, is.entry)?,
         Some(_) | None => walk.pair(Some(was.current), is.map(|is| is.current))?,
     }
-    Ok(Found::Diff(walk.finish(&former_parents)))
+    Ok(Found::Diff(walk.finish()))
 }
 
 /// A folder, and the record that a name has in it.
@@ -138,6 +139,10 @@ struct DiffWalk<'a> {
     /// The former folders above the current position that are restored in place, each with the
     /// current folder that gets its members.
     stand_ins: Vec<(EntryId, EntryId)>,
+    /// The base of the compared path, and the folders above it.
+    base_chain: Vec<EntryId>,
+    /// The current entries that a restore puts something into.
+    receivers: BTreeSet<EntryId>,
     /// The current entries that a restore must not delete.
     spared: BTreeSet<EntryId>,
     /// The memory that the listed paths take.
@@ -145,12 +150,11 @@ struct DiffWalk<'a> {
 }
 
 impl DiffWalk<'_> {
-    /// Completes the page. If the path is missing now, `former_parents` holds the folders that led
-    /// to it, starting with its base.
-    fn finish(mut self, former_parents: &[EntryId]) -> DiffPage {
-        if let Some(first) = self.page.differences.first_mut() {
-            first.former_parents = former_parents.iter().skip(1).copied().map(bytes_of).collect();
+    fn finish(mut self) -> DiffPage {
+        if let (Some(first), None) = (self.page.differences.first_mut(), &self.page.folder) {
+            first.former_parents.clone_from(&self.page.former_parents);
         }
+        self.page.receivers = self.receivers.iter().copied().map(bytes_of).collect();
         self.page.is_incomplete |= self.spared.len() > LISTED_MAX;
         self.page.spared = self.spared.iter().copied().map(bytes_of).collect();
         if self.page.is_incomplete {
@@ -402,7 +406,7 @@ impl DiffWalk<'_> {
         self.report(was, is, moved)?;
         match folder {
             Some(_) if self.is_reported_whole() => Ok(()),
-            Some(folder) if is_moved => self.compare_itself(folder),
+            Some(folder) if is_moved => self.compare(folder, folder),
             Some(folder) => self.all_below(folder),
             None => Ok(()),
         }
@@ -440,6 +444,9 @@ impl DiffWalk<'_> {
         let is_restore = self.restricted.is_some();
         if self.is_full() && !is_restore {
             return Ok(());
+        }
+        if is_restore && let Some(was) = &was {
+            self.note_receivers(was, is.as_ref(), moved.as_ref())?;
         }
         let pruned = match &was {
             Some(was) if !is_folder(was) => {

@@ -97,8 +97,7 @@ impl StagedCopy<'_> {
         target: &Authorized<WriteTree, Place>,
     ) -> Result<bool, Failure> {
         let item = running.position().item;
-        let path =
-            EntryPath { base: id_bytes(Self::root_entry(running, item).0), names: Vec::new() };
+        let path = EntryPath { base: id_bytes(Self::root_entry(running).0), names: Vec::new() };
         let question = Query {
             what: Some(query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() })),
             reach: None,
@@ -144,7 +143,7 @@ impl StagedCopy<'_> {
         // If a later owner has finished the move, the source is gone and the copy must not be
         // hidden.
         let guard = self.lease_guard().await?;
-        let root = Self::root_entry(self.running, self.item);
+        let root = Self::root_entry(self.running);
         let condition = Precondition {
             etags_any: position.copy_etag.clone().into_iter().collect(),
             ..Precondition::default()
@@ -194,7 +193,7 @@ impl StagedCopy<'_> {
             .await?;
         match answer.what {
             Some(answer::What::Entry(entry)) => Ok((entry_id(&entry), entry.etag)),
-            _ => Ok((Self::root_entry(self.running, self.item), String::new())),
+            _ => Ok((Self::root_entry(self.running), String::new())),
         }
     }
 }

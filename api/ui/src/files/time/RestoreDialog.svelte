@@ -4,8 +4,8 @@
   import Dialog from '../../ui/Dialog.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import { describe, type Item } from '../item';
-  import { restorePast } from '../operations';
   import { SECOND, stampOf } from './history.svelte';
+  import { restorePast } from './restore';
 
   let { items, isRoot, onclose }: { items: Item[]; isRoot?: boolean; onclose: () => void } =
     $props();
@@ -42,6 +42,7 @@
   <Outcome icon="versions">
     {#if where === 'beside'}
       {t`Nothing that is there now will change. If a name is taken, the copy gets a number.`}
+      <b class="strong">{t`A numbered copy does not keep access restrictions.`}</b>
     {:else}
       {t`Changed files get their old content as a new version.`}
       {#if items.some(({ isFolder }) => isFolder)}

@@ -43,8 +43,9 @@ pub(in crate::query) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Fou
     if let Found::Diff(ready) = walk(sight, query, DiffPass::Ready, &mut in_the_way)?
         && !ready.differences.is_empty()
     {
-        let differences = ready.differences;
-        return Ok(Found::Diff(DiffPage { differences, is_step: true, ..survey }));
+        let DiffPage { differences, mut receivers, .. } = ready;
+        receivers.extend_from_slice(&survey.receivers);
+        return Ok(Found::Diff(DiffPage { differences, receivers, is_step: true, ..survey }));
     }
     walk(sight, query, DiffPass::Rest, &mut in_the_way)
 }

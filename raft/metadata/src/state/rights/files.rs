@@ -287,7 +287,7 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     let rules = Rules::of(view)?;
     let mut entries = cache::restricted_by_grants(view)?.to_vec();
     entries.extend(rules.folders().map(bytes_of));
-    Ok(Restrictions { entries, namespaces: rules.tested_namespaces(), shared: Vec::new() })
+    Ok(Restrictions { entries, namespaces: rules.tested_namespaces(), ..Restrictions::default() })
 }
 
 /// Returns true if every restriction on the lineage of the file `source` certainly applies to the
