@@ -12,6 +12,8 @@ pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
 pub const JOB_READ_WAIT: Duration = Duration::from_secs(600);
 /// The timeout for one command of a job.
 pub const JOB_STEP_WAIT: Duration = Duration::from_secs(10);
+/// The wait for a small body, after which its upload notes the entries on its path.
+pub const PROMPT_BODY_WAIT: Duration = Duration::from_millis(50);
 /// The idle timeout while receiving a body.
 pub const BODY_SILENCE: Duration = Duration::from_secs(60);
 /// The timeout for a request's headers, which is also the timeout for idle connections.

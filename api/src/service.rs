@@ -78,6 +78,7 @@ mod top_level;
 pub mod transfer;
 pub mod tree;
 mod tree_walk;
+mod upload_pin;
 pub(crate) mod usage;
 pub mod user_path;
 pub mod versions;

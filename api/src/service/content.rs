@@ -7,13 +7,15 @@
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use skep_metadata::wire::meta::v1::{
-    ContentAnswer, ContentQuery, Entry, Precondition, PutFile, VersionRecord, answer, query,
+    Absence, ContentAnswer, ContentQuery, Entry, Precondition, PutFile, VersionRecord, answer,
+    query,
 };
 use skep_placement::ids::{DatasourceId, VersionId};
 
 use super::audit::reads::AuditedRead;
 use super::checked_download::with_rights_checks;
 use super::tree::{StatRequest, absent_or_fault, is_folder, parent_fault};
+use super::upload_pin::{UploadPin, arrives_promptly};
 use super::{Service, id_bytes, required};
 use crate::auth::rights::{Action, Authorized, ContentAction, PreviewContent, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
@@ -110,7 +112,7 @@ impl Service {
     pub async fn put_file(
         &self,
         mut proof: Authorized<WriteContent, Place>,
-        request: PutRequest,
+        mut request: PutRequest,
         mut body: ByteStream,
         context: &RequestContext,
     ) -> Result<PutResult, Failure> {
@@ -124,17 +126,22 @@ impl Service {
         self.ensure_home(&mut proof, context).await?;
         // Inline bodies are so small that an early check would save nothing. The commit checks
         // them.
-        if request.expected_length.is_none_or(|length| length > INLINE_LENGTH_BYTES_MAX) {
+        let inline = request.expected_length.filter(|length| *length <= INLINE_LENGTH_BYTES_MAX);
+        let mut pin = UploadPin::default();
+        if let Some(length) = inline {
+            if !arrives_promptly(&mut body, length).await {
+                let found = self.stat_creating_home(&mut proof, StatRequest::default(), context);
+                let found = Box::pin(found).await?;
+                pin = UploadPin::of(proof.subject(), &found);
+            }
+        } else {
+            let found =
+                self.stat_creating_home(&mut proof, StatRequest::default(), context).await?;
+            pin = UploadPin::of(proof.subject(), &found);
             let growth = if proof.who().identity().link {
                 Growth { entries: 1, ..Growth::default() }
             } else {
-                self.refuse_early(
-                    &mut proof,
-                    request.condition.as_ref(),
-                    request.recursive,
-                    context,
-                )
-                .await?
+                refuse_early(&proof, &request, &found)?
             };
             self.refuse_over_quota(
                 &mut proof,
@@ -151,53 +158,8 @@ impl Service {
         if let Some(fault) = self.checksum_fault(&request, &written) {
             return Err(fault);
         }
+        request.condition = self.pinned(pin, request.condition)?;
         self.commit(proof, request, written, &context).await
-    }
-
-    /// Checks a write before its body is read, and refuses it if it cannot succeed. Otherwise
-    /// returns how much it would add to the quota usage. The commit repeats these checks.
-    pub(super) async fn refuse_early(
-        &self,
-        proof: &mut Authorized<WriteContent, Place>,
-        condition: Option<&Precondition>,
-        recursive: bool,
-        context: &RequestContext,
-    ) -> Result<Growth, Failure> {
-        let place = proof.subject().clone();
-        let shown = place.path().to_string();
-        match self.stat_creating_home(proof, StatRequest::default(), context).await? {
-            Ok(entry) if is_folder(&entry) => Err(Failure::new(
-                ErrorCode::IsAFolder,
-                format!("{shown}: a folder with this name exists"),
-            )),
-            Ok(entry) => match condition.filter(|condition| !may_hold(condition, &entry)) {
-                Some(_) => Err(Failure::new(
-                    ErrorCode::PreconditionFailed,
-                    format!("{shown}: it exists or has changed since"),
-                )),
-                None => Ok(Growth { replaced: entry.size, ..Growth::default() }),
-            },
-            // The caller may be allowed to add to a folder without seeing it.
-            Err(_) if proof.reach().is_some() => Ok(Growth::default()),
-            Err(absence) => {
-                let fault = parent_fault(&place, &absence)
-                    .filter(|fault| !recursive || fault.code != ErrorCode::ParentNotFound);
-                let wanted = condition.is_some_and(|condition| {
-                    condition.must_exist || !condition.etags_any.is_empty()
-                });
-                match fault {
-                    Some(fault) => Err(fault),
-                    None if wanted => Err(Failure::new(
-                        ErrorCode::PreconditionFailed,
-                        format!("{shown}: it does not exist"),
-                    )),
-                    None => Ok(Growth {
-                        entries: names_missing(&place, absence.depth),
-                        ..Growth::default()
-                    }),
-                }
-            }
-        }
     }
 
     async fn write_body<A: Action>(
@@ -330,6 +292,48 @@ impl Service {
                 format!("{}: this is a folder, not a file", proof.subject().path()),
             )),
             other => Err(absent_or_fault(proof.subject(), other)),
+        }
+    }
+}
+
+/// Checks a write before its body is read, and refuses it if it cannot succeed. Otherwise
+/// returns how much it would add to the quota usage. The commit repeats these checks.
+pub(super) fn refuse_early(
+    proof: &Authorized<WriteContent, Place>,
+    request: &PutRequest,
+    found: &Result<Entry, Absence>,
+) -> Result<Growth, Failure> {
+    let (place, condition) = (proof.subject(), request.condition.as_ref());
+    let shown = place.path().to_string();
+    match found {
+        Ok(entry) if is_folder(entry) => Err(Failure::new(
+            ErrorCode::IsAFolder,
+            format!("{shown}: a folder with this name exists"),
+        )),
+        Ok(entry) => match condition.filter(|condition| !may_hold(condition, entry)) {
+            Some(_) => Err(Failure::new(
+                ErrorCode::PreconditionFailed,
+                format!("{shown}: it exists or has changed since"),
+            )),
+            None => Ok(Growth { replaced: entry.size, ..Growth::default() }),
+        },
+        // The caller may be allowed to add to a folder without seeing it.
+        Err(_) if proof.reach().is_some() => Ok(Growth::default()),
+        Err(absence) => {
+            let fault = parent_fault(place, absence)
+                .filter(|fault| !request.recursive || fault.code != ErrorCode::ParentNotFound);
+            let wanted = condition
+                .is_some_and(|condition| condition.must_exist || !condition.etags_any.is_empty());
+            match fault {
+                Some(fault) => Err(fault),
+                None if wanted => Err(Failure::new(
+                    ErrorCode::PreconditionFailed,
+                    format!("{shown}: it does not exist"),
+                )),
+                None => {
+                    Ok(Growth { entries: names_missing(place, absence.depth), ..Growth::default() })
+                }
+            }
         }
     }
 }

@@ -23,10 +23,11 @@ use skep_metadata::wire::meta::v1::{
 use skep_raft::errors::ProposeError;
 use uuid::Uuid;
 
-use super::content::PutRequest;
+use super::content::{PutRequest, refuse_early};
 use super::place::Place;
 use super::quota::Growth;
 use super::tree::{StatRequest, entry_of};
+use super::upload_pin::UploadPin;
 use super::{Service, command_of, id_bytes};
 use crate::auth::rights::{Authorized, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
@@ -73,11 +74,12 @@ impl Service {
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
         let (version, bytes) = (self.draw_version().0, request.expected_length);
-        let progress = UploadProgress::new(version, bytes.unwrap_or(0), part_bytes)?;
+        let mut progress = UploadProgress::new(version, bytes.unwrap_or(0), part_bytes)?;
         self.ensure_home(&mut proof, context).await?;
-        let growth = self
-            .refuse_early(&mut proof, request.condition.as_ref(), request.recursive, context)
-            .await?;
+        let found = self.stat_creating_home(&mut proof, StatRequest::default(), context).await?;
+        let growth = refuse_early(&proof, request, &found)?;
+        progress.pin = UploadPin::of(proof.subject(), &found);
+        proof.subject().name().unwrap_or_default().clone_into(&mut progress.name);
         self.refuse_over_quota(&mut proof, Growth { bytes, ..growth }, context).await?;
         let quotas = proof.quotas().into_iter().filter(|quota| quota.bytes_max != 0);
         let quotas =
@@ -176,8 +178,9 @@ impl Service {
         Ok(written)
     }
 
-    /// Makes a complete upload a version of the file at the proof's place, which may be any place
-    /// in its datasource. A repeated commit succeeds as long as that version is the current one.
+    /// Makes a complete upload a version of the file at the proof's place, which may differ from
+    /// the one that it was opened for. A repeated commit succeeds as long as that version is the
+    /// current one.
     pub(crate) async fn commit_resumable(
         &self,
         mut proof: Authorized<WriteContent, Place>,
@@ -218,7 +221,7 @@ impl Service {
             size: progress.size,
             blake3: Bytes::copy_from_slice(&blake3),
             mtime: request.mtime,
-            condition: request.condition,
+            condition: self.pinned(pin_of(&progress, place, &request), request.condition)?,
             content: Some(NewContent { from, key_version: 0 }),
             recursive: request.recursive,
             parents: self.parent_ids(place, request.recursive),
@@ -244,6 +247,19 @@ impl Service {
             .await
             .map_err(upload_failure)?;
         Ok(())
+    }
+}
+
+/// Returns the part of an upload's pin that applies to a commit. A commit that names its folders,
+/// or says which file it expects, replaces that part. Otherwise the upload could never be committed
+/// after a change that its client has seen.
+fn pin_of(progress: &UploadProgress, place: &Place, request: &PutRequest) -> UploadPin {
+    let sent = request.condition.clone().unwrap_or_default();
+    let is_same_file =
+        place.name() == Some(&progress.name) && !sent.must_not_exist && sent.etags_any.is_empty();
+    UploadPin {
+        folder: progress.pin.folder.filter(|_| sent.within.is_empty()),
+        file: progress.pin.file.filter(|_| is_same_file),
     }
 }
 

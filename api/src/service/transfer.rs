@@ -134,20 +134,20 @@ pub(super) fn check_move(from: &Place, to: &Place) -> Result<(), Failure> {
 
 /// Refuses moves that would silently strip deleted entries of the access restrictions of the
 /// folders that they were deleted from. An entry keeps those restrictions only while it is directly
-/// inside a folder that has the name of a recycle bin.
+/// inside a folder that has the name of a recycle bin. Also refuses any other move into a deleted
+/// folder, because the entry would expire with that folder.
 fn check_bins(from: &Place, to: &Place) -> Result<(), Failure> {
     let (Some((name, source)), Some((new_name, target))) =
         (from.below().split_last(), to.below().split_last())
     else {
         return Ok(());
     };
-    let ends_in_bin = |names: &[String]| names.last().is_some_and(|name| name == RECYCLE_BIN);
     let is_recycled = |names: &[String]| names.iter().any(|name| name == RECYCLE_BIN);
     let is_bin = name == RECYCLE_BIN || (is_recycled(source) && name.starts_with(RECYCLE_BIN));
     let why = if is_bin && new_name != RECYCLE_BIN {
         "a recycle bin cannot be renamed; move its entries instead"
-    } else if is_recycled(source) && is_recycled(target) && !ends_in_bin(target) {
-        "it cannot be moved into a deleted folder; restore it first"
+    } else if target.split_last().is_some_and(|(_folder, above)| is_recycled(above)) {
+        "it cannot be moved into a deleted folder; restore that folder first"
     } else {
         return Ok(());
     };

@@ -22,6 +22,7 @@ mod roots;
 mod routes;
 mod searching;
 mod through_shares;
+mod uploads;
 
 /// The id of the workspace `common-files`.
 const COMMON: &str = "04040404-0404-0404-0404-040404040404";

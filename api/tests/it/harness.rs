@@ -82,6 +82,8 @@ pub(crate) struct FakeChunks {
     pub(crate) corrupt_reads: AtomicBool,
     /// The number of reads that have started.
     pub(crate) reads: AtomicU64,
+    /// The number of writes that have started.
+    pub(crate) writes: AtomicU64,
     /// While this is true, reads block.
     pub(crate) held: watch::Sender<bool>,
     /// While this is true, commits wait before they are proposed. Each one holds a receiver.
@@ -157,6 +159,7 @@ impl FakeChunks {
             discarded: Arc::default(),
             corrupt_reads: AtomicBool::default(),
             reads: AtomicU64::default(),
+            writes: AtomicU64::default(),
             held: watch::channel(false).0,
             held_commits: watch::channel(false).0,
         }
@@ -198,6 +201,7 @@ impl ChunkIo for FakeChunks {
         mut body: ByteStream,
     ) -> BoxFuture<'a, Result<Written, WriteError>> {
         Box::pin(async move {
+            self.writes.fetch_add(1, Ordering::Relaxed);
             let mut whole = Vec::new();
             while let Some(piece) = body.next().await {
                 whole.extend_from_slice(&piece?);

@@ -32,7 +32,7 @@ use crate::keys::{
 use crate::state::path::{Located, Lookup};
 use crate::state::reach::{self, Sight, Trail};
 use crate::state::rights::bits;
-use crate::state::{GroupKind, entry, limits, read};
+use crate::state::{GroupKind, entry, limits, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
 use crate::wire::meta::v1::query::What;
@@ -136,7 +136,11 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
         Ok(located) => located,
         Err(absence) => match sight.look_up_way(query.path.as_ref())? {
             Some(way) => way,
-            None => return Ok(Found::Absence(absence)),
+            None => {
+                let folder = deepest_folder(sight, query.path.as_ref())?;
+                let folder = folder.map(tree::bytes_of).unwrap_or_default();
+                return Ok(Found::Absence(Absence { folder, ..absence }));
+            }
         },
     };
     let mut shown = entry::show(state, &located, false)?;
@@ -152,6 +156,23 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
     let mut shown = sight.present(shown, &sight.trail(&located)?);
     shown.visible_since = sight.since_of(located.entry)?;
     Ok(Found::Entry(shown))
+}
+
+/// Returns the folder in which a write to this path would create its first missing name.
+fn deepest_folder(
+    sight: &Sight<'_>,
+    path: Option<&EntryPath>,
+) -> Result<Option<EntryId>, StateError> {
+    let Some(EntryPath { base, names }) = path else { return Ok(None) };
+    let (Ok(base), Some((_, way))) = (EntryId::try_from(base.as_ref()), names.split_last()) else {
+        return Ok(None);
+    };
+    Ok(match sight.look_up(base, way, bits::ALL)? {
+        Lookup::Found(folder) | Lookup::Missing { folder, .. } => {
+            folder.is_folder().then_some(folder.entry)
+        }
+        Lookup::NoBase | Lookup::NotAFolder { .. } => None,
+    })
 }
 
 fn chunk(state: &dyn ReadState, query: &ChunkQuery) -> Result<Found, StateError> {

@@ -9,6 +9,7 @@ use skep_placement::chunk::PartHasher;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::upload_pin::UploadPin;
 
 /// The state of a resumable upload after some parts.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -26,6 +27,12 @@ pub(crate) struct UploadProgress {
     subtrees: Vec<[u8; 32]>,
     /// The file's BLAKE3 hash, once all parts are stored.
     pub(super) blake3: Option<[u8; 32]>,
+    /// The entries that the path named when the upload was opened.
+    #[serde(default)]
+    pub(super) pin: UploadPin,
+    /// The last name of that path.
+    #[serde(default)]
+    pub(super) name: String,
 }
 
 /// The running hashes of the part that is being received.

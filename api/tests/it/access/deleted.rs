@@ -142,6 +142,19 @@ async fn an_entry_keeps_its_protection_however_it_moves_in_a_bin() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_is_moved_into_a_deleted_folder() {
+    let office = Office::with(&["common-files/c/live/a.txt", "common-files/c/old"]).await;
+    office.create(&["common-files/c/old/recycle_bin"]).await;
+    let cell = office.share(&["common-files/c"], "rw").await;
+    let script = "DELETE ~/old 204
+        MOVE ~/live ~/recycle_bin/old/live 403
+        MOVE ~/live ~/recycle_bin/old/recycle_bin/live 403
+        MOVE ~/live ~/recycle_bin/live 201";
+    office.expect(&office.bob, &script.replace('~', &cell)).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bin_with_hidden_entries_protects_the_folders_above_it() {
     let office = Office::with(&["common-files/a/hr/pay.txt", "common-files/top/in"]).await;
     let _jobs = office.node.start_worker();

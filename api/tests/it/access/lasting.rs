@@ -7,7 +7,7 @@ use crate::people_fixtures::{Person, column, new_uuid, text_of};
 
 impl Office {
     /// Denies Bob an action on the files whose property `key` matches a pattern.
-    async fn rule(&self, action: &str, key: &str, pattern: &str) {
+    pub(super) async fn rule(&self, action: &str, key: &str, pattern: &str) {
         self.rule_on("acl", action, matching(key, pattern)).await;
     }
 
@@ -19,7 +19,7 @@ impl Office {
         self.node.call_as(&self.admin, "PUT", "/a/policy", group).await;
     }
 
-    async fn classify(&self, path: &str, class: &str) {
+    pub(super) async fn classify(&self, path: &str, class: &str) {
         let note =
             json!({"Metadatas": [{"Namespace": "class", "JsonMeta": json!(class).to_string()}]});
         self.node
@@ -114,6 +114,26 @@ async fn the_number_that_a_bin_adds_lifts_no_rule_on_names() {
     let script = "DELETE ~/a/.env 204\nDELETE ~/b/.env 204\nGET ~/recycle_bin/.env%20(2) 200";
     office.play(&office.ana, script).await;
     office.play(&office.bob, "GET ~/recycle_bin/.env%20(2) 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleting_permanently_lifts_no_rule_on_the_last_path() {
+    let office = Office::with(&["common-files/d/p.txt", "common-files/hr"]).await;
+    office.create(&["common-files/q.txt", "common-files/open.txt"]).await;
+    office.rule("read", "NodeMetaPath", "/hr/").await;
+    let then = now();
+    let script = "MOVE ~/d ~/hr/d 201
+        MOVE ~/q.txt ~/hr/q.txt 201
+        DELETE ~/hr/q.txt 204
+        DELETE ~/recycle_bin/q.txt 204";
+    office.play(&office.ana, script).await;
+    office.destroy("common-files/hr/d").await;
+    office.destroy("common-files/open.txt").await;
+    for (name, status) in [("d/p.txt", 404), ("q.txt", 404), ("open.txt", 200)] {
+        office.play(&office.ana, &format!("GET ~@{then}/{name} 200")).await;
+        office.play(&office.bob, &format!("GET ~@{then}/{name} {status}")).await;
+    }
     office.node.stop().await;
 }
 

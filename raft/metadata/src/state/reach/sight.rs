@@ -11,7 +11,7 @@ use super::{BIN, PRESENT_ONLY, former_places, judge, rights_at};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rights::bits;
-use crate::state::{limits, lineage, read};
+use crate::state::{limits, lineage, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
     ByIdRecord, CurrentRecord, Entry, EntryKind, Reach, ReadPurpose, VersionRecord,
@@ -199,13 +199,31 @@ impl<'a> Sight<'a> {
         if self.reach.is_none() {
             return Ok(Trail::UNRESTRICTED);
         }
-        if self.has_entry_rule_on(bits::ALL)
-            && let Some(located) = path::locate(self.state, entry)?
-            && located.is_within(EntryId::ROOT)
-        {
-            return self.trail(&located);
+        if !self.has_entry_rule_on(bits::ALL) {
+            return self.last_place(entry);
         }
-        self.last_place(entry)
+        match path::locate(self.state, entry)? {
+            Some(located) if located.is_within(EntryId::ROOT) => self.trail(&located),
+            Some(_) | None => self.deleted_trail(entry),
+        }
+    }
+
+    /// Computes the rights on an entry that has left the tree. The rules on the properties of files
+    /// test its last name, path and version.
+    fn deleted_trail(&self, entry: EntryId) -> Result<Trail, StateError> {
+        let trail = self.last_place(entry)?;
+        let record = read::get(self.state, &ByIdKey { entry })?;
+        let Some(record) = record.filter(|_| trail.rights != 0) else { return Ok(trail) };
+        let last = VersionKey { entry, number: Descending(record.last_version) };
+        let version = read::get(self.state, &last)?.unwrap_or_default();
+        let current = CurrentRecord {
+            entry: tree::bytes_of(entry),
+            kind: record.kind,
+            size: record.purged_size.unwrap_or(version.size),
+            mtime: version.mtime,
+            ..CurrentRecord::default()
+        };
+        self.with_record(trail, &record.name, &current)
     }
 
     /// Like [`Self::last_trail`], without the rules on the properties of files.
