@@ -320,13 +320,14 @@ impl App {
     ) -> Result<Caller, Failure> {
         context.asked_by(who.actor());
         if !who.is_operator() {
-            fair_share::admit(view.account_of(who.identity())?)
+            let account = view.account_of(who.identity())?;
+            fair_share::admit(account)
                 .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))?;
             fair_share::pause().await;
-        }
-        // Anybody can visit a link, so a visitor's connection still gives way to newcomers.
-        if let Some(mark) = context.mark.as_ref().filter(|_| !who.identity().link) {
-            mark.set();
+            // Anybody can visit a link, so a visitor's connection still counts as a stranger's.
+            if let Some(connection) = context.connection.as_ref().filter(|_| !who.identity().link) {
+                connection.sign_in(account);
+            }
         }
         let now_micros = self.authenticator().now_micros(&view)?;
         let who = who.with_facts(Facts { request: Arc::clone(&context.facts), now_micros });

@@ -5,8 +5,11 @@
 //! - Held and free units always add up to the total, regardless of cancellation.
 //! - Each part of a budget can always get its reserved units, whatever the other parts hold.
 //! - A holder's request is granted only if, afterwards, the holder has at most [`GREED`] times as
-//!   many units as are still free for its part. One greedy holder leaves a quarter free and two
-//!   leave a seventh, so the next holder still finds room.
+//!   many units as are still free for its part. Modest holders are exempt.
+//!
+//! That rule is applied only at the time of a grant. Each greedy holder leaves a quarter of what it
+//! found, so a few in a row leave nothing. A newcomer is sure to find room only in a budget whose
+//! permits are lent to connections ([`BudgetPermit::lent_to`]), because those can be reclaimed.
 //!
 //! Units are charged to a *holder*, such as a user or a client address. A budget can be divided
 //! into *parts*, each with some units reserved for it.
@@ -14,7 +17,7 @@
 //! Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
 //! Switches", 1998.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::fmt;
 use std::hash::Hash;
 use std::net::{IpAddr, Ipv6Addr};
@@ -23,6 +26,8 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
+
+mod loans;
 
 /// The maximum ratio of one holder's units to the units that remain free.
 const GREED: usize = 3;
@@ -58,7 +63,7 @@ struct Ledger<K: Clone + Eq + Hash> {
     /// The number of units per holder that are exempt from the fairness rule.
     modest: usize,
     parts: Vec<BudgetPart<K>>,
-    /// First come, first served within a part.
+    /// Within a part, newcomers go first. Otherwise it is first come, first served.
     waiting: VecDeque<BudgetWaiter<K>>,
 }
 
@@ -66,6 +71,11 @@ struct BudgetPart<K> {
     reserved: usize,
     used: usize,
     held: HashMap<K, usize>,
+    /// The held units that can be reclaimed, by the id of their loan.
+    loans: BTreeMap<u64, loans::Loan<K>>,
+    loans_made: u64,
+    /// The age from which waiters reclaim a loan, or `None` if they never do.
+    grace: Option<Duration>,
 }
 
 struct BudgetWaiter<K: Clone + Eq + Hash> {
@@ -80,6 +90,8 @@ pub struct BudgetPermit<K: Clone + Eq + Hash> {
     budget: Budget<K>,
     holder: K,
     units: usize,
+    /// The id of the loan. If the ledger no longer has it, the units have been reclaimed.
+    loan: Option<u64>,
 }
 
 impl<K: Clone + Eq + Hash> Clone for Budget<K> {
@@ -116,8 +128,15 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         modest: usize,
         reserved: [usize; N],
     ) -> [Self; N] {
-        let parts =
-            reserved.map(|reserved| BudgetPart { reserved, used: 0, held: HashMap::new() }).into();
+        let part = |reserved| BudgetPart {
+            reserved,
+            used: 0,
+            held: HashMap::new(),
+            loans: BTreeMap::new(),
+            loans_made: 0,
+            grace: None,
+        };
+        let parts = reserved.map(part).into();
         let ledger =
             Mutex::new(Ledger { total, free: total, modest, parts, waiting: VecDeque::new() });
         let shared = Arc::new(BudgetState { ledger, emptied: Notify::new() });
@@ -153,8 +172,8 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         if let Some(held) = self.try_take(holder, units) {
             return Some(held);
         }
-        let (granted, answer) = oneshot::channel();
-        {
+        let (granted, mut answer) = oneshot::channel();
+        let grace = {
             let mut ledger = self.ledger();
             if ledger.waiting.len() >= WAITING_MAX {
                 return None;
@@ -166,10 +185,22 @@ impl<K: Clone + Eq + Hash> Budget<K> {
                 units,
                 granted,
             });
-        }
+            ledger.parts[self.part].grace
+        };
         // Units may have been released before this request was queued.
         self.serve_waiting();
-        timeout(wait_max, answer).await.ok()?.ok()
+        let Some(grace) = grace else { return timeout(wait_max, answer).await.ok()?.ok() };
+        let reclaiming = async {
+            loop {
+                if let Ok(answer) = timeout(grace / 2, &mut answer).await {
+                    return answer.ok();
+                }
+                self.ledger().reclaim(self.part, holder, units, grace);
+                self.serve_waiting();
+            }
+        };
+        // The box keeps the future small for the many calls that do not wait.
+        timeout(wait_max, Box::pin(reclaiming)).await.ok()?
     }
 
     /// Waits until all units are free.
@@ -188,7 +219,7 @@ impl<K: Clone + Eq + Hash> Budget<K> {
     }
 
     fn held(&self, holder: K, units: usize) -> BudgetPermit<K> {
-        BudgetPermit { budget: self.clone(), holder, units }
+        BudgetPermit { budget: self.clone(), holder, units, loan: None }
     }
 
     fn serve_waiting(&self) {
@@ -202,8 +233,9 @@ impl<K: Clone + Eq + Hash> Budget<K> {
 }
 
 impl<K: Clone + Eq + Hash> BudgetPermit<K> {
-    /// Merges in a permit that the same holder took from the same budget.
+    /// Merges in a permit that the same holder took from the same budget. Neither may be a loan.
     pub fn join(&mut self, mut more: Self) {
+        debug_assert!(self.loan.is_none() && more.loan.is_none(), "loans cannot be joined");
         self.units += std::mem::take(&mut more.units);
     }
 
@@ -220,16 +252,24 @@ impl<K: Clone + Eq + Hash> BudgetPermit<K> {
     pub fn split(&mut self, units: usize) -> Self {
         let units = units.min(self.units);
         self.units -= units;
-        self.budget.held(self.holder.clone(), units)
+        let mut piece = self.budget.held(self.holder.clone(), units);
+        if let Some(id) = self.loan {
+            // A piece of a reclaimed loan is reclaimed too.
+            piece.loan = self.budget.ledger().split_loan(self.budget.part, id, units).or(Some(id));
+        }
+        piece
     }
 }
 
 impl<K: Clone + Eq + Hash> Drop for BudgetPermit<K> {
     fn drop(&mut self) {
-        if self.units == 0 {
+        if self.units == 0 && self.loan.is_none() {
             return;
         }
         let mut ledger = self.budget.ledger();
+        if self.loan.is_some_and(|id| ledger.parts[self.budget.part].loans.remove(&id).is_none()) {
+            return;
+        }
         ledger.release(self.budget.part, &self.holder, self.units);
         let (is_unused, is_awaited) = (ledger.is_unused(), !ledger.waiting.is_empty());
         drop(ledger);
@@ -257,10 +297,18 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
 
     fn admits(&self, part: usize, holder: &K, units: usize) -> bool {
         let Some(left) = self.free_for(part).checked_sub(units) else { return false };
-        let held =
-            self.parts.get(part).and_then(|part| part.held.get(holder)).copied().unwrap_or(0)
-                + units;
+        let held = self.held_by(part, holder) + units;
         held <= self.modest || held <= left.saturating_mul(GREED)
+    }
+
+    fn held_by(&self, part: usize, holder: &K) -> usize {
+        self.parts[part].held.get(holder).copied().unwrap_or(0)
+    }
+
+    /// Returns true if the holder has nothing, or would still be modest with these units.
+    fn is_newcomer(&self, part: usize, holder: &K, units: usize) -> bool {
+        let held = self.held_by(part, holder);
+        held == 0 || held + units <= self.modest
     }
 
     /// Returns true if a request in this part is waiting because too few units are free. Requests
@@ -295,23 +343,26 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         }
     }
 
-    /// Grants units to waiters in FIFO order. A waiter that exceeds its fair share is skipped. A
-    /// waiter that lacks free units blocks those behind it in its part, so that small requests do
-    /// not starve large ones.
+    /// Grants units to newcomers and then to the other waiters, each in FIFO order. A waiter that
+    /// exceeds its fair share is skipped. A waiter that lacks free units blocks those behind it in
+    /// its part, so that small requests do not starve large ones.
     fn grant(&mut self) -> Vec<BudgetWaiter<K>> {
         self.waiting.retain(|waiting| !waiting.granted.is_closed());
         let mut granted = Vec::new();
         let mut short = vec![false; self.parts.len()];
-        let mut place = 0;
-        while let Some(waiting) = self.waiting.get(place) {
-            let (part, units, holder) = (waiting.part, waiting.units, waiting.holder.clone());
-            short[part] |= units > self.free_for(part);
-            if short[part] || !self.admits(part, &holder, units) {
-                place += 1;
-                continue;
+        for newcomers_only in [true, false] {
+            let mut place = 0;
+            while let Some(waiting) = self.waiting.get(place) {
+                let (part, units, holder) = (waiting.part, waiting.units, waiting.holder.clone());
+                let has_turn = !newcomers_only || self.is_newcomer(part, &holder, units);
+                short[part] |= has_turn && units > self.free_for(part);
+                if !has_turn || short[part] || !self.admits(part, &holder, units) {
+                    place += 1;
+                    continue;
+                }
+                self.take(part, &holder, units);
+                granted.extend(self.waiting.remove(place));
             }
-            self.take(part, &holder, units);
-            granted.extend(self.waiting.remove(place));
         }
         granted
     }

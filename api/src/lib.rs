@@ -23,6 +23,7 @@ pub mod auth;
 pub mod budget;
 mod byte_cache;
 mod client_address;
+pub mod client_connection;
 pub mod convert;
 pub mod dav;
 pub(crate) mod download;

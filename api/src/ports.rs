@@ -204,6 +204,8 @@ pub struct ReadRequest {
     pub datasource: DatasourceId,
     /// The id of the account whose memory share is charged. Empty for the cluster's own reads.
     pub reader: Bytes,
+    /// The connection that receives the bytes. It is closed if the read's memory is reclaimed.
+    pub connection: Option<crate::client_connection::ClientConnection>,
     /// The first manifest page for the requested range. Further pages are fetched by its content
     /// id.
     pub first: ContentAnswer,

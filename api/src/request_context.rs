@@ -13,11 +13,11 @@ use skep_placement::chunk::FileHasher;
 use skep_placement::ids::RecordId;
 
 use crate::app::OperatorCall;
+use crate::client_connection::ClientConnection;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
 use crate::request_conditions::RequestConditions;
-use crate::slots::SignInMark;
 
 /// The header that lets a client retry a request without having it executed twice.
 ///
@@ -50,7 +50,7 @@ pub struct RequestContext {
     /// Set for a call from the command line, which needs no credentials.
     pub(crate) operator: Option<OperatorCall>,
     /// Present if the request arrived over a connection.
-    pub(crate) mark: Option<SignInMark>,
+    pub(crate) connection: Option<ClientConnection>,
     asker: Arc<ClientIdentity>,
     /// The time from a fresh start to the deadline.
     wait: Duration,
@@ -161,7 +161,7 @@ impl RequestContext {
             repeatable: None,
             conditions: Arc::default(),
             operator: None,
-            mark: None,
+            connection: None,
             asker: Arc::default(),
             wait: limits::METADATA_WAIT,
             deadline: Instant::now() + limits::METADATA_WAIT,

@@ -53,7 +53,7 @@ use connection::ConnectionHandler;
 #[derive(Clone, Debug)]
 pub struct ServerOptions {
     /// The maximum number of open connections. One address cannot take them all. When there is no
-    /// room, a connection that has never authenticated can be closed to admit a new one.
+    /// room, a connection of the largest holder can be closed to admit a new one.
     pub connections: usize,
     /// The timeout for receiving a request's headers. It also applies to idle connections.
     pub head_wait: Duration,
@@ -201,18 +201,18 @@ impl Server {
         slot: Slot,
     ) -> impl Future<Output = ()> + Send + 'static {
         let (handler, tls) = (self.handler.clone(), self.tls.clone());
-        let (mark, evicted) = (slot.mark.clone(), slot.evicted.clone());
+        let (client, evicted) = (slot.connection.clone(), slot.connection.evicted().clone());
         let serving = Box::pin(async move {
             if let Err(error) = stream.set_nodelay(true) {
                 tracing::debug!(%error, "could not set TCP_NODELAY");
             }
             match tls {
-                None => handler.serve(stream, remote, Transport { secure: false }, mark).await,
+                None => handler.serve(stream, remote, Transport { secure: false }, client).await,
                 Some(acceptor) => match timeout(limits::HANDSHAKE_WAIT, acceptor.accept(stream))
                     .await
                 {
                     Ok(Ok(stream)) => {
-                        handler.serve(stream, remote, Transport { secure: true }, mark).await;
+                        handler.serve(stream, remote, Transport { secure: true }, client).await;
                     }
                     Ok(Err(error)) => tracing::debug!(%remote, %error, "a TLS handshake failed"),
                     Err(_too_slow) => tracing::debug!(%remote, "a TLS handshake took too long"),
@@ -251,7 +251,7 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
         Err(failure) => return rest::wire::RestFailure(failure).into_response(),
     };
     context.operator = request.extensions_mut().remove();
-    context.mark = request.extensions_mut().remove();
+    context.connection = request.extensions_mut().remove();
     request.extensions_mut().insert(context.clone());
     let interface = Interface::of_path(uri.path());
     let shown = path_without_secrets(uri.path());

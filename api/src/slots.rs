@@ -1,38 +1,27 @@
-//! A limited number of slots for connections or sockets. Unauthenticated clients cannot lock others
-//! out by taking them all.
+//! A limited number of slots for connections or sockets. Nobody can lock others out by taking them
+//! all.
 //!
-//! If there is no slot for a new connection, the client network with the most unauthenticated
-//! connections loses the oldest of them. This happens only if that network has more unauthenticated
-//! connections than the newcomer's network has slots in total.
+//! A connection counts for the account that signed in on it, or else for its client network. If
+//! there is no slot for a new connection, the largest of these holders loses its oldest one:
 //!
-//! Invariant: a connection on which a user has authenticated is never evicted.
+//! - A network must have more strangers' connections than the newcomer's network has slots in all.
+//! - An account must have many times as many, and strangers must hold less than half of the slots.
+//!
+//! Invariant: an account with a modest number of connections never loses a slot.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use tokio_util::sync::CancellationToken;
-
 use crate::budget::{Budget, BudgetPermit, network_of};
-
-/// Tells the server that a user has authenticated on a connection.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SignInMark {
-    connection: Arc<AtomicBool>,
-}
-
-impl SignInMark {
-    pub(crate) fn set(&self) {
-        self.connection.store(true, Ordering::Relaxed);
-    }
-}
+use crate::client_connection::ClientConnection;
 
 /// A fixed number of slots, counted per client network.
 #[derive(Debug)]
 pub(crate) struct Slots {
     budget: Budget<IpAddr>,
+    modest: usize,
     occupants: Arc<Mutex<Occupants>>,
 }
 
@@ -46,8 +35,7 @@ struct Occupants {
 #[derive(Debug)]
 struct Occupant {
     permit: BudgetPermit<IpAddr>,
-    signed_in: Arc<AtomicBool>,
-    evicted: CancellationToken,
+    connection: ClientConnection,
 }
 
 /// One slot, which is freed on drop.
@@ -56,28 +44,28 @@ pub(crate) struct Slot {
     occupants: Arc<Mutex<Occupants>>,
     network: IpAddr,
     arrival: u64,
-    pub(crate) mark: SignInMark,
-    /// Cancelled when the slot has gone to a newcomer. The connection must then close at once.
-    pub(crate) evicted: CancellationToken,
+    pub(crate) connection: ClientConnection,
 }
 
 impl Slots {
     pub(crate) fn new(total: usize, modest: usize) -> Self {
-        Self { budget: Budget::new(total, modest), occupants: Arc::default() }
+        Self { budget: Budget::new(total, modest), modest, occupants: Arc::default() }
     }
 
-    /// Takes a free slot, or else evicts an unauthenticated connection and takes its slot.
+    /// Takes a free slot, or else evicts a connection of the largest holder and takes its slot.
     pub(crate) fn take(&self, remote: IpAddr) -> Option<Slot> {
         let network = network_of(remote);
         let mut occupants = self.occupants.lock().expect("no holder of this lock panics");
-        let permit = self.budget.try_take(&network, 1).or_else(|| occupants.evict_for(network))?;
-        let (mark, evicted) = (SignInMark::default(), CancellationToken::new());
-        let occupant =
-            Occupant { permit, signed_in: Arc::clone(&mark.connection), evicted: evicted.clone() };
+        let permit = self
+            .budget
+            .try_take(&network, 1)
+            .or_else(|| occupants.evict_for(network, self.modest))?;
+        let connection = ClientConnection::default();
+        let occupant = Occupant { permit, connection: connection.clone() };
         occupants.arrivals += 1;
         let arrival = occupants.arrivals;
         occupants.networks.entry(network).or_default().insert(arrival, occupant);
-        Some(Slot { occupants: Arc::clone(&self.occupants), network, arrival, mark, evicted })
+        Some(Slot { occupants: Arc::clone(&self.occupants), network, arrival, connection })
     }
 
     /// Waits until all slots are free.
@@ -87,19 +75,33 @@ impl Slots {
 }
 
 impl Occupants {
-    fn evict_for(&mut self, newcomer: IpAddr) -> Option<BudgetPermit<IpAddr>> {
+    fn evict_for(&mut self, newcomer: IpAddr, modest: usize) -> Option<BudgetPermit<IpAddr>> {
         let held = self.networks.get(&newcomer).map_or(0, BTreeMap::len);
-        let larger = self.networks.iter().filter(|(_, all)| all.len() > held);
-        let candidates = larger.filter_map(|(network, all)| {
-            let mut strangers =
-                all.iter().filter(|(_, one)| !one.signed_in.load(Ordering::Relaxed));
-            let oldest = *strangers.next()?.0;
-            let count = 1 + strangers.count();
-            (count > held).then_some((count, Reverse(oldest), *network))
-        });
-        let (_, Reverse(oldest), network) = candidates.max()?;
-        let Occupant { mut permit, evicted, .. } = self.remove(network, oldest)?;
-        evicted.cancel();
+        // A holder is ranked by its number of connections, and then by its oldest one.
+        let mut candidates = Vec::new();
+        let mut accounts = BTreeMap::new();
+        let (mut strangers, mut users) = (0, 0);
+        for (network, all) in &self.networks {
+            let mut rank = None;
+            for (arrival, one) in all {
+                let this = Reverse((*arrival, *network));
+                let (count, oldest) = if let Some(account) = one.connection.account() {
+                    users += 1;
+                    accounts.entry(account).or_insert((0, this))
+                } else {
+                    strangers += 1;
+                    rank.get_or_insert((0, this))
+                };
+                (*count, *oldest) = (*count + 1, this.max(*oldest));
+            }
+            candidates.extend(rank.filter(|(count, _)| *count > held));
+        }
+        if users > strangers {
+            candidates.extend(accounts.values().filter(|(count, _)| *count > modest * (held + 1)));
+        }
+        let (_, Reverse((oldest, network))) = candidates.into_iter().max()?;
+        let Occupant { mut permit, connection } = self.remove(network, oldest)?;
+        connection.evicted().cancel();
         permit.hand_to(newcomer);
         Some(permit)
     }
@@ -118,5 +120,46 @@ impl Drop for Slot {
     fn drop(&mut self) {
         let mut occupants = self.occupants.lock().expect("no holder of this lock panics");
         occupants.remove(self.network, self.arrival);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_placement::ids::RecordId;
+
+    use super::{IpAddr, Slot, Slots};
+
+    fn take(slots: &Slots, host: u8, account: Option<u8>) -> Option<Slot> {
+        let slot = slots.take(IpAddr::from([192, 0, 2, host]))?;
+        if let Some(account) = account {
+            slot.connection.sign_in(RecordId([account; 16]));
+        }
+        Some(slot)
+    }
+
+    fn is_evicted(slot: &Slot) -> bool {
+        slot.connection.evicted().is_cancelled()
+    }
+
+    #[test]
+    fn one_account_at_many_addresses_gives_way_to_newcomers() {
+        let slots = Slots::new(10, 2);
+        let others = [take(&slots, 0, None), take(&slots, 0, Some(1))];
+        let greedy: Vec<_> = (1..9).filter_map(|host| take(&slots, host, Some(2))).collect();
+        assert!(!greedy.iter().any(is_evicted), "nobody has been refused yet");
+        let newcomers = [take(&slots, 20, None), take(&slots, 21, None)];
+        assert!(
+            newcomers.iter().chain(&others).all(|slot| !is_evicted(slot.as_ref().expect("room")))
+        );
+        assert!(greedy[..2].iter().all(is_evicted) && !greedy[2..].iter().any(is_evicted));
+    }
+
+    #[test]
+    fn a_crowd_of_strangers_does_not_evict_a_busy_user() {
+        let slots = Slots::new(10, 2);
+        let user: Vec<_> = (0..4).filter_map(|_| take(&slots, 0, Some(1))).collect();
+        let crowd: Vec<_> = (1..30).filter_map(|host| take(&slots, host, None)).collect();
+        assert_eq!((user.len(), crowd.len()), (4, 29));
+        assert!(!user.iter().any(is_evicted));
     }
 }

@@ -62,7 +62,7 @@ async fn open(
         .on_upgrade(move |socket| async move {
             let protocol = app.service().node().protocols().get(Interface::Socket);
             let _open = protocol.map(ProtocolMeter::open);
-            let evicted = greeting.evicted.clone();
+            let evicted = greeting.connection.evicted().clone();
             let meter = Meter::new(app.service().metadata().shares());
             let serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();
             evicted.run_until_cancelled(meter.run(serving)).await;

@@ -200,7 +200,7 @@ impl Chunks {
             health: options.health,
             transport: options.transport,
             metadata: options.metadata,
-            memory: memory::Memory::new(options.budget_bytes),
+            memory: memory::Memory::new(options.budget_bytes, options.times.unread_max),
             background: TaskTracker::new(),
             damages: options.damages,
             times: options.times,

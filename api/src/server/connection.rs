@@ -28,9 +28,9 @@ use super::unread_bytes::UnreadBytes;
 use super::write_timeout::WriteTimeout;
 use super::{ServerOptions, stream_budget};
 use crate::budget::Budget;
+use crate::client_connection::ClientConnection;
 use crate::limits;
 use crate::request_context::Transport;
-use crate::slots::SignInMark;
 
 /// The router and HTTP settings that all connections share.
 #[derive(Clone)]
@@ -55,7 +55,7 @@ impl ConnectionHandler {
         stream: S,
         remote: SocketAddr,
         transport: Transport,
-        mark: SignInMark,
+        client: ClientConnection,
     ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -66,7 +66,7 @@ impl ConnectionHandler {
         }));
         let (stream, fragments) = FragmentScanner::new(stream);
         let counted = Arc::clone(&activity);
-        let unread = UnreadBytes::new(streams.clone(), remote.ip());
+        let unread = UnreadBytes::new(streams.clone(), remote.ip(), client.clone());
         let watcher = unread.clone();
         let first_request = CancellationToken::new();
         let first = first_request.clone();
@@ -75,7 +75,7 @@ impl ConnectionHandler {
             let has_fragment = fragments.had_fragment(&request);
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
-            request.extensions_mut().insert(mark.clone());
+            request.extensions_mut().insert(client.clone());
             let has_frames =
                 request.version() == Version::HTTP_2 && !request.body().is_end_stream();
             let watch = has_frames.then(|| watcher.watch());

@@ -40,11 +40,12 @@ pub(super) async fn answer_within(
     if request.version() != Version::HTTP_2 && bytes <= HTTP1_BYTES_FREE {
         return router.oneshot(request).await;
     }
-    let Some(permit) = budget.try_take(&network_of(peer), bytes) else {
+    let Some(permit) = budget.try_take_or_reclaim(&network_of(peer), bytes) else {
         // The refusal has no body, because a body would stay in memory for as long as the client
         // does not read it.
         return Ok((StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response());
     };
+    let permit = permit.lent_to(request.extensions().get());
     router.oneshot(request).await.map(|response| hold_until_sent(response, permit))
 }
 
@@ -66,10 +67,12 @@ mod tests {
     use axum::body::Body;
 
     use super::{Budget, IpAddr, REQUEST_BYTES, Request, Response, Router, Version, answer_within};
+    use crate::client_connection::ClientConnection;
 
     async fn ask(budget: &Budget<IpAddr>, host: u8, headers: usize) -> Response {
         let mut request = Request::new(Body::empty());
         *request.version_mut() = Version::HTTP_2;
+        request.extensions_mut().insert(ClientConnection::default());
         for _ in 0..headers {
             request.headers_mut().append("a", http::HeaderValue::from_static(""));
         }
@@ -87,6 +90,16 @@ mod tests {
             let Ok(response) = answer_within(budget, peer, Router::new(), request).await;
             assert_eq!(response.status(), status);
         }
+    }
+
+    #[tokio::test]
+    async fn unsent_responses_of_many_peers_give_way_to_a_newcomer() {
+        let budget = Budget::new(16 * REQUEST_BYTES, 2 * REQUEST_BYTES);
+        let mut unsent = Vec::new();
+        for host in 1..40 {
+            unsent.push(ask(&budget, host, 0).await);
+        }
+        assert!(unsent.iter().all(|response| response.status() == 404));
     }
 
     #[tokio::test]

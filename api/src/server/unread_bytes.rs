@@ -14,6 +14,7 @@ use std::task::Poll;
 
 use super::activity::Activity;
 use crate::budget::{Budget, BudgetPermit, network_of};
+use crate::client_connection::ClientConnection;
 use crate::limits;
 
 /// The number of received bytes that the charge for the request itself covers.
@@ -27,6 +28,7 @@ const BUFFER_FACTOR: usize = 2;
 pub(super) struct UnreadBytes {
     budget: Budget<IpAddr>,
     network: IpAddr,
+    client: ClientConnection,
     bodies: Arc<Mutex<OpenBodies>>,
 }
 
@@ -65,8 +67,8 @@ impl BodyWatch {
 }
 
 impl UnreadBytes {
-    pub(super) fn new(budget: Budget<IpAddr>, peer: IpAddr) -> Self {
-        Self { budget, network: network_of(peer), bodies: Arc::default() }
+    pub(super) fn new(budget: Budget<IpAddr>, peer: IpAddr, client: ClientConnection) -> Self {
+        Self { budget, network: network_of(peer), client, bodies: Arc::default() }
     }
 
     /// Watches the body of a request that has just arrived.
@@ -100,7 +102,9 @@ impl UnreadBytes {
         if position - oldest <= BYTES_FREE {
             return true;
         }
-        bodies.permit = self.budget.try_take(&self.network, BUFFER_FACTOR * (position - oldest));
+        let bytes = BUFFER_FACTOR * (position - oldest);
+        let permit = self.budget.try_take_or_reclaim(&self.network, bytes);
+        bodies.permit = permit.map(|permit| permit.lent_to(Some(&self.client)));
         bodies.permit.is_some()
     }
 }
@@ -110,7 +114,8 @@ mod tests {
     use super::{Budget, IpAddr, UnreadBytes};
 
     fn connection() -> UnreadBytes {
-        UnreadBytes::new(Budget::new(1_000_000, 0), IpAddr::from([192, 0, 2, 1]))
+        let client = super::ClientConnection::default();
+        UnreadBytes::new(Budget::new(1_000_000, 0), IpAddr::from([192, 0, 2, 1]), client)
     }
 
     #[test]

@@ -33,7 +33,9 @@ impl Service {
         let wanted = ContentQuery { chunks_max: limits::CHUNKS_PER_PAGE, ..wanted };
         match self.query_as_cluster(datasource, query::What::Content(wanted)).await?.what {
             Some(answer::What::Content(first)) => {
-                Ok(self.chunks().read(ReadRequest { datasource, reader, first, offset, length }))
+                let request =
+                    ReadRequest { datasource, reader, connection: None, first, offset, length };
+                Ok(self.chunks().read(request))
             }
             _ => Err(Failure::not_found("the file's content")),
         }

@@ -417,6 +417,7 @@ impl OpenFile {
         let bytes = self.service.chunks().read(ReadRequest {
             datasource,
             reader,
+            connection: context.connection.clone(),
             first: self.first,
             offset,
             length,

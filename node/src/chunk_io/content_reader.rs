@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream;
 use skep_api::budget::BudgetPermit;
+use skep_api::client_connection::ClientConnection;
 use skep_api::ports::{BodyError, ByteStream, ReadRequest};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
@@ -56,6 +57,7 @@ struct ContentRead {
     shared: Arc<ChunkIoContext>,
     datasource: DatasourceId,
     reader: User,
+    connection: Option<ClientConnection>,
     content: u64,
     /// The manifest entries that have not been fetched yet.
     chunks: VecDeque<meta::PlacedChunk>,
@@ -90,7 +92,7 @@ struct StreamConsumer {
 
 /// Streams a range.
 pub(super) fn read(shared: Arc<ChunkIoContext>, request: ReadRequest) -> ByteStream {
-    let ReadRequest { datasource, reader, first, offset, length } = request;
+    let ReadRequest { datasource, reader, connection, first, offset, length } = request;
     if first.is_inlined {
         return Box::pin(stream::iter(inlined(&first.inlined, offset, length)));
     }
@@ -98,6 +100,7 @@ pub(super) fn read(shared: Arc<ChunkIoContext>, request: ReadRequest) -> ByteStr
         shared,
         datasource,
         reader,
+        connection,
         content: first.content,
         chunks: first.chunks.into(),
         chunk_offset: first.first_offset,
@@ -257,6 +260,7 @@ impl ContentRead {
                 })?
             }
         };
+        let memory = memory.lent_to(self.connection.as_ref());
         self.position = chunk_end.min(self.end);
         self.chunk_offset = chunk_end;
         let Some(placed) = self.chunks.pop_front() else { return Ok(true) };

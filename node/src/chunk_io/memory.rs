@@ -8,6 +8,9 @@
 //! - A write that waits for more memory releases what it holds after [`SHORT_WAIT_MAX`], so writes
 //!   cannot deadlock.
 //! - Small requests, reads and writes each have a reserved share, and no user can exhaust a share.
+//! - The memory of a download is lent to its connection, and is reclaimed for a user who starves.
+
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use skep_api::budget::{Budget, BudgetPermit};
@@ -28,16 +31,19 @@ pub(super) struct Memory {
     small: Budget<User>,
     reading: Budget<User>,
     writing: Budget<User>,
-    /// Limits the read memory handed to clients as whole chunks, since it cannot be reclaimed from
-    /// a stalled client.
+    /// Limits the read memory handed to clients as whole chunks, since only closing the connection
+    /// reclaims it from a stalled client.
     lent: Budget<User>,
 }
 
 impl Memory {
-    pub(super) fn new(total_bytes: usize) -> Self {
+    /// Creates the budgets. A download may keep its memory for `grace` even if others starve.
+    pub(super) fn new(total_bytes: usize, grace: Duration) -> Self {
         let reserved = [total_bytes / 8, total_bytes / 4, total_bytes / 4];
         let [small, reading, writing] =
             Budget::in_parts(total_bytes, 2 * CHUNK_LENGTH_BYTES_MAX, reserved);
+        small.reclaim_after(grace);
+        reading.reclaim_after(grace);
         let lent = Budget::new(total_bytes / 4, CHUNK_LENGTH_BYTES_MAX);
         Self { small, reading, writing, lent }
     }

@@ -65,8 +65,14 @@ async fn a_reencoding_that_the_lost_majority_has_swept_costs_no_chunk() {
     holders.iter().for_each(|device| rig.devices.heal(*device));
     assert_eq!(collector.process(group, replicated).await, Ok(1));
     let (first, length) = (recovered.file("f"), stored[0].length.into());
-    let request =
-        ReadRequest { datasource: DATASOURCE, reader: Bytes::new(), first, offset: 0, length };
+    let request = ReadRequest {
+        datasource: DATASOURCE,
+        reader: Bytes::new(),
+        connection: None,
+        first,
+        offset: 0,
+        length,
+    };
     assert!(read_to_end(chunks.read(request)).await == Ok(large()), "the file is lost");
 }
 
@@ -132,6 +138,7 @@ async fn a_reader_finishes_although_its_file_is_reencoded_and_deleted() {
     let mut reading = gateway.read(ReadRequest {
         datasource: DATASOURCE,
         reader: Bytes::new(),
+        connection: None,
         first: file.clone(),
         offset: 0,
         length: u64::try_from(bytes.len()).unwrap(),

@@ -59,7 +59,14 @@ impl MovingFile {
 
     async fn assert_readable(&self, first: meta::ContentAnswer) {
         let (reader, length) = (Bytes::new(), self.stored[0].length.into());
-        let request = ReadRequest { datasource: DATASOURCE, reader, first, offset: 0, length };
+        let request = ReadRequest {
+            datasource: DATASOURCE,
+            reader,
+            connection: None,
+            first,
+            offset: 0,
+            length,
+        };
         let read = read_to_end(gateway(&self.rig, &self.group).read(request)).await;
         assert!(read.unwrap() == large(), "the bytes differ");
     }

@@ -132,6 +132,7 @@ async fn a_copy_can_be_cancelled_at_every_await() {
             let read = ReadRequest {
                 datasource: DATASOURCE,
                 reader: Bytes::new(),
+                connection: None,
                 first,
                 offset: 0,
                 length: u64::try_from(bytes.len()).unwrap(),

@@ -412,6 +412,7 @@ impl Rig {
         let request = ReadRequest {
             datasource: DATASOURCE,
             reader,
+            connection: None,
             first,
             offset: range.start,
             length: range.end - range.start,

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
-use skep_api::ports::{ByteStream, ChunkIo, ContentWriteRequest};
+use skep_api::client_connection::ClientConnection;
+use skep_api::ports::{ByteStream, ChunkIo, ContentWriteRequest, ReadRequest};
 use skep_metadata::wire::meta::v1 as meta;
 use tokio::time::{Instant, timeout};
 
-use super::rig::{Rig, Settings, at_once, body, large, read_to_end, request};
+use super::rig::{DATASOURCE, Rig, Settings, at_once, body, large, read_to_end, request};
 use crate::chunk_io::Times;
 
 const MIB: usize = 1 << 20;
@@ -78,6 +79,32 @@ async fn writes_that_exceed_the_budget_do_not_deadlock() {
             timeout(4 * SOON, writing).await.expect("the write finishes").unwrap().unwrap();
         assert_eq!(written.size, 4 << 20);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unread_pieces_are_reclaimed_for_a_user_who_has_nothing() {
+    let rig = Rig::new(&small());
+    let (film, chunks) = store_film(&rig, 4).await;
+    let mut stalled = Vec::new();
+    // Together, the first pieces of these reads exceed the budget for reading.
+    for user in 0..150_u8 {
+        let connection = ClientConnection::default();
+        let mut reading = rig.chunks.read(ReadRequest {
+            datasource: DATASOURCE,
+            reader: Bytes::from(vec![user]),
+            connection: Some(connection.clone()),
+            first: meta::ContentAnswer { chunks: chunks.clone(), ..Default::default() },
+            offset: 0,
+            length: 512 << 10,
+        });
+        let piece = timeout(SOON, reading.next()).await.expect("a newcomer gets memory");
+        stalled.push((connection, piece.unwrap().unwrap()));
+    }
+    let other = rig.open(Bytes::from_static(b"bob"), chunks, 0..4 << 20);
+    let read = timeout(SOON, read_to_end(other)).await.expect("a whole chunk is reclaimed");
+    assert!(read.unwrap() == film);
+    let closed = stalled.iter().filter(|(connection, _)| connection.evicted().is_cancelled());
+    assert!((1..stalled.len()).contains(&closed.count()), "only as many as needed are closed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -135,6 +135,7 @@ impl StagedCopy<'_> {
                     ReadRequest {
                         datasource: place.datasource(),
                         reader,
+                        connection: None,
                         first,
                         offset: 0,
                         length: version.size,

@@ -1,0 +1,41 @@
+//! A handle to a client's connection, through which slots and budgets take back what it holds.
+
+use std::sync::{Arc, OnceLock};
+
+use skep_placement::ids::RecordId;
+use tokio_util::sync::CancellationToken;
+
+/// One connection or socket. Clones refer to the same one, and are equal.
+#[derive(Clone, Debug, Default)]
+pub struct ClientConnection(Arc<ClientConnectionState>);
+
+#[derive(Debug, Default)]
+struct ClientConnectionState {
+    account: OnceLock<RecordId>,
+    evicted: CancellationToken,
+}
+
+impl ClientConnection {
+    /// Records that a user has authenticated. Only the first account counts.
+    pub(crate) fn sign_in(&self, account: RecordId) {
+        self.0.account.get_or_init(|| account);
+    }
+
+    /// Returns the account of the first user who authenticated, or `None` for a stranger.
+    pub(crate) fn account(&self) -> Option<RecordId> {
+        self.0.account.get().copied()
+    }
+
+    /// Returns a token that is cancelled when something that the connection holds has gone to
+    /// another client. The connection must then close at once.
+    #[must_use]
+    pub fn evicted(&self) -> &CancellationToken {
+        &self.0.evicted
+    }
+}
+
+impl PartialEq for ClientConnection {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
