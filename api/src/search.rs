@@ -26,12 +26,14 @@ mod index;
 pub(crate) mod limits;
 mod request;
 mod text;
+mod text_turns;
 mod tree_reader;
 
 use follower::FeedFollower;
 use index::SearchIndex;
 pub(crate) use index::{SearchHit, SubtreeKey};
 pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms, extension_of, tags_of};
+use text_turns::TextTurns;
 
 /// The handle through which requests use the index. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -109,6 +111,7 @@ impl Search {
         let mut requested = self.requested.subscribe();
         // Texts are read in a separate task, so that a slow document never delays indexing names.
         let (mut reading, mut texts) = (JoinSet::new(), Vec::new());
+        let mut turns = TextTurns::default();
         while self.index.borrow().is_some() {
             let round = *requested.borrow_and_update();
             self.progress.send_modify(|progress| progress.busy_since = Some(Instant::now()));
@@ -126,10 +129,13 @@ impl Search {
                 }
             };
             if has_all_names && reading.is_empty() {
-                let (index, now) = (Arc::clone(&index), service.now_micros());
-                let unread = on_blocking_thread(move || index.unread(now)).await?;
-                if !unread.is_empty() {
-                    reading.spawn(tree_reader::fetch_texts(service.clone(), unread));
+                let (all, now) = (Arc::clone(&index), service.now_micros());
+                let waiting = on_blocking_thread(move || all.waiting_accounts(now)).await?;
+                if let Some(account) = turns.next(&waiting) {
+                    let index = Arc::clone(&index);
+                    let unread = on_blocking_thread(move || index.unread(account, now)).await?;
+                    let fetching = tree_reader::fetch_texts(service.clone(), unread);
+                    reading.spawn(async move { (account, fetching.await) });
                 }
             }
             let has_all_texts = reading.is_empty();
@@ -141,7 +147,10 @@ impl Search {
             });
             tokio::select! {
                 _asked_or_elapsed = timeout(interval, requested.changed()) => {}
-                Some(Ok(fetched)) = reading.join_next() => texts = fetched,
+                Some(Ok((account, (fetched, time)))) = reading.join_next() => {
+                    turns.charge(account, time);
+                    texts = fetched;
+                }
             }
         }
         Ok(())

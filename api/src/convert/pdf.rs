@@ -30,9 +30,10 @@ pub(super) fn text(bytes: Vec<u8>) -> Option<String> {
     let document = Pdf::new(bytes).ok()?;
     let mut reader = PageReader::default();
     for page in document.pages().iter() {
-        if reader.is_full() {
+        if reader.is_full() || reader.is_exhausted() {
             break;
         }
+        reader.content_bytes += page.page_stream().map_or(0, <[u8]>::len);
         reader.state = TextState::default();
         reader.read(page.operations(), page.resources(), 0);
     }
@@ -84,6 +85,8 @@ struct TextState {
 #[derive(Default)]
 struct PageReader {
     text: String,
+    /// The size of the pages and forms that have been begun.
+    content_bytes: usize,
     state: TextState,
     /// The fonts seen so far, keyed by the raw bytes of their dictionaries.
     fonts: BTreeMap<Vec<u8>, Rc<PdfFont>>,
@@ -96,6 +99,10 @@ struct PageReader {
 impl PageReader {
     fn is_full(&self) -> bool {
         self.text.len() >= limits::TEXT_BYTES_MAX
+    }
+
+    fn is_exhausted(&self) -> bool {
+        self.content_bytes >= limits::PDF_CONTENT_BYTES_MAX
     }
 
     fn read(&mut self, mut content: UntypedIter<'_>, resources: &Resources<'_>, depth: usize) {
@@ -128,10 +135,12 @@ impl PageReader {
 
     /// Reads a form, which is a reusable piece of a page.
     fn read_form(&mut self, name: &Name<'_>, outer: &Resources<'_>, depth: usize) {
-        if let Some(form) = outer.get_x_object(name)
+        if !self.is_exhausted()
+            && let Some(form) = outer.get_x_object(name)
             && form.dict().get::<Name<'_>>("Subtype").is_some_and(|kind| kind.as_str() == "Form")
             && let Ok(content) = form.decoded()
         {
+            self.content_bytes += content.len();
             let own = form.dict().get::<Dict<'_>>("Resources").map(Resources::new);
             let before = self.state.clone();
             self.read(UntypedIter::new(&content), own.as_ref().unwrap_or(outer), depth);

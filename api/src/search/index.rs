@@ -1,5 +1,6 @@
 //! The files of the search index. All functions here block.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 use std::sync::Mutex;
@@ -21,6 +22,7 @@ use tantivy::{
 
 use super::limits;
 use super::request::{SearchScope, SearchTerms, extension_of};
+use super::text_turns::TextAccount;
 
 mod document_set;
 mod segment_search;
@@ -31,6 +33,7 @@ use segment_search::{BestMatches, SegmentSearch};
 const SIZE: &str = "size";
 const MTIME: &str = "mtime";
 const TEXT_DUE: &str = "text_due";
+const ACCOUNT: &str = "account";
 
 /// The index term that flags a file whose text has yet to be read.
 const UNREAD: &str = "unread";
@@ -81,6 +84,8 @@ pub(super) struct IndexedEntry {
     pub(super) text: String,
     /// The time in microseconds from which to read the text, or `None` if `text` is final.
     pub(super) text_due: Option<u64>,
+    /// The account that is charged for reading the text, if it is due.
+    pub(super) account: TextAccount,
 }
 
 /// One change to the index. Repeating it has no further effect.
@@ -91,10 +96,11 @@ pub(super) enum IndexUpdate {
 }
 
 impl IndexUpdate {
-    /// Returns the memory that the update takes.
+    /// Returns the memory that the update takes once its words have been expanded to prefixes.
     pub(super) fn size_bytes(&self) -> usize {
         let Self::Put(entry) = self else { return size_of::<Self>() };
-        let words = entry.name.len() + entry.tags.len() + entry.text.len();
+        // Each letter of the name and the tags ends at most one term.
+        let words = (entry.name.len() + entry.tags.len()) * limits::TERM_BYTES + entry.text.len();
         size_of::<IndexedEntry>() + size_of_val(entry.hit.chain.as_slice()) + words
     }
 }
@@ -120,6 +126,7 @@ pub(super) struct SearchIndex {
     size: Field,
     mtime: Field,
     text_due: Field,
+    account: Field,
 }
 
 impl fmt::Debug for SearchIndex {
@@ -141,8 +148,8 @@ impl SearchIndex {
         let text = schema.add_text_field("text", words);
         let [name, tags, extension, marks] = ["name", "tags", "extension", "marks"]
             .map(|field| schema.add_text_field(field, STRING));
-        let [size, mtime, text_due] =
-            [SIZE, MTIME, TEXT_DUE].map(|field| schema.add_u64_field(field, FAST));
+        let [size, mtime, text_due, account] =
+            [SIZE, MTIME, TEXT_DUE, ACCOUNT].map(|field| schema.add_u64_field(field, FAST));
         std::fs::create_dir_all(folder)?;
         let index = Index::open_or_create(MmapDirectory::open(folder)?, schema.build())?;
         if let Some(file) = index.validate_checksum()?.into_iter().min() {
@@ -167,6 +174,7 @@ impl SearchIndex {
             size,
             mtime,
             text_due,
+            account,
         })
     }
 
@@ -221,6 +229,7 @@ impl SearchIndex {
         document.add_u64(self.size, indexed.size);
         document.add_u64(self.mtime, indexed.mtime);
         document.add_u64(self.text_due, indexed.text_due.unwrap_or(0));
+        document.add_u64(self.account, indexed.account.0);
         document
     }
 
@@ -236,9 +245,36 @@ impl SearchIndex {
         self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))
     }
 
-    /// Returns files whose text should be read now, smallest first.
-    pub(super) fn unread(&self, now_micros: u64) -> tantivy::Result<Vec<SearchHit>> {
-        self.best(limits::TEXTS_PER_BATCH, |segment, best| segment.offer_unread(now_micros, best))
+    /// Returns the accounts with files whose text should be read now.
+    pub(super) fn waiting_accounts(
+        &self,
+        now_micros: u64,
+    ) -> tantivy::Result<BTreeSet<TextAccount>> {
+        let (searcher, mut waiting) = (self.reader.searcher(), BTreeSet::new());
+        for (number, segment) in (0..).zip(searcher.segment_readers()) {
+            SegmentSearch { fields: self, segment, number }.for_each_unread(
+                now_micros,
+                |account, _| {
+                    waiting.insert(account);
+                },
+            )?;
+        }
+        Ok(waiting)
+    }
+
+    /// Returns files of one account whose text should be read now, smallest first.
+    pub(super) fn unread(
+        &self,
+        account: TextAccount,
+        now_micros: u64,
+    ) -> tantivy::Result<Vec<SearchHit>> {
+        self.best(limits::TEXTS_PER_BATCH, |segment, best| {
+            segment.for_each_unread(now_micros, |charged, rank| {
+                if charged == account {
+                    best.offer(rank);
+                }
+            })
+        })
     }
 
     fn best(
@@ -286,4 +322,31 @@ pub(super) fn split(text: &str) -> Vec<String> {
 
 fn term_of(field: Field, key: SubtreeKey) -> Term {
     Term::from_field_bytes(field, &key.to_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_size_of_an_update_covers_its_prefixes() {
+        let key = SubtreeKey { datasource: DatasourceId(1), entry: EntryId::ROOT };
+        let entry = IndexedEntry {
+            hit: SearchHit { key, version: Bytes::new(), chain: Vec::new() },
+            kind: EntryKind::File,
+            size: 0,
+            mtime: 0,
+            name: String::new(),
+            tags: (0..70).map(|number| format!("{number:013}")).collect::<Vec<_>>().join(","),
+            author: Bytes::new(),
+            text: String::new(),
+            text_due: None,
+            account: TextAccount::default(),
+        };
+        let folder = tempfile::TempDir::new().unwrap();
+        let document = SearchIndex::open(folder.path()).unwrap().document(&entry);
+        let terms = document.field_values().filter_map(|(_, value)| value.as_str());
+        let expanded: usize = terms.map(str::len).sum();
+        assert!(IndexUpdate::Put(entry.into()).size_bytes() >= expanded, "{expanded}");
+    }
 }

@@ -58,6 +58,12 @@ pub(super) const WRITER_BYTES: usize = 32 << 20;
 /// The size of the pending updates at which they are committed.
 pub(super) const PENDING_BYTES_MAX: usize = 8 << 20;
 
+/// The amount of an entry's tags that is indexed.
+pub(super) const TAGS_BYTES_MAX: usize = 1 << 10;
+
+/// The memory that a word or prefix takes on average while it waits for the index's writer.
+pub(super) const TERM_BYTES: usize = 16;
+
 /// The amount of a document's text that is indexed.
 pub(crate) const TEXT_BYTES_MAX: usize = 256 << 10;
 
@@ -66,6 +72,10 @@ pub(super) const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
 
 /// The amount of an office document's markup that is unpacked.
 pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 16 << 20;
+
+/// The amount of a PDF's drawing instructions after which no further page or form is read. A form
+/// counts each time that it is drawn.
+pub(crate) const PDF_CONTENT_BYTES_MAX: usize = 32 << 20;
 
 /// The maximum nesting of the forms on a PDF page.
 pub(crate) const PDF_FORM_DEPTH_MAX: usize = 8;

@@ -1,5 +1,7 @@
 //! Reads entries and texts for the index, without checking any user's rights.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
     Answer, ChangeRecord, ChangesPage, ChangesQuery, Entry, EntryKind, EntryPath, LocateQuery,
@@ -10,6 +12,7 @@ use tokio::time::Instant;
 
 use super::index::{IndexUpdate, IndexedEntry, SearchHit, SubtreeKey};
 use super::text::TextSource;
+use super::text_turns::TextAccount;
 use super::{IndexingError, limits, tags_of};
 use crate::service::tree::entry_id;
 use crate::service::{Service, id_bytes, required};
@@ -28,8 +31,12 @@ pub(super) struct FetchedText {
     text: Option<String>,
 }
 
-/// Reads the texts of these files until the batch's time is up, but always at least one.
-pub(super) async fn fetch_texts(service: Service, files: Vec<SearchHit>) -> Vec<FetchedText> {
+/// Reads the texts of these files until the batch's time is up, but always at least one. Also
+/// returns the time that this took.
+pub(super) async fn fetch_texts(
+    service: Service,
+    files: Vec<SearchHit>,
+) -> (Vec<FetchedText>, Duration) {
     let (started, mut texts) = (Instant::now(), Vec::new());
     for SearchHit { key, .. } in files {
         let tree = TreeReader { service: service.clone(), datasource: key.datasource };
@@ -47,7 +54,7 @@ pub(super) async fn fetch_texts(service: Service, files: Vec<SearchHit>) -> Vec<
             break;
         }
     }
-    texts
+    (texts, started.elapsed())
 }
 
 impl TreeReader {
@@ -120,7 +127,11 @@ impl TreeReader {
             Some(_) => None,
             None => Some(String::new()),
         };
-        let id = entry_id(entry);
+        let account = match text {
+            Some(_) => TextAccount::default(),
+            None => TextAccount::of(&self.service.metadata().system_stale(), &entry.author),
+        };
+        let (id, tags) = (entry_id(entry), tags_of(entry));
         let (version, chain) = (entry.version.clone(), [ancestors, &[id]].concat());
         Box::new(IndexedEntry {
             hit: SearchHit { key: self.key(id), version, chain },
@@ -128,8 +139,9 @@ impl TreeReader {
             size: if entry.kind() == EntryKind::File { entry.size } else { 0 },
             mtime: entry.mtime,
             name: entry.name.clone(),
-            tags: tags_of(entry),
+            tags: tags[..tags.floor_char_boundary(limits::TAGS_BYTES_MAX)].to_owned(),
             author: entry.author.clone(),
+            account,
             text_due: text.is_none().then_some(0),
             text: text.unwrap_or_default(),
         })

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::harness::Node;
 
 mod facets;
+mod greedy;
 mod past;
 mod pdf;
 

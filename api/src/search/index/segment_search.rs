@@ -12,9 +12,10 @@ use tantivy::schema::IndexRecordOption::Basic;
 use tantivy::{DocAddress, Result, SegmentReader, Term};
 
 use super::document_set::DocumentSet;
-use super::{MTIME, SIZE, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, split, term_of};
+use super::{ACCOUNT, MTIME, SIZE, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, split, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
+use crate::search::text_turns::TextAccount;
 
 /// One segment that is being searched.
 pub(super) struct SegmentSearch<'a> {
@@ -61,7 +62,13 @@ impl SegmentSearch<'_> {
         Ok(())
     }
 
-    pub(super) fn offer_unread(&self, now_micros: u64, best: &mut BestMatches) -> Result<()> {
+    /// Visits each file whose text is due, with its account and its rank in the order of reading.
+    pub(super) fn for_each_unread(
+        &self,
+        now_micros: u64,
+        mut visit: impl FnMut(TextAccount, MatchRank),
+    ) -> Result<()> {
+        let accounts = self.segment.fast_fields().u64(ACCOUNT)?.first_or_default_col(0);
         let sizes = self.segment.fast_fields().u64(SIZE)?.first_or_default_col(0);
         let due = self.segment.fast_fields().u64(TEXT_DUE)?.first_or_default_col(0);
         self.with_word(self.fields.marks, UNREAD)?.for_each(|document| {
@@ -69,7 +76,8 @@ impl SegmentSearch<'_> {
             if due <= now_micros && !self.segment.is_deleted(document) {
                 // Files that have failed before come last.
                 let (class, smallness) = (u8::from(due == 0), u64::MAX - sizes.get_val(document));
-                best.offer((class, smallness, DocAddress::new(self.number, document)));
+                let rank = (class, smallness, DocAddress::new(self.number, document));
+                visit(TextAccount(accounts.get_val(document)), rank);
             }
         });
         Ok(())
@@ -175,7 +183,7 @@ impl BestMatches {
         Self { count, kept: Vec::new(), dropped: None }
     }
 
-    fn offer(&mut self, rank: MatchRank) {
+    pub(super) fn offer(&mut self, rank: MatchRank) {
         if self.dropped.is_some_and(|dropped| rank < dropped) {
             return;
         }

@@ -26,6 +26,8 @@ pub(crate) struct FakePort {
     /// The assets of each peer, by path. Peers fail to make thumbnails.
     pub(crate) peers: Mutex<BTreeMap<NodeId, BTreeMap<String, Bytes>>>,
     pub(crate) protocols: ProtocolMeters,
+    /// The sizes of the files that have been converted, in order.
+    pub(crate) converted: Mutex<Vec<usize>>,
 }
 
 impl Node {
@@ -85,9 +87,11 @@ impl NodePort for FakePort {
         conversion: Conversion,
         source: ByteStream,
     ) -> BoxFuture<'_, Result<Bytes, Failure>> {
-        Box::pin(
-            async move { Ok(conversion.run(source.map_ok(Vec::from).try_concat().await?).into()) },
-        )
+        Box::pin(async move {
+            let source = source.map_ok(Vec::from).try_concat().await?;
+            self.converted.lock().expect("not poisoned").push(source.len());
+            Ok(conversion.run(source).into())
+        })
     }
 
     fn live_nodes(&self) -> LiveNodes {

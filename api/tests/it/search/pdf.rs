@@ -12,10 +12,14 @@ const OBJECTS: &str = "%PDF-1.7
 ";
 
 fn words(content: &str) -> String {
+    words_with_form(content, "BT (form) Tj ET /Form Do")
+}
+
+fn words_with_form(content: &str, form: &str) -> String {
     let page = format!("BT /Plain 10 Tf {content} ET");
     let to_unicode = "1 beginbfrange <0001> <0003> <0430> endbfrange";
     let mut file = OBJECTS.to_owned();
-    for (id, stream) in (4..).zip([&page, "BT (form) Tj ET /Form Do", to_unicode]) {
+    for (id, stream) in (4..).zip([&page, form, to_unicode]) {
         file += &format!("{id} 0 obj <</Subtype/Form/Length {}>> stream\n", stream.len());
         file += &format!("{stream}\nendstream endobj\n");
     }
@@ -41,4 +45,12 @@ fn fonts_map_codes_to_text() {
 fn a_form_that_contains_itself_does_not_loop_forever() {
     assert!(words("/Form Do").starts_with("form form"));
     assert!(Conversion::PdfText.run(b"%PDF-1.7 and nothing else".to_vec()).is_empty());
+}
+
+#[test]
+fn forms_are_skipped_once_too_much_has_been_drawn() {
+    let form = format!("BT (form) Tj ET {} /Form Do /Form Do", " ".repeat(1 << 20));
+    let text = words_with_form("/Form Do (end) Tj", &form);
+    assert_eq!(text.matches("form").count(), 32);
+    assert!(text.ends_with("end"), "{text}");
 }
