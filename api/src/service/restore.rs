@@ -246,6 +246,12 @@ impl Service {
         let UndoPlan { mut steps, made, reverted, moved, removed, namesakes } =
             undo(&place.entry(), &differences, &mut || self.draw_id());
         check_spared(page, &steps)?;
+        let is_deletion = |step| matches!(step, &batch_step::What::DeleteEntry(_));
+        if place.is_in_recycle_bin() && steps.iter().any(is_deletion) {
+            let why = "the restore would permanently delete what has come into the recycle bin \
+                       since then; restore the entries in it one by one";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
         self.refuse_publication(place, &namesakes, context).await?;
         if !settings.into_shares {
             self.refuse_later_shares(place, &page.receivers, settings.at, context).await?;
@@ -308,7 +314,7 @@ fn differences_left(settings: &RestoreSettings, page: &DiffPage) -> Result<u64, 
         return Err(Failure::new(ErrorCode::Conflict, why));
     }
     let why = format!(
-        "{} entries differ from that instant, more than one change may touch; start a \
+        "{} entries have changed since then, which is too many for one atomic restore; start a \
          restore-instant job instead (`skep restore` does so with --as)",
         page.total
     );

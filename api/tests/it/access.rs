@@ -16,6 +16,7 @@ mod explanations;
 mod lasting;
 mod lineage;
 mod moves;
+mod recreated;
 mod returning;
 mod revocation;
 mod roots;

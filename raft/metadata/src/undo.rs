@@ -193,6 +193,7 @@ impl UndoPlanner<'_> {
                 path: Some(path),
                 entry: self.successor(&was.entry),
                 mtime: was.mtime,
+                notes_of: was.entry.clone(),
                 ..CreateFolder::default()
             };
             self.plan.steps.push(What::CreateFolder(folder));

@@ -461,7 +461,7 @@ async fn a_restore_takes_no_later_version_into_a_granted_folder() {
     let script = "MOVE ~/open/d ~/d 201
         PUT ~/d/g.txt pay 204
         PUT ~/open/e/g.txt second 204
-        DELETE ~/open/e 204";
+        MOVE ~/open/e ~/open/renamed 201";
     office.play(ana, script).await;
     office.restore("common-files", &then, "Finished").await;
     let body = json!({"NodePaths": ["common-files/open/d/g.txt"], "Versions": true});

@@ -50,6 +50,9 @@ pub(super) fn create(
             )
         }
     };
+    if created && let Ok(source) = EntryId::try_from(command.notes_of.as_ref()) {
+        super::note::copy(transaction, source, located.entry)?;
+    }
     if let Some(of) = &command.root_of {
         root::mark(transaction, &located, of)?;
     }

@@ -424,6 +424,7 @@ impl DiffWalk<'_> {
         for row in past::members(state, folder, "", self.at) {
             let (name, was) = row?;
             self.page.looked_at += 1;
+            self.note_restricted_replacement(folder, &name, &was)?;
             self.member(name, Some(was), (folder, None))?;
         }
         Ok(())

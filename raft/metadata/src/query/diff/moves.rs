@@ -2,8 +2,9 @@
 //!
 //! Invariant: a restore gives no new readers to contents that were written after the instant. A
 //! changed file is never moved back. A changed folder is moved back only if it thereby enters no
-//! folder, since any folder may have readers of its own, and leaves no restricted one. Otherwise it
-//! is recreated, and only its unchanged members are moved. This holds after each step.
+//! folder, since any folder may have readers of its own, and leaves no restricted one or recycle
+//! bin. Otherwise it is recreated, and only its unchanged members are moved. This holds after each
+//! step.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +12,10 @@ use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::{DiffWalk, is_folder};
-use crate::keys::ByIdKey;
+use crate::keys::{ByIdKey, CurrentKey};
 use crate::query::past;
 use crate::state::path::{self, Located};
+use crate::state::reach::BIN;
 use crate::state::{lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;
@@ -37,6 +39,13 @@ impl DiffWalk<'_> {
     /// current position.
     fn would_uncover(&self, located: &Located) -> Result<bool, StateError> {
         let Some(restricted) = &self.restricted else { return Ok(false) };
+        // Shares do not show what is in a bin. Also, the folder's newer members would be deleted
+        // while it is still there, and a deletion inside a bin is permanent.
+        for entry in self.below_root(&located.chain) {
+            if read::get(self.sight.state, &ByIdKey { entry })?.is_some_and(|it| it.name == BIN) {
+                return Ok(true);
+            }
+        }
         let around = self.folders_around(located)?;
         let is_entered = |former: &Bytes| {
             let mut stand_ins = self.stand_ins.iter().filter(|(was, _)| former[..] == was.0);
@@ -73,6 +82,25 @@ impl DiffWalk<'_> {
             around.insert(entry);
         }
         Ok(around)
+    }
+
+    /// Notes if a restricted entry has since taken the name of `was` in `folder`, which the restore
+    /// recreates. The name would lose its restriction in the new folder.
+    pub(super) fn note_restricted_replacement(
+        &mut self,
+        folder: EntryId,
+        name: &str,
+        was: &CurrentRecord,
+    ) -> Result<(), StateError> {
+        let state = self.sight.state;
+        if self.restricted.as_ref().is_some_and(|restricted| !restricted.is_empty())
+            && let Some(is) = read::get(state, &CurrentKey::new(folder, name))?
+            && !lineage::are_related(&was.entry, &is.entry)
+            && path::locate(state, folder)?.is_some_and(|it| it.is_within(self.root))
+        {
+            self.note_if_replaced(&is.entry, was);
+        }
+        Ok(())
     }
 
     /// Returns the part of a chain that is below the compared folder.

@@ -1,0 +1,55 @@
+//! Tests the restores that recreate a folder, because moving it back would not be safe.
+
+use serde_json::json;
+
+use super::{Office, now};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_newer_files_of_a_deleted_folder_stay_in_the_bin() {
+    let office = Office::with(&["common-files/d/old.txt"]).await;
+    let (_jobs, ana) = (office.node.start_worker(), &office.ana);
+    office.classify("d", "blue").await;
+    let then = now();
+    office.play(ana, "PUT ~/d/new.txt precious 201\nDELETE ~/d 204").await;
+    let deleted = now();
+    office.restore("common-files", &then, "Finished").await;
+    office.play(ana, "GET ~/d/old.txt 200\nGET ~/d/new.txt 404").await;
+    office.play(ana, "GET ~/recycle_bin/d/new.txt 200").await;
+    let body = json!({"NodePaths": ["common-files/d"], "AllMetaProviders": true});
+    let found = office.node.call_as(ana, "POST", "/a/meta/bulk/get", body).await;
+    assert!(found.to_string().contains("blue"), "the folder has lost its note: {found}");
+
+    office.play(ana, "PUT ~/later.txt precious 201\nDELETE ~/later.txt 204").await;
+    office.restore("common-files/recycle_bin", &deleted, "Error").await;
+    office.play(ana, "GET ~/recycle_bin/later.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recreated_folder_lifts_no_denial_of_a_file_that_was_saved_by_rename() {
+    let office = Office::with(&["common-files/a/d/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    let then = now();
+    office.play(ana, "PUT ~/a/d/part new 201\nMOVE ~/a/d/part ~/a/d/pay.txt 204").await;
+    office.set(&bob.id, "deny", "common-files/a/d/pay.txt").await;
+    office.play(ana, "MOVE ~/a/d ~/d 201").await;
+    office.restore("common-files", &then, "Error").await;
+    office.play(bob, "GET ~/a/d/pay.txt 404\nGET ~/d/pay.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_is_not_restored_below_the_replacement_of_its_denied_parent() {
+    let office = Office::with(&["common-files/hr/d/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    let then = now();
+    let script = "MOVE ~/hr ~/old 201
+        MOVE ~/old/d/pay.txt ~/old/pay.txt 201
+        MKCOL ~/hr 201
+        MOVE ~/old/d ~/hr/d 201";
+    office.play(ana, script).await;
+    office.restore("common-files/hr/d", &then, "Error").await;
+    office.play(bob, "GET ~/hr/d/pay.txt 404").await;
+    office.node.stop().await;
+}
