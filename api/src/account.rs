@@ -1,7 +1,7 @@
 //! The account that the current request, socket or job works for.
 //!
 //! Invariant: every budget, queue and limit for signed-in callers is keyed by this account, never
-//! by the user or link, so that nobody gains a share by creating links or external users.
+//! by the user or link, so that nobody gets more resources by creating links or external users.
 //! `App::caller_for` names the account, and [`skep_raft::fair_share`] measures and paces its work.
 
 use bytes::Bytes;

@@ -276,7 +276,8 @@ impl App {
         if let Credentials::Bearer(token) = credentials
             && let Some(session) = LinkSession::of_token(token.expose(), self.service(), &view)?
         {
-            // All visitors share one identity, so their idempotency keys could collide.
+            // All visitors of a link share one identity, so drop the idempotency key. Otherwise one
+            // visitor's request could be mistaken for a retry of another's.
             return self.caller_for(SignedIn::of_link(session), view, &context.once()).await;
         }
         if let Credentials::Basic { login, password } = credentials

@@ -1,7 +1,8 @@
 //! Streams files and folders as a zip archive, without compression and without temporary files.
 //!
 //! All names are listed first, so that a selection that is too large is refused with an HTTP error
-//! status. The archive then has what the caller may download, without recycle bins.
+//! status. The archive contains the entries that the caller may download, and leaves out recycle
+//! bins.
 //!
 //! Invariant: an archive that cannot be finished is aborted before its central directory, so it
 //! never looks complete.

@@ -321,7 +321,8 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
     }
 
     fn take(&mut self, part: usize, holder: &K, units: usize) {
-        // An empty permit releases nothing on drop, so its holder would never leave the map.
+        // Do not record a holder for zero units. An empty permit releases nothing on drop, so the
+        // holder would never be removed from the map.
         if units == 0 {
             return;
         }

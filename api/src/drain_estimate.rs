@@ -1,6 +1,6 @@
 //! Estimates how long a drain takes, before it starts.
 //!
-//! Each datasource's leader paces the moves of its chunks, and the limit applies to each node. So
+//! Each datasource's leader paces the moves of its chunks, and each node has its own rate limit. So
 //! the node that leads the most data finishes last. Slow disks or networks make it take longer.
 
 use std::collections::BTreeMap;

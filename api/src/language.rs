@@ -1,6 +1,7 @@
 //! Translates the pages for signing in and for public links. The English text is the key.
 //!
-//! The language belongs to the task that serves the request, so templates need not pass it on.
+//! The language is stored in a task-local variable of the request, so templates need not pass it
+//! on.
 //!
 //! Invariant: the API, the logs and the audit stay in English, because programs read them.
 

@@ -106,8 +106,8 @@ pub const SIGNED_PATH_BYTES: usize = 8_000;
 pub const PAGE_ENTRIES: u32 = 1_000;
 /// The maximum number of page boundaries that a node caches to speed up paging.
 pub const PAGE_HINTS: usize = 4_096;
-/// The age at which an instant is in the past for every clock in the cluster. From then on, the
-/// state at that instant can no longer change.
+/// The age at which an instant is in the past for every clock in the cluster. No new command can
+/// then be stamped before it, so the state at that instant can no longer change.
 pub const SETTLED_MICROS: u64 = 20_000_000;
 /// The maximum number of folder entries sorted in memory.
 pub const SORTED_ENTRIES: usize = 10_000;
@@ -423,8 +423,8 @@ pub const AUDIT_LINES_PER_QUERY: u32 = 250;
 pub const AUDIT_LINES_SEARCHED: u64 = 100_000;
 /// The number of audit lines after which a count stops reading.
 pub const AUDIT_LINES_COUNTED: u64 = 2_000_000;
-/// The margin for which an export still includes lines dated after the export began. It is needed
-/// because the groups' clocks may differ.
+/// An export also includes lines that are dated up to this long after it began. This margin is
+/// needed because the groups' clocks may differ.
 pub const AUDIT_EXPORT_LEEWAY_MICROS: u64 = 60_000_000;
 /// The maximum number of audit lines in an XLSX file.
 pub const AUDIT_WORKBOOK_ROWS: usize = 2_000_000;
@@ -459,7 +459,7 @@ pub const PEOPLE_LISTED: usize = 10_000;
 pub(crate) const SCAN_WAIT: Duration = Duration::from_secs(30);
 /// The number of contacts in a page.
 pub const CONTACTS_PAGE: usize = 100;
-/// The pause in which changes are collected before sockets look for jobs and workspaces.
+/// The time for which changes are batched before sockets check for changed jobs and workspaces.
 pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of rooms that one chat socket joins.
 pub const SOCKET_ROOMS: usize = 16;

@@ -1,8 +1,9 @@
 //! The traits through which the API uses the node that runs it. The node implements them.
 //!
-//! Nothing here depends on HTTP. Both sides keep one invariant: data first, metadata last.
-//! [`ChunkIo::write`] returns only when the bytes are durable under the write rule. The resulting
-//! [`Written`] owns them, and is either consumed by a commit or dropped, which deletes the bytes.
+//! Nothing here depends on HTTP. Both sides keep one invariant: a file's bytes are durable before
+//! any metadata refers to them. [`ChunkIo::write`] returns only when the bytes are durable under
+//! the write rule. The resulting [`Written`] owns them, and is either consumed by a commit or
+//! dropped, which deletes the bytes.
 //!
 //! The *write rule* says on how many failure domains a chunk must be durable before it is
 //! acknowledged.

@@ -3,7 +3,8 @@
 //! The page needs no script. A user's own session is never used here, and a visitor's cookie is
 //! valid only below the link's path. It is `SameSite=Lax`, so other sites cannot post with it.
 //!
-//! Invariant: on a link with a download limit, following the page's links uses up no download.
+//! Invariant: on a link with a download limit, merely following the page's hyperlinks, as a mail
+//! scanner does, never uses up a download.
 
 mod content;
 mod layout;

@@ -82,7 +82,8 @@ impl RequestConditions {
             return;
         };
         use tree_command::What;
-        // Lock operations themselves are never fenced by another lock.
+        // The request's fencing number does not apply to commands that acquire, refresh or release
+        // a lock.
         let is_of_locks =
             matches!(what, What::SetLock(_) | What::RefreshLock(_) | What::RemoveLock(_));
         if matches!(what, What::OpenHidden(_)) {

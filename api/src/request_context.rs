@@ -112,7 +112,8 @@ impl IdempotentRequest {
         RecordId(*hash.first_chunk().expect("a hash has 32 bytes"))
     }
 
-    /// Returns the idempotency record for one command of the request. Its step is a hash of the
+    /// Returns the idempotency record for one command of the request. A request can send several
+    /// commands, so the record has a `step` field that tells them apart. It is a hash of the
     /// command's action and subject, which are the same in a retry.
     pub(crate) fn of_command(
         &self,
@@ -254,12 +255,13 @@ impl RequestContext {
         self.clone().repeatable(own)
     }
 
-    /// Returns a copy under which only one command takes effect, however the attempts differ. `id`
-    /// names the change, unless the context already has an idempotency key.
+    /// Returns a copy of the context under which at most one command takes effect, even if a retry
+    /// sends a different command. `id` is used as the idempotency key, unless the context already
+    /// has an idempotency key.
     pub(crate) fn at_most_once(&self, id: RecordId) -> Self {
         let (key, request) = match &self.repeatable {
             Some(sent) => (sent.key.clone(), sent.request),
-            // A client's own key cannot contain a space.
+            // A client's own key cannot contain a space, so it never collides with this one.
             None => (format!("once {id}"), [0; 32]),
         };
         self.clone().repeatable(Some(IdempotentRequest { key, request, is_one_step: true }))

@@ -1,6 +1,7 @@
 //! Collects the circumstances of a request, for security policies, logs and the audit.
 //!
-//! Invariant: the result contains no secret of Skep, and no cookie reaches the audit.
+//! Invariant: the result contains none of Skep's own secrets, and no cookie is written to the audit
+//! log.
 
 use std::borrow::Cow;
 use std::net::IpAddr;

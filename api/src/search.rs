@@ -162,7 +162,8 @@ impl Search {
         self.requested.send_modify(|count| *count += 1);
         let round = *self.requested.borrow();
         let mut progress = self.progress.subscribe();
-        // Waiting for a catch-up that has already taken long would only slow every search down.
+        // Measure the timeout from the start of the current catch-up, not from now. Otherwise a
+        // long catch-up would make every search wait for the full timeout.
         let since = progress.borrow().busy_since.unwrap_or_else(Instant::now);
         let done = progress.wait_for(|done| done.round >= round);
         let Ok(Ok(done)) = timeout_at(since + limits::CATCH_UP_WAIT, done).await else {

@@ -305,7 +305,8 @@ fn count_response(protocol: &ProtocolMeter, response: &Response) {
     }
 }
 
-/// Runs a request under a meter, and charges its response to the account that it turns out to have.
+/// Runs a request while measuring its work. Then charges the response to the caller's account,
+/// which is known only after the handler has authenticated the request.
 async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) -> Response {
     let (shares, method) = (app.service().metadata().shares(), request.method().clone());
     let meter = Meter::new(shares);

@@ -2,7 +2,7 @@
 //! changes the metadata, and transfers contents through the node's ports.
 //!
 //! Invariant: a use case changes nothing without an `Authorized` proof taken by value. Its commands
-//! are sent through `proposal` and its queries through `queries`, which attach the proof's *reach*:
+//! are sent through `proposal` and its queries through `queries`. Both attach the proof's *reach*:
 //! the rights that the caller has in each folder.
 
 use std::collections::BTreeSet;
@@ -206,8 +206,8 @@ pub(crate) fn is_outdated<T>(done: &Result<T, Failure>, context: &RequestContext
         && Instant::now() < context.deadline()
 }
 
-/// Builds a command without a reach. The cluster's internal commands have no client address and no
-/// idempotency key.
+/// Builds a command that does not carry the caller's rights (its reach). The cluster's internal
+/// commands have no client address and no idempotency key.
 pub(crate) fn command_of(
     actor: Actor,
     rights_index: u64,

@@ -3,8 +3,8 @@
 //! Each thumbnail belongs to one live node, chosen by rendezvous hashing. That node makes it and
 //! keeps it in memory. If that node fails, the gateway makes the thumbnail itself.
 //!
-//! Invariant: clients reach a thumbnail only through an open file, so the cache never bypasses a
-//! check of rights.
+//! Invariant: a client gets a thumbnail only after it has opened the image file with its own
+//! rights, so the cache never bypasses a check of rights.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 

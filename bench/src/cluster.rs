@@ -155,7 +155,7 @@ impl BenchCluster {
     }
 
     /// Opens a session. Sessions expire after an hour, so a new one is opened for each benchmark
-    /// row.
+    /// row (workload).
     ///
     /// # Errors
     /// If the sign-in is rejected.

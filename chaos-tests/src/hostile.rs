@@ -39,8 +39,9 @@ type PossibleContents = Vec<Option<StockContent>>;
 struct TrackedFolder {
     places: Vec<String>,
     files: BTreeMap<String, PossibleContents>,
-    /// The number of retired names per file number. A name is retired (never modified again) after
-    /// an unanswered request, because that request may still take effect, even after later ones.
+    /// For each file number, how many of its names have been retired. If a request gets no answer,
+    /// the client never modifies that name again and switches to a new one, because the request
+    /// could still take effect at any time.
     left_alone: BTreeMap<u32, u32>,
 }
 

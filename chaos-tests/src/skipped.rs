@@ -2,7 +2,8 @@
 
 use std::io::Write;
 
-/// Names the file that skipped tests are listed in; the test command counts its lines.
+/// The environment variable with the path of the file that lists skipped tests. The test command
+/// counts that file's lines.
 const LOG_VARIABLE: &str = "SKEP_SKIPPED_LOG";
 
 /// Returns true under `cargo xtask test --long`.

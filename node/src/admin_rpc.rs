@@ -1,8 +1,8 @@
 //! The admin service, which `skep status`, `skep user` and similar commands call on the RPC port.
 //!
 //! Invariant: every caller holds the certificate of a cluster node (the port rejects all others),
-//! so it has full administrator rights. Each call is logged with the calling node. The business
-//! rules stay in the use cases of `skep_api`.
+//! so it has full administrator rights. Each call is logged with the calling node. This service has
+//! no business rules of its own: it calls the use cases (the service layer) of `skep_api`.
 
 mod accounts;
 mod backup;
@@ -60,11 +60,12 @@ pub struct AdminParts {
     pub node: NodeId,
     /// The handle for all metadata access.
     pub metadata: Metadata,
-    /// The use cases.
+    /// The service layer of `skep_api`, which implements the use cases.
     pub app: App,
     /// Provides the cluster status.
     pub port: Arc<dyn NodePort>,
-    /// Provides the facts that only this node knows.
+    /// Provides the part of the status that only this node knows, such as its load and
+    /// certificates.
     pub details: DetailsSource,
     /// Prepares changes to nodes, devices and datasources.
     pub actions: ClusterActions,
@@ -119,7 +120,8 @@ impl AdminService {
         }
     }
 
-    /// Returns the caller's registered address. It needs no quorum, because the caller is starting.
+    /// Returns the RPC address that the cluster has on record for the calling node. The caller is
+    /// still starting, so there may be no quorum; this reads the local replica, which may be stale.
     fn address_of(&self, caller: Option<&PeerIdentity>) -> Result<wire::OwnAddressReply, Status> {
         let nodes = self.metadata.system_stale().nodes().map_err(|error| status(error.into()))?;
         let own = nodes.into_iter().find(|node| caller.is_some_and(|it| it.node.0 == node.id));

@@ -16,8 +16,9 @@ const ARENAS_PER_CORE: usize = 2;
 /// Allocations up to this size always come from the heap, so the memory of chunks is reused.
 const REUSED_BYTES_MAX: usize = 8 << 20;
 
-/// The free memory that all arenas together may keep at their ends. On large machines they keep
-/// more, because each arena may always keep [`REUSED_BYTES_MAX`].
+/// The total free memory that glibc may keep at the ends of its arenas instead of returning it to
+/// the kernel. Each arena may keep at least [`REUSED_BYTES_MAX`], so a machine with many cores can
+/// exceed this total.
 const KEPT_BYTES_MAX: usize = 256 << 20;
 
 /// Tunes the allocator. Must be called before any thread starts. Does nothing unless the C library

@@ -93,7 +93,7 @@ struct ChunkIoContext {
     background: TaskTracker,
     damages: mpsc::Sender<Damage>,
     times: Times,
-    /// Allows only one search for wrong shards at a time.
+    /// Allows only one search for wrong shards (valid checksums, but the wrong bytes) at a time.
     searches: tokio::sync::Mutex<()>,
     /// Bounds the memory of repairs, with one permit per MiB of a chunk.
     repairs: tokio::sync::Semaphore,
@@ -119,8 +119,8 @@ pub struct Times {
 }
 
 impl Times {
-    /// Returns the defaults, shortened so that a slow upload records its chunks before the orphan
-    /// sweep may delete them.
+    /// Returns the default timeouts, shortened where needed so that a slow upload records its
+    /// chunks in the metadata before the orphan sweep may take them for orphans.
     pub fn for_collection(collection: &crate::config::CollectionConfig) -> Self {
         let (usual, orphan_after) = (Self::default(), collection.orphan_after);
         Self {

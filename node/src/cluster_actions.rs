@@ -1,5 +1,5 @@
 //! Checks an operator's changes to the cluster and turns them into commands. The command line and
-//! the REST API both use it, and each proposes the commands in the name of its own caller.
+//! the REST API both use it, and then propose the commands on behalf of their callers.
 //!
 //! Invariant: a node or device that responds cannot be declared lost. Its shards would still be
 //! good, and a lost node can never return under the same id.
@@ -133,7 +133,7 @@ impl ClusterActions {
         Ok(action)
     }
 
-    /// Proposes a command in the cluster's own name.
+    /// Proposes a command on behalf of the cluster itself, not of a user.
     pub(crate) async fn propose(&self, what: What) -> Result<(), Failure> {
         let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
         let command = meta::Command { what: Some(what), ..meta::Command::default() };

@@ -130,8 +130,8 @@ impl ClusterMap {
         self.pools.values().all(|pool| pool.topology == self.topology)
     }
 
-    /// Returns true if a datasource, given by its `totals`, has queued for repair every chunk that
-    /// does not fit the current topology.
+    /// Returns true if the datasource with these `totals` has finished its scan for the current
+    /// topology, so that every chunk that must move or be rebuilt is in its repair queue.
     pub fn is_scanned(&self, totals: &meta::GroupTotals) -> bool {
         totals.scanned_topology >= self.topology.max(totals.topology)
     }

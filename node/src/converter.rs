@@ -49,7 +49,8 @@ pub(crate) fn serve(conversion: Conversion) -> io::Result<()> {
 }
 
 fn spawn(conversion: Conversion) -> io::Result<Child> {
-    // This path still leads to the running binary after an upgrade has replaced its file.
+    // Use `/proc/self/exe`, which still leads to the running binary after an upgrade has replaced
+    // its file.
     let running = PathBuf::from("/proc/self/exe");
     Command::new(if running.exists() { running } else { std::env::current_exe()? })
         .arg0("skep")

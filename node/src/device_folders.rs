@@ -17,8 +17,8 @@ use crate::durable_file::{self, FileError, MODE_PLAIN};
 const FILE: &str = "devices.json";
 const FORMAT: u32 = 1;
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// The number of offers (folders that await a device id) that are kept. Older ones were refused or
-/// never proposed.
+/// The maximum number of offers (folders that await a device id) to keep. Older offers can be
+/// dropped: their commands were refused or never proposed.
 const OFFERS_MAX: usize = 64;
 const GIB: u64 = 1 << 30;
 

@@ -3,7 +3,8 @@
 //! The view is updated by failed requests and periodic pings, and is never replicated.
 //!
 //! Invariant: the view only makes writers skip a device and readers try it last. It never causes a
-//! device to be declared lost, although a long silence starts a rebuild.
+//! device to be declared lost. If a device stays silent for long, though, its shards are rebuilt
+//! elsewhere.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -143,7 +143,8 @@ impl DeviceStore {
         start(shared, writer, &options).map_err(io)
     }
 
-    /// Returns true if a recovery found that records may be gone, and the cluster may not know yet.
+    /// Returns true if recovery at startup found that records may have been lost, and the cluster
+    /// may not have been told yet.
     pub(crate) fn has_unreported_loss(&self) -> bool {
         self.has_unreported_loss.load(Ordering::Relaxed)
     }
@@ -152,7 +153,8 @@ impl DeviceStore {
     pub(crate) async fn note_loss_reported(&self) {
         self.has_unreported_loss.store(false, Ordering::Relaxed);
         let mark = self.shared.folder.join(recovery::LOSS_MARK);
-        // If the mark stays, the next start only requests another scrub.
+        // Ignore errors. If the marker file stays, the only cost is a needless scrub after the next
+        // start.
         let _best_effort = tokio::task::spawn_blocking(|| std::fs::remove_file(mark)).await;
     }
 

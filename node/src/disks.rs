@@ -150,7 +150,7 @@ impl Disks {
         Ok(OfferFolderReply { path, weight, nonce: nonce.to_vec().into() })
     }
 
-    /// Returns true if the cluster has retired the id of a folder.
+    /// Returns true if the cluster has retired the device id that this folder had.
     pub(crate) fn is_lost(&self, entry: &DeviceFolder) -> bool {
         let record = entry.device().and_then(|id| self.metadata.system_stale().device(id).ok()?);
         record.is_some_and(|record| record.state() == DeviceState::Lost)
@@ -163,9 +163,9 @@ impl Disks {
 
 /// Returns true if a device shares its file system with the metadata.
 ///
-/// Below a threshold of free space, the metadata accepts only commands that free space. Such a
-/// device keeps twice that threshold free. Otherwise file data alone could block the creation of
-/// small files, folders and users.
+/// When free space falls below a threshold, the metadata accepts only commands that free space. A
+/// device on the same file system must therefore leave twice that threshold free. Otherwise file
+/// data alone could block the creation of small files, folders and users.
 fn shares_file_system(device: &Path, data_folder: &Path) -> bool {
     let number = |path: &Path| {
         path.ancestors().find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())

@@ -1,10 +1,11 @@
 //! Fault injection for crash tests. It is compiled in only with the `failpoints` feature.
 //!
 //! `SKEP_FAILPOINTS=name:n,…` kills the process with SIGKILL when it reaches the named point for
-//! the nth time. For the failable sync, that call and all later ones fail instead. `name:on` skips
-//! the named sync, which lets the power-cut tests prove that they would detect a missing one.
-//! `log-slow-sync:n` delays each sync of the log by n milliseconds.
-//! `state-flip-bit:n` corrupts the nth and all later inline contents that this node stores.
+//! the nth time. One point, the sync of the log, does not kill: its nth call and all later ones
+//! return an error instead. `name:on` skips the named sync, which lets the power-cut tests prove
+//! that they would detect a missing one. `log-slow-sync:n` delays each sync of the log by n
+//! milliseconds. `state-flip-bit:n` corrupts the nth and all later inline contents that this node
+//! stores.
 
 /// Returns the names of all failpoints in the write path, repair and recovery.
 pub fn all() -> Vec<&'static str> {

@@ -42,7 +42,7 @@ use crate::tls::{Alpn, NodeTls, PeerName, TlsError};
 const CONNECTIONS_MAX: usize = 4096;
 /// The maximum number of concurrent handshakes.
 const HANDSHAKES_MAX: usize = 512;
-/// The number of concurrent handshakes that any one address is allowed even under load.
+/// The number of concurrent handshakes that each address may have even when the port is busy.
 const HANDSHAKES_MODEST: usize = 8;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a new connection may take to send its first byte.
@@ -50,7 +50,7 @@ const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of open connections without a certificate. Joining nodes use such
 /// connections.
 const JOINERS_MAX: usize = 32;
-/// The number of such connections that any one address is allowed even under load.
+/// The number of such connections that each address may have even when the port is busy.
 const JOINERS_MODEST: usize = 2;
 /// The maximum lifetime of a connection without a certificate. A join takes less time.
 const JOINER_TIME_MAX: Duration = Duration::from_secs(60);

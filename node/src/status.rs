@@ -138,7 +138,8 @@ impl StatusSource {
         reports.into_iter().for_each(|report| report.add_to(&mut status));
         workers::sum_up(&mut status, &map, &counted);
         voters::check(&mut status, &current);
-        // A stale map would report the cluster as settled just after an operator has changed it.
+        // Report full redundancy only if the view and the map are up to date. Otherwise, just after
+        // an operator's change, the status would wrongly say that no work is left.
         status.full_redundancy &= is_fresh && is_mapped;
         if let Some(warning) = scrub::loss_warning(&current) {
             status.warnings.push(warning);
@@ -148,7 +149,8 @@ impl StatusSource {
         status
     }
 
-    /// Returns true if a view has the current nodes, devices and datasources.
+    /// Returns true if `view` has the same nodes, devices and datasources as a linearizable read of
+    /// the system group.
     async fn is_fresh(&self, view: &SystemView) -> bool {
         let parts = |view: &SystemView| (view.nodes(), view.devices(), view.datasources());
         let current = self.metadata.system(Instant::now() + RESPONSE_TIMEOUT).await;

@@ -193,7 +193,7 @@ impl Storage {
     }
 }
 
-/// Spawns a worker that may be dropped at any step.
+/// Spawns a worker whose future is dropped at shutdown. It must be safe to cancel at any `await`.
 fn spawn_until_stopped(
     tasks: &Tasks,
     name: &'static str,

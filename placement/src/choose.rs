@@ -314,8 +314,9 @@ impl WritePlan {
             shard.device == device && !(shard.durable && failure == DeviceFailure::Slow)
         });
         let Some((index, _)) = concerned else { return Vec::new() };
-        // A durable shard no longer counts if its device dies before the acknowledgement. The
-        // acknowledgement promises that the chunk survives w−k *further* losses.
+        // Replace the shard even if it was already durable on the failed device. It no longer
+        // counts towards the quorum, because the acknowledgement promises that the chunk survives
+        // w−k *further* losses.
         if let Some(substitute) = self.substitute(device, false) {
             return vec![self.send(index, substitute)];
         }

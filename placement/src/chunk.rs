@@ -91,14 +91,16 @@ impl PartHasher {
         self.hasher.update(bytes);
     }
 
-    /// Adds a part that is not the last to the complete subtrees of the parts before it.
+    /// Adds this part's hash to `subtrees`, the stack of complete subtree hashes for the earlier
+    /// parts, and merges the subtrees that this completes. Must not be called for the last part.
     pub fn push_onto(&self, subtrees: &mut Vec<[u8; 32]>) {
         let merged = usize::try_from(self.part.trailing_ones()).unwrap_or(usize::MAX);
         let siblings = subtrees.split_off(subtrees.len().saturating_sub(merged));
         subtrees.push(self.merged_with(&siblings));
     }
 
-    /// Returns the hash of the file whose last part this is.
+    /// Returns the hash of the whole file. This part must be the last, and `subtrees` must cover
+    /// all earlier ones.
     pub fn file_hash(&self, subtrees: &[[u8; 32]]) -> [u8; 32] {
         match subtrees.split_first() {
             Some((left, rest)) => merge_subtrees_root(left, &self.merged_with(rest), Mode::Hash),

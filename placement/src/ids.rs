@@ -84,7 +84,7 @@ number_id!(
 );
 
 impl Revision {
-    /// The revision that no other exceeds.
+    /// The highest possible revision.
     pub const MAX: Revision = Revision(u64::MAX);
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct Layout {
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
     device: DeviceId,
-    /// The number of its failure domain among those of the view.
+    /// The index of the device's failure domain among all domains in the cluster view.
     domain: u32,
     /// The device's own number. It serves as the domain in a degraded write, which spreads over
     /// devices because too few failure domains are up.

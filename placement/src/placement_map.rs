@@ -1,8 +1,8 @@
 //! Maps placement groups to devices: preference lists and device sets.
 //!
-//! Weighted rendezvous hashing ranks the devices, and a domain has the rank of its best device. A
-//! preference list takes the best device of each domain, then the second best, and so on, with
-//! draining devices last. Its first k+m devices are therefore in different domains, if enough
+//! Weighted rendezvous hashing ranks the devices, and each failure domain is ranked by its best
+//! device. A preference list takes the best device of each domain, then the second best, and so on,
+//! with draining devices last. Its first k+m devices are therefore in different domains, if enough
 //! domains exist.
 //!
 //! Invariants: a device that stays in a set keeps its position. When one device is added, removed

@@ -126,8 +126,9 @@ impl<'a> Repair<'a> {
             return RepairPlan::Wait(WaitReason::TooFewShards { found, needed });
         }
         let lost = self.shards(|shard, device| record.lacks(shard) || view.state(device).is_gone());
-        // Re-encoding a damaged chunk without parity would add no protection. If several of its
-        // shards remain, keep them until there are devices on which to rebuild the missing ones.
+        // If the profile has no parity, re-encoding a damaged chunk would add no protection. So if
+        // several of its shards remain, keep them until there are devices on which to rebuild the
+        // missing ones.
         let is_worth_it =
             self.wanted.parity() > 0 || lost.is_empty() || lost.len() + 1 == record.devices.len();
         if record.code != self.wanted
@@ -193,8 +194,8 @@ impl<'a> Repair<'a> {
         } else if devices.iter().any(|device| failures.get(device) == Some(&DeviceFailure::Full)) {
             self.evacuate_or(WaitReason::HomeNotWritable { devices })
         } else {
-            // A slow or unresponsive device soon recovers or is marked out. Using another device
-            // meanwhile would move the data twice.
+            // Wait, because a slow or unresponsive device will soon either recover or be marked
+            // out. Using another device meanwhile would move the data twice.
             RepairPlan::Wait(WaitReason::HomeNotWritable { devices })
         }
     }

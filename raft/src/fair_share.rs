@@ -3,12 +3,12 @@
 //! Each request, socket, streamed response and job runs under a [`Meter`], which measures its polls
 //! and its work on blocking threads, and charges them to one account. No route declares a cost, so
 //! a new route cannot forget to. An account that has used more than its share is slowed down in
-//! [`pause`], which every read of the metadata passes.
+//! [`pause`], which is called on every read of the metadata.
 //!
 //! Invariants:
-//! - A pause never fails a request, and leaves it part of its deadline.
-//! - Nothing pauses while it holds a number of a session, because other accounts' commands would
-//!   wait for it.
+//! - A pause never fails a request. It ends early enough for the request to meet its deadline.
+//! - A request never pauses while it holds a sequence number of a Raft client session. All accounts
+//!   share the session, so their commands would have to wait too.
 //!
 //! The state machines are shared by all gateways, so they count their work themselves
 //! (`apply/pace.rs` in [`skep_metadata`]).
@@ -82,7 +82,8 @@ impl Meter {
         self.0.share.get().map(|share| share.account)
     }
 
-    /// Runs a future under this meter. A pinned reference keeps the returned future small.
+    /// Runs a future under this meter. Pass a large future as a pinned reference, to keep the
+    /// returned future small.
     pub async fn run<F: Future>(self, work: F) -> F::Output {
         let mut work = pin!(work);
         poll_fn(|context| self.measure(|| work.as_mut().poll(context))).await
@@ -105,8 +106,9 @@ impl Meter {
         polled
     }
 
-    /// Charges a request that never authenticated to its network, and pauses if that has used more
-    /// than its share. Users in the same network are not slowed down.
+    /// Charges the work of an unauthenticated request to the client's network, which stands in for
+    /// an account. Pauses if that network has used more than its share. Signed-in users in the same
+    /// network are not slowed down, because they have their own accounts.
     pub async fn settle_as_stranger(&self, network: RecordId) {
         let MeterState { shares, uncharged_nanos, .. } = &*self.0;
         let share = shares.of(network);
@@ -128,8 +130,8 @@ impl Drop for MeterState {
     }
 }
 
-/// Names the account of the current request, and counts the request as in flight until its meter is
-/// dropped. A meter keeps its first account.
+/// Sets the account that the current request is charged to, and counts the request as in flight
+/// until its meter is dropped. If the meter already has an account, this does nothing.
 ///
 /// # Errors
 /// The client should repeat the request later.
@@ -148,8 +150,8 @@ pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
     admitted.unwrap_or(Ok(()))
 }
 
-/// Stops counting the current request as in flight. A socket calls this once it holds a slot of its
-/// own kind.
+/// Stops counting the current request as in flight. A long-lived socket calls this once it counts
+/// against the separate limit on sockets.
 pub fn leave_flight() {
     let _unmetered = METER.try_with(|Meter(meter)| {
         if let Some(share) = meter.share.get().filter(|_| meter.is_in_flight.swap(false, Relaxed)) {
@@ -196,8 +198,8 @@ pub(crate) async fn pause_within(deadline: Option<Instant>) {
 /// # Errors
 /// The work panicked.
 ///
-/// # Cancel safety
-/// Work that has started runs to its end, and keeps its thread and is charged until then.
+/// # Cancel safety Work that has started runs to its end, even if the future is dropped. Until then
+/// it occupies its thread and is charged to the account.
 pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {

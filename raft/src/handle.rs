@@ -427,7 +427,8 @@ impl Metadata {
     }
 }
 
-/// Opens the log. If it is damaged and the peers can do without it, starts a new one.
+/// Opens the log. If it is damaged and the peers agree to drop this node's old membership, moves it
+/// aside and starts an empty one.
 async fn open_or_abandon_log(
     options: &MetadataOptions,
     peers: &dyn Peers,
@@ -455,7 +456,7 @@ fn unusable(options: &MetadataOptions, error: &std::io::Error) -> StartError {
 pub(crate) async fn open_log(options: &MetadataOptions) -> Result<Log, StartError> {
     let mut salt = options.salt;
     let draw = Box::new(move || {
-        // Any sequence that differs from one start to the next will do.
+        // The salts need not be unpredictable. They only have to differ from one start to the next.
         salt = salt.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         salt
     });

@@ -208,7 +208,8 @@ impl Log {
             durable: recovery.durable,
             segment,
             next_number: recovery.next_number,
-            // The last recovered batch was rewritten, and no later batch proves it durable yet.
+            // The last recovered batch was just written again. No batch follows it yet, so a later
+            // recovery would have no proof that it was durable.
             unproven: last.is_some(),
         };
         writer.remove_oldest()?;

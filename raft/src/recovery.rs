@@ -68,7 +68,7 @@ pub struct ReplicaReport {
     pub generation: u64,
     /// True if the replica is running.
     pub running: bool,
-    /// The term and the Raft id it last voted for.
+    /// The replica's last vote, as the term and the Raft id that it voted for.
     pub vote: Option<(u64, u64)>,
     /// The replica's last entry, or `None` if it is empty.
     pub last: Option<SurveyPosition>,

@@ -1,8 +1,8 @@
 //! The registry of a node's background workers, through which they report and are controlled.
 //!
 //! The registry neither starts workers nor assigns work to nodes. Every node runs every worker. A
-//! worker acts for the groups that its node leads, for the leases that it holds, or for its node's
-//! own disks, so shared work passes to another node together with the leadership or the lease.
+//! worker handles only the groups that its node leads, the leases that it holds, or its node's own
+//! disks. When a leadership or a lease moves to another node, the work moves with it.
 //!
 //! Pauses and limits are stored in the system group. Reports are only in memory, because they
 //! change too often for Raft.

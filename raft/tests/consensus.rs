@@ -288,7 +288,8 @@ async fn requests_fail_promptly_without_a_quorum() {
     cluster.close().await;
 }
 
-/// A database that cannot flush would lose the entries that the log purges.
+/// If the database cannot flush, applied entries are durable only in the log, and purging the log
+/// would lose them. The node must therefore stop.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_background_store_failure_stops_the_node() {
     let cluster = Cluster::begin(Settings::default()).await;

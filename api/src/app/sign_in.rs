@@ -19,8 +19,8 @@ use crate::request_context::RequestContext;
 use crate::service::identity::{by_login, record_id};
 use crate::service::sign_in::{SignInFor, SignInProgress};
 
-/// A request extension that marks an operator's call, with the account in which it is made. No
-/// client can send an extension, and only this file can create one.
+/// A request extension that marks a call as an operator's, and names the account whose rights it
+/// uses. No client can send an extension, and only this file can create one.
 #[derive(Clone, Debug)]
 pub(crate) struct OperatorCall(String);
 

@@ -25,7 +25,8 @@ enum AttemptKey {
 struct FailureCount {
     count: u32,
     first: Instant,
-    /// True if no account has the login, so that the row protects no password.
+    /// True if no account has this login. Such a row does not slow down guesses at any real
+    /// password, so it is evicted first.
     is_unknown: bool,
 }
 
@@ -120,8 +121,9 @@ fn count(rows: &mut BTreeMap<AttemptKey, FailureCount>, row: AttemptKey, now: In
     }
     if rows.len() >= limits::ATTEMPTS_REMEMBERED && !rows.contains_key(&row) {
         // Evict the oldest row, not the one with the lowest count. Otherwise an attacker who has
-        // filled the table could erase the record of each guess by sending one more request.
-        // Invented logins go before all others, because anybody can add any number of them.
+        // filled the table could erase the record of each guess by sending one more request. Rows
+        // for logins that do not exist are evicted before all others, because anybody can add any
+        // number of them.
         let oldest = rows.iter().min_by_key(|(_, failures)| (!failures.is_unknown, failures.first));
         if let Some(oldest) = oldest.map(|(row, _)| row.clone()) {
             rows.remove(&oldest);

@@ -189,7 +189,7 @@ impl SignedIn {
             SignInMethod::Job { token: Some(hash) } => {
                 by_token_hash(view, *hash, now_micros).map(|_valid| self.clone())
             }
-            // The authorization decision rereads the account itself.
+            // Nothing to check here, because the authorization decision rereads the account itself.
             SignInMethod::Password
             | SignInMethod::Link(_)
             | SignInMethod::Job { token: None }

@@ -1,8 +1,8 @@
 //! The gate, which checks each request against the security policies.
 //!
 //! Invariant: for every protocol, each caller is created by `App::caller_for`, which runs this
-//! check. The check is repeated whenever a sign-in is validated again, so open streams and sockets
-//! end too.
+//! check. The check is repeated whenever a sign-in is validated again, so a new policy also ends
+//! streams and sockets that are already open.
 
 use std::sync::Arc;
 
@@ -32,7 +32,8 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
     };
     rules.admit(&person, who.facts()).map_err(refusal)?;
     if identity.link && !who.facts().request.path.starts_with("/public/") {
-        // A rule that closes the pages of links also closes the REST calls of their visitors.
+        // If a rule blocks the pages of public links, it must also block the REST calls of their
+        // visitors. So check the visitor as if they had requested a link's page.
         let mut page = who.facts().clone();
         let request = Arc::make_mut(&mut page.request);
         (request.method, request.path) = ("GET".to_owned(), "/public/*".to_owned());
@@ -41,7 +42,8 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
     Ok(person.profile())
 }
 
-/// Applies the rules against uploads on the pages of links to a visitor's other calls.
+/// Applies the rules that forbid uploads on a link's page to a visitor's uploads through other
+/// routes too.
 pub(crate) fn admit_upload(view: &SystemView, who: &SignedIn) -> Result<(), Failure> {
     if who.facts().request.path.starts_with("/public/") {
         return Ok(());
@@ -74,8 +76,8 @@ pub(crate) fn admit_stranger(app: &App, context: &RequestContext) -> Result<(), 
 /// Applies the policies before a password is checked, so that a refusal does not show whether the
 /// password was right.
 ///
-/// A client that sends a password is not authenticated yet and is signing in, on every protocol. An
-/// unknown login is judged as a standard user, so that a refusal does not show which logins exist.
+/// On every protocol, sending a password counts as a sign-in by an anonymous client. An unknown
+/// login is judged as a standard user, so that a refusal does not show which logins exist.
 pub(crate) fn admit_password(
     app: &App,
     view: &SystemView,
@@ -94,7 +96,9 @@ pub(crate) fn admit_password(
     let user = view.user_by_login(login)?.unwrap_or_else(nobody);
     match rules.admit(&rules.person(view, &user)?, &facts) {
         Err(closed) if closed.is_sign_in || closed.rule.is_some() => Err(refusal(closed)),
-        // Refusing the calls that no rule allows would tell strangers who is an administrator.
+        // A call that is refused only because no rule allows it passes here, and is refused after
+        // the password check. Otherwise a stranger could try an administrator's call with any
+        // login, and learn from the error who is an administrator.
         Ok(()) | Err(_) => Ok(()),
     }
 }
@@ -121,7 +125,8 @@ pub(crate) fn refuse_lock_out(
     Err(Failure::new(ErrorCode::Forbidden, why))
 }
 
-/// Only the audit log names the rule, because its name could tell the caller how to get around it.
+/// Converts a policy's refusal into a failure. Only the audit log names the rule, because its name
+/// could tell the caller how to get around it.
 fn refusal(closed: Closed) -> Failure {
     let why = match (closed.is_sign_in, &closed.rule) {
         (true, _) => "a security policy does not let you sign in from here or at this time",

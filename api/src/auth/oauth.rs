@@ -122,7 +122,8 @@ fn parse(challenge: &str) -> Option<Parameters> {
 }
 
 /// Returns true if the PKCE verifier matches the code's challenge. If the code has no challenge,
-/// the verifier must be empty, because an attacker may have removed the challenge.
+/// the verifier must be empty. A client that sends a verifier has also sent a challenge, so an
+/// attacker must have removed it (a PKCE downgrade).
 pub(crate) fn verifier_fits(details: &TicketDetails, verifier: &str) -> bool {
     if details.code_challenge.is_empty() {
         return verifier.is_empty();

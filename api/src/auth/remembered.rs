@@ -30,8 +30,9 @@ pub struct AccountRevision<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked {
     /// The request has not queued for its password check yet. A wrong guess here may never be
-    /// counted, because the queue may be full or the client may leave. So after a few wrong
-    /// guesses, a cached password is no longer accepted at this stage.
+    /// counted, because the queue may be full or the client may leave. To keep attackers from
+    /// guessing without limit, after a few wrong guesses a cached password is no longer accepted at
+    /// this stage.
     BeforeQueue,
     /// The request is at the front of the queue, and a wrong guess is counted at once.
     InTurn,

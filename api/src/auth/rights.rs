@@ -43,7 +43,8 @@ pub trait Subject: Send + Sync {
     fn is_past(&self) -> bool {
         false
     }
-    /// Returns the reach for reading the past, for a caller who needs none in the present.
+    /// Returns the reach to use for reading the past, if the caller has no restrictions in the
+    /// present and so has no reach.
     fn reach_of_past(&self, _who: &SignedIn) -> Option<Reach> {
         None
     }
@@ -182,7 +183,7 @@ impl Subject for Job {
 pub struct Authorized<A, S> {
     who: Arc<SignedIn>,
     subject: S,
-    /// The action that was decided. It includes `A`.
+    /// The action that was authorized. It is `A`, or an action that implies `A`.
     action: rights::Action,
     clearance: Clearance,
     is_browsing: bool,
@@ -192,9 +193,9 @@ pub struct Authorized<A, S> {
 /// The result of one decision in the caller's favour.
 #[derive(Clone, Debug)]
 struct Clearance {
-    /// The system index of the view.
+    /// The system group's log index at which the view was read.
     index: u64,
-    /// The system index of the latest change of rights in the view.
+    /// The system group's log index of the latest change of rights in the view.
     revision: u64,
     reach: Option<Arc<Reach>>,
     decided_at: Instant,
@@ -361,7 +362,8 @@ impl<A: Action> Authorized<A, Place> {
         if let Some(reach) = reach.as_mut().filter(|_| self.is_browsing) {
             reach.set_purpose(ReadPurpose::Browse);
         }
-        // A restore reads the past through a place in the present.
+        // A restore has a proof for writing in the present, but its comparison reads the past. So
+        // the limits on reading the past must apply to it too.
         if self.action == rights::Action::WriteTree && matches!(what, query::What::Diff(_)) {
             reach = reach.or_else(|| self.subject.reach_of_past(&self.who));
         }

@@ -117,8 +117,9 @@ pub(crate) fn if_range_matches(headers: &HeaderMap, current: Validators<'_>) -> 
         Some(EntityTags::Some(tags)) => {
             matches!(tags.as_slice(), [tag] if !tag.weak && tag.text == current.etag)
         }
-        // Two versions can have the same date, because clients may set it. A resumed download would
-        // then join their bytes, so a date never matches (RFC 9110, 13.1.5).
+        // A date in `If-Range` never matches (RFC 9110, 13.1.5). Clients can set modification
+        // times, so two versions can have the same date, and a resumed download would then mix
+        // their bytes.
         Some(EntityTags::Any) | None => false,
     }
 }

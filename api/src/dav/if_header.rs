@@ -1,4 +1,5 @@
-//! Parses WebDAV's `If` header. The state machine evaluates it when it applies the change.
+//! Parses WebDAV's `If` header. The header contains *state lists*: lists of conditions on lock
+//! tokens and ETags. The state machine evaluates them when it applies the change.
 //!
 //! An untagged list applies to the request's own resource. Every lock token in the header counts as
 //! submitted, even if its list evaluates to false.

@@ -103,7 +103,7 @@ impl LiveProperty {
         let entry = shown.entry;
         let is_folder = is_folder(entry);
         let content = match self {
-            // The creation time is not stored, so use the earliest time that is.
+            // The creation time is not stored, so report the earliest of the times that are stored.
             LiveProperty::CreationDate => rfc3339(entry.mtime.min(entry.changed_at))?,
             LiveProperty::DisplayName => escaped(shown.name),
             LiveProperty::ContentLength => (!is_folder).then(|| entry.size.to_string())?,

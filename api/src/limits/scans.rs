@@ -12,13 +12,14 @@ pub const RECENT_CHANGES_ROOTS: usize = 16;
 pub const WALKED_ENTRIES_MAX: usize = 200_000;
 /// The maximum number of extensions whose sizes are added up separately.
 pub const USAGE_EXTENSIONS_MAX: usize = 1_000;
-/// The maximum number of activities in a page, and the number at which unread ones stop counting.
+/// The maximum number of activities in a page. The count of unread activities is also capped at
+/// this number.
 pub const ACTIVITIES_PAGE: usize = 100;
 /// The maximum number of inbox notices for which one request checks whether the caller may see
 /// them.
 pub const ACTIVITIES_EXAMINED: usize = 1_000;
-/// The maximum number of reads per datasource that wait to be reported to watchers, and of those
-/// that a node remembers as reported.
+/// The maximum number of reads per datasource that wait to be reported to watchers. It also limits
+/// how many already reported reads a node remembers.
 pub const WATCHED_READS_MAX: usize = 16_384;
 /// The period within which a node reports repeated reads of one file by one user only once.
 pub const WATCHED_READ_WINDOW: Duration = Duration::from_secs(600);
@@ -28,5 +29,5 @@ pub const ACTIVITY_INTERVAL: Duration = Duration::from_millis(500);
 pub const SHARE_NOTICES: usize = 10_000;
 /// The number of new members above which a share is announced only in their inboxes, not by mail.
 pub const SHARE_MAILS: usize = 50;
-/// The pause in which changes are collected before sockets look for messages and notices.
+/// The time for which changes are batched before sockets check for new messages and notices.
 pub const SIGNAL_PAUSE: Duration = Duration::from_millis(50);

@@ -1,4 +1,5 @@
-//! A command that references new content, and the means to authorize it again.
+//! A command that references new content, with a callback that authorizes it again if rights
+//! change.
 
 use std::fmt;
 
@@ -31,8 +32,8 @@ impl Proposal {
         Self { command: super::with_content(self.command, content), ..self }
     }
 
-    /// Proposes the command. All attempts but the last were rejected without effect, so the result
-    /// alone determines whether the content is referenced.
+    /// Proposes the command. It is retried only after a rejection that had no effect, so the result
+    /// of the last attempt alone determines whether the content is referenced.
     ///
     /// # Errors
     /// See [`ProposeError`].

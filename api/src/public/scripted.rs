@@ -1,5 +1,6 @@
-//! The optional script of a link's page, and the parts of the page that only the script uses. They
-//! stay hidden without it, and hold all its texts.
+//! The optional script of a link's page, and the parts of the page that only the script uses. These
+//! parts stay hidden if the script does not run. They also contain all texts that the script
+//! displays.
 //!
 //! The script is part of the page, so that the two always come from the same release.
 

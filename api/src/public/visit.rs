@@ -87,8 +87,8 @@ impl Visit {
                     && recipient_at(share, arrival.hash) == session.recipient
             })
         });
-        // The rate limit also applies to existing links, or else it would reveal which guesses are
-        // wrong.
+        // Apply the rate limit even if the link exists. Otherwise a blocked client could keep
+        // guessing, and would recognize a correct guess because it is not refused.
         if known.is_none() {
             service.visitors().misses.check(context.remote)?;
         }
@@ -110,7 +110,8 @@ impl Visit {
             Some(session) => session,
             None => new_session(app, &view, &link, arrival, context).await?,
         };
-        // All visitors share one identity, so their idempotency keys could collide.
+        // All visitors of a link share one identity, so drop the idempotency key. Otherwise one
+        // visitor's request could be mistaken for a retry of another's.
         let caller =
             app.caller_for(SignedIn::of_link(session), view, &context.aside().once()).await?;
         Ok(Self { caller, link, session, has_returned: known.is_some() })
@@ -191,8 +192,9 @@ async fn new_session(
         app.authenticator().check_link_password(id, settings, password, context.remote).await?;
     }
     let mut visitor = app.service().draw_id();
-    // A mounted folder reads a file in many ranges. Without a download limit, they need not count
-    // as separate downloads.
+    // A WebDAV client keeps no cookie and reads a file in many ranges. If the link has no download
+    // limit, derive the visitor's id from the client's address and user agent, so that these ranges
+    // count as one download.
     if arrival.is_webdav && !link.is_limited() {
         let client = format!("{} {} {}", link.address, context.remote, context.facts.user_agent);
         visitor.copy_from_slice(&digest(&SHA256, client.as_bytes()).as_ref()[..16]);

@@ -81,7 +81,8 @@ pub(crate) async fn act(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let action: ClusterAction = request.json()?;
-    // A misspelt dry run must not remove a node.
+    // Reject any other query string. If a misspelt dry-run parameter were ignored, the action would
+    // really be carried out.
     let mode = match uri.query().unwrap_or_default() {
         "" | "dry_run=false" => ActionMode::Apply,
         "dry_run=true" => ActionMode::DryRun,

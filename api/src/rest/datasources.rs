@@ -207,7 +207,7 @@ fn message(view: &SystemView, record: &DatasourceRecord) -> Result<DatasourceMes
         storage_type: "LOCAL",
         encryption_mode: if record.encrypted { "MASTER" } else { "CLEAR" },
         versioning_policy_name: if record.policy.is_empty() && !record.current_only {
-            // A datasource that never had a policy keeps everything, just as this policy does.
+            // A datasource that never had a policy keeps all versions, so report it as `keep-all`.
             "keep-all".to_owned()
         } else {
             uuid_of_policy(view, &record.policy)?

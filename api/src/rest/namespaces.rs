@@ -140,7 +140,8 @@ pub(crate) async fn remove_tags(
     let namespace = caller.namespace::<ReadNamespace>(&name)?;
     let tags = match tags.as_str() {
         "*" => Vec::new(),
-        // An empty list would remove all tags.
+        // Do not pass on an empty list of tags, because the service would take it to mean "remove
+        // all tags".
         none if none.split(',').all(str::is_empty) => {
             let why = "Tags: name at least one tag, or * for all";
             return Err(Failure::new(ErrorCode::BadRequest, why).into());

@@ -170,7 +170,7 @@ struct WorkspaceFields {
     label: Text,
     slug: Text,
     scope: &'static str,
-    /// The JSON-encoded values for `MetaStore` start here.
+    /// This field and the following ones hold JSON-encoded values for `MetaStore`.
     uuid_json: Text,
     label_json: Text,
     slug_json: Text,

@@ -132,9 +132,11 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     let size = if size == 0 { limits::PAGE_DEFAULT } else { size };
     let (terms, mut folders) = (query.terms(&caller)?, query.folders(&caller)?);
     let at = query.instant(&caller, &at)?;
-    // These are counted first, so that the answer does not show whether a login exists.
+    // Collect the datasources before `folders` may be cleared below, so that the answer does not
+    // reveal whether the author's login exists.
     let asked: BTreeSet<_> = folders.iter().map(|folder| folder.subject().datasource()).collect();
-    // An unknown author has written nothing, just like many known ones.
+    // An unknown author gives an empty result instead of an error, so it looks like an existing
+    // user who has written nothing.
     if !query.author.is_empty() && terms.author.is_none() {
         folders.clear();
     }

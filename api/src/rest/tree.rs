@@ -152,7 +152,8 @@ async fn create_in_one_batch(
     caller: &Caller,
     message: &CreateNodesRequest,
 ) -> Result<Option<Vec<TreeNode>>, Failure> {
-    // The rules for link visitors apply to single creations.
+    // Link visitors create nodes one by one, because only that code path applies the rules for
+    // visitors.
     if message.nodes.len() < 2 || caller.identity().link {
         return Ok(None);
     }
@@ -203,7 +204,8 @@ async fn create_in_one_batch(
     let entries =
         caller.service().batch(steps, &caller.context().continued()).await.map_err(|failure| {
             match failure.code {
-                // The only precondition is that the name is free.
+                // The only precondition in this batch is that each name is free, so this error
+                // means that a name is taken.
                 ErrorCode::PreconditionFailed => {
                     Failure { code: ErrorCode::AlreadyExists, ..failure }
                 }

@@ -3,7 +3,8 @@
 //! A change in the feed only says which entry to look at. The entry is then indexed as it is now,
 //! so handling a change twice does no harm.
 //!
-//! Invariant: a feed position is committed together with, or after, the updates that it covers.
+//! Invariant: a feed position is saved only together with, or after, the index updates for all
+//! changes up to it, so a crash never skips a change.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -235,7 +235,8 @@ impl SearchIndex {
 
     /// Returns the best matches: names first, then tags, then texts, and the newest of each first.
     ///
-    /// Word frequencies play no part, because they depend on other people's files.
+    /// Word frequencies do not affect the ranking, because they depend on other people's files and
+    /// could reveal something about them.
     pub(super) fn find(
         &self,
         terms: &SearchTerms,

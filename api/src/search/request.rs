@@ -35,7 +35,8 @@ impl SearchTerms {
         !self.in_text.is_empty() || !self.anywhere.is_empty()
     }
 
-    /// Rechecks the properties of an entry that can change without a new version.
+    /// Rechecks the search conditions on those properties of an entry that can change without a new
+    /// version, and so may be stale in the index.
     pub(crate) fn admit(&self, entry: &Entry) -> bool {
         self.mtimes.contains(&entry.mtime)
             && (self.extensions.is_empty() || self.extensions.contains(&extension_of(&entry.name)))

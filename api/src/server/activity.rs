@@ -146,7 +146,8 @@ impl<B: Body + Unpin> Body for CountedBody<B> {
                 request.0.unclaimed_bytes.fetch_sub(bytes, Ordering::AcqRel);
                 watch.read(bytes, request.0.unclaimed_bytes());
             }
-            // A reset stream keeps the frames that it had received, until its body is dropped.
+            // After an error, keep the watch. A reset stream still holds the frames that it had
+            // received, until its body is dropped.
             (Poll::Ready(Some(Err(_))), Some(_)) => {}
             (Poll::Ready(None), Some(_)) => *watch = None,
         }

@@ -97,7 +97,8 @@ impl ConnectionHandler {
             TokioIo::new(WriteTimeout::new(stream, limits::SEND_WAIT, Arc::clone(&activity)));
         let mut connection =
             std::pin::pin!(builder.serve_connection_with_upgrades(stream, service).into_owned());
-        // Timers come first, because a busy connection uses up the task's time slice.
+        // Poll the timers first. A busy connection uses up the task's time slice, so they might
+        // otherwise never fire.
         let mut ended = tokio::select! {
             biased;
             () = wait_for_drain(&ending, &first_request) => None,
@@ -126,7 +127,8 @@ impl ConnectionHandler {
 /// Waits until the connection should start its graceful shutdown.
 ///
 /// A client that has just connected is about to send a request, and would get no response if the
-/// connection were closed now. So this also waits briefly for the first request.
+/// connection were closed now. So if no request has arrived yet, this also waits briefly for the
+/// first request.
 async fn wait_for_drain(ending: &CancellationToken, first_request: &CancellationToken) {
     ending.cancelled().await;
     let _asked_or_not =

@@ -21,8 +21,8 @@ use crate::rest::wire::RestFailure;
 const REFUSAL: &str =
     "the response was dropped, because too many large ones are waiting to be read";
 
-/// Charges a response to an account, with the work of streaming it. If that exceeds the account's
-/// share, the response is replaced by an error, or aborted if it is streamed.
+/// Charges an account for the memory of a response and for the work of streaming it. If that
+/// exceeds the account's share, the response is replaced by an error, or aborted if it is streamed.
 pub(super) fn charge(
     budget: &Budget<RecordId>,
     (shares, account): (&FairShares, RecordId),
@@ -30,7 +30,7 @@ pub(super) fn charge(
     mut response: Response,
 ) -> Response {
     let Some(length) = response.body().size_hint().exact() else {
-        // This identifies file contents: no other streamed response has a known length.
+        // A streamed response with a known length is always file content, which has its own budget.
         if response.headers().contains_key(CONTENT_LENGTH) {
             return response;
         }

@@ -1,9 +1,9 @@
 //! Charges a peer for the read buffers that the unread bodies of its HTTP/2 requests keep alive.
 //!
 //! Flow control does not limit that memory. An unread frame keeps its whole read buffer alive, and
-//! the rest of the buffer can be filled with frames that flow control does not count. So every byte
-//! counts that has arrived since the oldest frame that may be unread, unless a request has read it.
-//! It makes no difference whether the request has authenticated.
+//! the rest of the buffer can be filled with frames that flow control does not count. So we charge
+//! for every byte that has arrived since the oldest frame that may still be unread, except for the
+//! bytes that requests have read. It makes no difference whether the request has authenticated.
 
 use std::future::poll_fn;
 use std::net::IpAddr;
@@ -17,13 +17,14 @@ use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::client_connection::ClientConnection;
 use crate::limits;
 
-/// The number of received bytes that the charge for the request itself covers.
+/// The number of received bytes that are not charged here, because the charge for the request
+/// itself already covers them.
 const BYTES_FREE: usize = 16 * 1024;
 /// The memory per received byte, because a read buffer can be half empty.
 const BUFFER_FACTOR: usize = 2;
 
-/// The charge of one connection. Clones share it. A *position* is a count of the connection's
-/// unclaimed bytes.
+/// The charge of one connection. Clones share it. A *position* is the number of bytes that the
+/// connection had received at some moment, minus the bytes that its requests had read by then.
 #[derive(Clone)]
 pub(super) struct UnreadBytes {
     budget: Budget<IpAddr>,
@@ -55,8 +56,10 @@ impl BodyWatch {
         self.checkpoint = (position, 0);
     }
 
-    /// Records a frame that was read. A reader may never catch up with its client, but after a
-    /// whole window it has read everything that had arrived before.
+    /// Records a frame that was read. A reader may always lag behind its client, so that `drained`
+    /// is never called. But once it has read a whole flow-control window since the checkpoint, it
+    /// must have read everything that arrived before the checkpoint, so the body's start can move
+    /// up to it.
     pub(super) fn read(&mut self, bytes: usize, position: usize) {
         self.checkpoint.1 += bytes;
         if self.checkpoint.1 >= limits::STREAM_WINDOW_BYTES as usize {
@@ -94,7 +97,8 @@ impl UnreadBytes {
         let mut oldest = position;
         bodies.starts.retain(|start| {
             let Some(start) = start.upgrade() else { return false };
-            // Reading other bodies lowers the position, which must not make room for more.
+            // The position drops when other bodies are read. Lower this body's start along with it,
+            // or else the client could send that many more bytes without being charged.
             oldest = oldest.min(start.fetch_min(position, Relaxed));
             true
         });

@@ -1,7 +1,7 @@
 //! Watches, inboxes and the activity of files and people.
 //!
 //! Invariant: stored notices contain only ids. A notice is shown only if the reader may see the
-//! entry or share that it is about, according to a system view that was read after the notice.
+//! entry or share that it is about, according to rights that were read after the notice was.
 //!
 //! A *watch* is a user's subscription to the changes or reads of an entry. A *notice* is the stored
 //! record of one event, and is shown to clients as an *activity*.
@@ -149,7 +149,8 @@ pub(crate) async fn watches(
     Ok(watches)
 }
 
-/// Returns the watched entries that the caller can see, examining a limited number of watches.
+/// Returns the watched entries that the caller can see, but stops after a limited number of
+/// watches.
 pub(crate) async fn watched_entries(
     caller: &Caller,
 ) -> Result<Vec<(ReadableEntry, WatchedEvents)>, Failure> {

@@ -1,6 +1,6 @@
 //! The audit log as administrators use it: its settings, searches, counts and exports.
 //!
-//! Each group keeps its own lines, so every query goes to all groups.
+//! Each Raft group stores its own audit records (*lines*), so every query goes to all groups.
 
 pub(crate) mod archive;
 pub(crate) mod export;
@@ -35,7 +35,7 @@ pub(crate) struct AuditCounts {
 }
 
 impl Service {
-    /// Sets the retention of the audit log, and the reads that it records.
+    /// Sets how long the audit log is kept, and which kinds of read it records.
     pub(crate) async fn put_audit_settings(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -47,7 +47,7 @@ impl Service {
         self.propose(&proof, GroupId::SYSTEM, what, context).await.map(|_done| ())
     }
 
-    /// Counts the lines of a search that has buckets.
+    /// Counts the matching lines in each of the search's buckets.
     pub(crate) async fn count_audit(
         &self,
         _proof: Authorized<Administer, Cluster>,

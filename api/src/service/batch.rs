@@ -143,8 +143,8 @@ impl Step {
         }
     }
 
-    /// Repeats the step's decisions against `view`, and returns the reaches (the caller's rights in
-    /// each folder) that result.
+    /// Authorizes the step again against `view`, and returns the resulting reaches (the caller's
+    /// rights in each folder).
     fn reaches(&self, view: &SystemView, now_micros: u64) -> Result<StepReach, Failure> {
         let reach = match self {
             Step::CreateFolder { at, .. } | Step::Delete { at, .. } | Step::SetMeta { at, .. } => {

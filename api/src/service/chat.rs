@@ -42,12 +42,14 @@ pub(crate) struct OpenRoom {
 #[derive(Debug)]
 pub(crate) struct NewMessage {
     pub text: String,
-    /// The same text in each retry. If it is empty, each attempt is a new message.
+    /// An id that the client keeps the same when it retries, so that the message is posted only
+    /// once. If it is empty, each attempt is a new message.
     pub client_id: String,
 }
 
 impl OpenRoom {
-    /// Opens a room. A hidden room, a missing one and a cell without a chat fail alike.
+    /// Opens a room. A hidden room, a missing one and a cell without a chat all produce the same
+    /// error.
     pub(crate) async fn open(caller: &Caller, room: Room) -> Result<Self, Failure> {
         let opened = match room {
             Room::Cell(cell) => Self::of_cell(caller, cell),
@@ -138,7 +140,8 @@ impl OpenRoom {
         Ok(names)
     }
 
-    /// Reads a page of messages, and leaves `caller` with the view that allowed it.
+    /// Reads a page of messages, then rechecks the caller's rights. `caller` is updated to the
+    /// system view that this check used.
     pub(crate) async fn read(
         &self,
         caller: &mut Caller,
@@ -153,7 +156,8 @@ impl OpenRoom {
         let since = self.reopen(caller).await?.since;
         let is_shown = |message: &MessageRecord| message.stamp > since;
         if since > self.since && !page.messages.iter().all(is_shown) {
-            // The caller may now see less history than when it joined, so it must join again.
+            // The caller is now allowed less of the history than when the room was opened, so fail
+            // and make the client open the room again.
             return Err(no_room());
         }
         page.more &= page.messages.iter().all(is_shown);

@@ -28,8 +28,9 @@ impl Service {
         // Probing a node may have used up the deadline.
         let mut context = context.continued();
         if prepared.join_token.is_some() {
-            // A retry generates a new secret, which is valid only if it is stored. So the retry
-            // must not be deduplicated.
+            // A retry generates a new secret and returns it to the client. If the retry were
+            // deduplicated, that secret would never be stored and would not work, so drop the
+            // idempotency key.
             context = context.repeatable(None);
         }
         self.propose_cluster(&proof, prepared.command.clone(), &context).await?;

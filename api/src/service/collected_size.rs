@@ -65,8 +65,8 @@ impl CollectedSize {
         Err(Failure::new(ErrorCode::TooLarge, why))
     }
 
-    /// Charges the budget in steps of the free allowance. It never waits, because requests that
-    /// already hold memory could deadlock waiting for each other.
+    /// Reserves memory from the node's budget, in multiples of `step`. It never waits, because
+    /// requests that already hold memory could deadlock waiting for each other.
     fn charge(&mut self) -> Result<(), Failure> {
         while self.bytes > (1 + self.permits.len()) * self.step {
             let Some(permit) = self.budget.try_take(&self.user, self.step) else {

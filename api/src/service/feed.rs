@@ -2,9 +2,10 @@
 //! node.
 //!
 //! Invariants:
-//! - A position identifies exactly the changes delivered so far, so resuming from it neither misses
+//! - A position marks exactly which changes have been delivered, so resuming from it neither misses
 //!   nor repeats a change.
-//! - If the feed no longer reaches back to a position, the gap is reported, never skipped.
+//! - If changes after a position have already expired, the client is told so. They are never
+//!   skipped silently.
 //! - A follower only receives changes that it has the right to read.
 
 use std::fmt;
@@ -232,8 +233,9 @@ impl Service {
 }
 
 impl Follower {
-    /// Makes this follower take turns with its user's other followers, because one socket has many.
-    /// End it with `stop`: dropping it would release the turn while its query is still running.
+    /// Makes this follower's queries take turns with those of the user's other followers, because
+    /// one socket can have many followers. End such a follower with `stop`. Dropping it would let
+    /// the next query start while this one is still running.
     pub(crate) fn taking_turns(self, stop: CancellationToken) -> Self {
         Self { takes_turns: true, stop, ..self }
     }

@@ -9,7 +9,7 @@ use super::place::Place;
 use crate::app::Caller;
 use crate::limits;
 
-/// Takes all versions, newest first, and returns the stamp at which each will be removed, by
+/// Given all versions of a file, newest first, returns the stamp at which each will be removed, by
 /// version number. Returns `None` if that takes too much work, or if the file is seen through a
 /// share, which hides older versions.
 pub(crate) fn removals(

@@ -38,7 +38,8 @@ impl Service {
             return Ok(answer);
         }
         if proof.reach().is_some() {
-            // A hidden home folder looks like a missing one, and must not cost a write each time.
+            // A hidden home folder looks like a missing one. `ensure_home` remembers that it
+            // exists, so this does not cost a write on every query.
             self.ensure_home(proof, context).await?;
         } else {
             self.create_home(proof, context).await?;

@@ -58,7 +58,8 @@ impl UserChange {
     fn of(&self, was: UserRecord) -> UserRecord {
         UserRecord {
             admin: self.admin.unwrap_or(was.admin),
-            // The former owner of an external user must not control an administrator.
+            // When an external user becomes an administrator, clear the owner. Otherwise the user
+            // who created the account would control an administrator.
             owner: if self.admin == Some(true) { bytes::Bytes::new() } else { was.owner },
             disabled: self.disabled.unwrap_or(was.disabled),
             display_name: self.display_name.clone().unwrap_or(was.display_name),

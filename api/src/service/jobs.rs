@@ -340,8 +340,9 @@ impl Service {
             self.metadata().system_stale()
         };
         account::run_blocking(move || check_backlog(&view, &account, kind, is_large)).await?;
-        // Keep the turn until the job is stored, so that the check of the next job counts this one.
-        // Deletions also make jobs, and must not wait for each other's commits.
+        // Hold the turn until the job is stored, so that the backlog check for the next job counts
+        // this one. Small jobs that only record a finished change, such as a deletion, release the
+        // turn now, so that they do not wait for each other's commits.
         let _turn = (is_large || kind.has_work()).then_some(turn);
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
@@ -395,9 +396,10 @@ fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
     Ok(if is_session { Bytes::new() } else { Bytes::copy_from_slice(&hash) })
 }
 
-/// Fails if an account has too many unfinished jobs. Requests to other nodes may exceed the limit.
-/// Jobs that only record a finished change are counted separately. Sizes are limited too, because
-/// each listing reads everybody's jobs.
+/// Fails if an account has too many unfinished jobs. The check is serialized per node only, so
+/// concurrent requests to other nodes may exceed the limit. Jobs that only record a finished change
+/// are counted separately. The total size of the jobs' parameters is limited too, because each
+/// listing reads everybody's jobs.
 fn check_backlog(
     view: &SystemView,
     account: &Bytes,

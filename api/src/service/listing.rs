@@ -217,8 +217,8 @@ impl FolderReader {
     }
 
     /// Returns true if hints may be cached from this page. A page from a past instant qualifies
-    /// only once that instant can no longer change. A page of the present is always safe, because
-    /// its hints record the folder state they are valid for.
+    /// only once no new command can be stamped at or before that instant. A page of the present is
+    /// always safe, because its hints record the folder state they are valid for.
     fn is_settled(&self, page: &EntryPage) -> bool {
         let at = self.place().instant();
         at == 0

@@ -34,7 +34,8 @@ pub struct LockRequest {
     pub condition: Option<Precondition>,
 }
 
-/// The checks to run on a place, in addition to the request's state lists.
+/// The checks to run on a place, in addition to the request's state lists (the conditions of a
+/// WebDAV `If` header).
 #[derive(Clone, Debug, Default)]
 pub struct ConditionCheck {
     /// The precondition on the entry.
@@ -272,8 +273,8 @@ impl Service {
         };
         let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(still)) }];
         let what = tree_command::What::Batch(TreeBatch { steps });
-        // A fence does not apply to reads. Drop the idempotency key, so that a repeated request is
-        // checked again.
+        // A fencing number does not apply to reads. Drop the idempotency key, so that a repeated
+        // request is checked again.
         let context = if check.access == LockAccess::Nothing {
             context.without_fence()
         } else {

@@ -32,8 +32,9 @@ pub(crate) struct PageKey {
 pub(crate) struct PageHint {
     /// The folder's id.
     folder: Bytes,
-    /// The time of the last change in the folder's subtree. It is 0 if the hint is for a past
-    /// instant that can no longer change, and the folder has changed since that instant.
+    /// The time of the last change in the folder's subtree, or 0 if the hint stays valid forever.
+    /// That is the case for a hint about a past instant once the folder has changed after that
+    /// instant.
     changed_at: u64,
     /// The name after which the page begins.
     pub(crate) after: String,

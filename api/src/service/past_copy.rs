@@ -1,9 +1,10 @@
 //! Copies a file or folder as it was at a past instant into the current tree. Contents are shared,
 //! so no bytes are copied.
 //!
-//! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history, so
-//! files get their latest ones. A copy to its source's own path is a restore: its entries have the
-//! lineage of the originals, so all restrictions still apply.
+//! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history, so files
+//! get their latest ones. A copy to its source's own path is a restore: its entries keep the
+//! lineage of the originals (the id prefix to which access restrictions are tied), so all
+//! restrictions still apply.
 
 use bytes::Bytes;
 use skep_metadata::query::path_bytes;

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - An object that the viewer may not read is reported exactly like one that does not exist.
-//! - A change takes effect only under the rights with which it was planned.
+//! - A change is applied only if rights have not changed since it was planned.
 
 pub(crate) mod attributes;
 pub(crate) mod groups;

@@ -1,5 +1,5 @@
-//! Resolves a user's path to a workspace, a datasource and a path in that datasource's tree. This
-//! needs only a system view and does not query the tree.
+//! Resolves a user's path to a workspace, a datasource and a path in that datasource's tree. The
+//! result is a [`Place`]. This needs only a system view and does not query the tree.
 //!
 //! If a workspace's only root is a folder, `slug/…` is the path below it. Otherwise the roots have
 //! names: `slug` is the top level that lists them, and `slug/name/…` is the path below one.
@@ -62,8 +62,10 @@ impl Subject for Place {
         }
     }
 
-    /// Hides the past of what has left the workspace. An administrator sees it, to be able to undo
-    /// such a move, and so does the only person who ever sees a personal folder.
+    /// Returns the caller's rights for reading the past. Normally they hide the history of entries
+    /// that have since been moved out of the workspace. There are two exceptions: an administrator,
+    /// who must be able to undo such a move, and the owner of a personal folder, who is its only
+    /// user.
     fn reach_of_past(&self, who: &SignedIn) -> Option<Reach> {
         let root = self.root_id()?;
         if who.is_operator() || who.identity().admin || self.root_record().folder_per_user {
@@ -79,7 +81,8 @@ impl Subject for Place {
         _who: &SignedIn,
         action: rights::Action,
     ) -> Result<(), Failure> {
-        // A job is authorized as of its start, but must not outlast the share that it reads from.
+        // A job is authorized as of the time when it started, but it must still stop when the share
+        // that it reads from expires.
         if self.is_share() {
             let end = view.workspace(self.workspace_id)?.map_or(0, |share| share.access_end);
             if end != 0 && view.stamp()? >= end {

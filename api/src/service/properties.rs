@@ -86,7 +86,8 @@ impl Service {
         patch.changes.iter().try_for_each(check)?;
         let what = tree_command::What::Batch(TreeBatch { steps: steps(&place.entry(), patch) });
         if proof.reach().is_some() {
-            // The first step would report a hidden entry as a name that is in use.
+            // Check the rights first. For a hidden entry, the batch's first step would report that
+            // the name is in use, which would reveal the entry.
             self.rights_on(&mut proof, context).await?;
         }
         match self.propose_tree(&proof, what, context).await {

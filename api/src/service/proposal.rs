@@ -1,9 +1,10 @@
-//! The one way in which commands are proposed on behalf of a caller.
+//! Proposes commands on behalf of a caller. All such commands go through this module.
 //!
 //! Invariant: each attempt is authorized against a fresh view. The command carries the caller's
-//! *reach* (the rights in each folder) and the revision of rights from that decision. A group that
-//! knows a later revision rejects the command without effect. The command is then reauthorized and
-//! retried, so the caller sees an error only if the right was really lost.
+//! *reach* (the rights in each folder) and the *revision of rights* at which it was computed, a
+//! number that grows with each change of rights. A group that has seen a later revision rejects the
+//! command without effect. The command is then reauthorized and retried, so the caller sees an
+//! error only if the right was really lost.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -221,8 +222,9 @@ impl Service {
         }
     }
 
-    /// Fails if the system group would reject a large command for good, such as one with an
-    /// overlong text. Every node would otherwise have to store it in its log first.
+    /// Fails early if a large command is certain to be rejected by the system group, for example
+    /// because a text is too long. Otherwise every node would store it in its log, only to reject
+    /// it.
     async fn refuse_before_log<A: Action, S: Subject>(
         &self,
         proof: &Authorized<A, S>,
@@ -271,7 +273,8 @@ impl Service {
     }
 }
 
-/// The decisions for a command's other proofs, which put their results into the command.
+/// A callback that authorizes a command's other proofs and adds the resulting rights to the
+/// command.
 pub(super) type FurtherDecisions<'a> =
     dyn Fn(&SystemView, &mut Command) -> Result<(), Failure> + Sync + 'a;
 
@@ -286,7 +289,8 @@ fn rejection_code(error: &ProposeError) -> Option<RejectionCode> {
     Some(rejection.code())
 }
 
-/// Converts an error, without details about folders that may lie beyond the caller's reach.
+/// Converts an error, and leaves out details about folders that the caller may not be allowed to
+/// see.
 fn failure_for<A: Action, S: Subject>(
     proof: &Authorized<A, S>,
     mut error: ProposeError,

@@ -1,4 +1,4 @@
-//! The one way in which entries are queried on behalf of a caller.
+//! Queries entries on behalf of a caller. All such queries go through this module.
 //!
 //! Invariant: every answer is filtered by the caller's *reach* (the rights in each folder), and
 //! that reach is at least as recent as the data in the answer.
@@ -15,8 +15,9 @@ use crate::error_code::Failure;
 use crate::request_context::RequestContext;
 
 impl Service {
-    /// Queries the place's datasource. Never writes. Renews the proof if the data was written under
-    /// newer rights than the proof has seen.
+    /// Queries the place's datasource. Never writes. If rights have changed between the proof's
+    /// authorization and the latest write to the datasource, the proof is renewed, and the query is
+    /// repeated if the caller's rights now differ.
     pub(crate) async fn query<A: Action>(
         &self,
         proof: &mut Authorized<A, Place>,

@@ -89,9 +89,9 @@ impl Service {
         Ok(())
     }
 
-    /// Ends a body of unknown length once it alone exceeds a quota, so that it cannot fill the
-    /// disks. A body that fits into one chunk is not cut off, because the commit's refusal is more
-    /// helpful: it reports the usage and the limit.
+    /// Wraps a body of unknown length so that it fails once its size alone exceeds a quota, so that
+    /// it cannot fill the disks. A body that fits into one chunk is not cut off, because the
+    /// commit's refusal is more helpful: it reports the usage and the limit.
     pub(super) fn within_quota<A: Action>(
         &self,
         proof: &Authorized<A, Place>,

@@ -1,4 +1,4 @@
-//! Limits how often somebody may do something in a period. Each node counts for itself.
+//! Limits how often somebody may do something in a period. Each node keeps its own counts.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

@@ -53,8 +53,8 @@ pub(crate) struct RecentChange {
     to: Option<String>,
 }
 
-/// Returns the most recent changes whose path, at their time, was below the proof's place. A list
-/// of roots has the changes of these roots.
+/// Returns the most recent changes whose path, at their time, was below the proof's place. For the
+/// top level of a workspace with several roots, returns the changes of all roots.
 pub(crate) async fn recent_changes(
     caller: &Caller,
     proof: Authorized<ReadTree, Place>,
@@ -90,13 +90,15 @@ async fn changes_below(
     Ok(RecentChanges { kept_since: kept_since(caller, &mut proof, found.now).await?, ..found })
 }
 
-/// Returns the earliest stamp that both the history and the versioning policy keep in full.
+/// Returns the earliest stamp from which the tree can be read in full: the history has not expired,
+/// and the versioning policy has pruned no contents.
 async fn kept_since(
     caller: &Caller,
     proof: &mut Authorized<ReadTree, Place>,
     now: u64,
 ) -> Result<u64, Failure> {
-    // A read at the earliest instant is answered with the start of the history, if that is later.
+    // To learn where the history starts, read at the earliest possible instant. If that has
+    // expired, the answer contains the oldest instant that is still kept.
     let earliest = StatQuery { path: Some(proof.subject().root()), at: 1, ..StatQuery::default() };
     let context = caller.context().continued();
     let horizon =

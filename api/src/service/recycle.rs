@@ -21,7 +21,8 @@ const NOTE: &str = "pydio:recycle_restore";
 
 /// Returns the note value that records this place as an entry's original path.
 ///
-/// Several shares can show the same bin without knowing of each other, so their paths are relative.
+/// Several shares can show the same recycle bin under different slugs, so a deletion through a
+/// share records a relative path.
 pub(crate) fn note_of_place(place: &Place) -> String {
     let path = if place.is_share() {
         format!("./{}", place.below().join("/"))

@@ -1,6 +1,8 @@
 //! Restores a file or folder to a past instant, in place. Changed files get a new version that
 //! shares the old content, moved entries are moved back, deleted entries are recreated, and newer
-//! entries are removed. No bytes are copied.
+//! entries are removed. No bytes are copied. A restore is made of one or more *steps*, each of
+//! which is one Raft command. That command is a batch, and its individual operations are called
+//! *batch steps*.
 //!
 //! Invariants:
 //! - Every change that a restore makes is planned by [`Service::plan`] from a complete comparison,
@@ -70,7 +72,8 @@ pub(super) struct RestoreSettings {
     at: u64,
     into_shares: bool,
     dry_run: bool,
-    /// False once it has proved impossible to move entries back.
+    /// True if moved entries are moved back. If that fails, this becomes false and they are
+    /// recreated instead.
     moves: bool,
     /// True if a step may leave differences for later steps.
     pub(super) in_steps: bool,
@@ -112,7 +115,8 @@ impl Service {
         self.restore_step(&mut proof, &mut settings, context, confirm).await.map_err(unrestored)
     }
 
-    /// Takes the next step of a restore, if `confirm` succeeds after the step was planned.
+    /// Plans and applies the next step of a restore. Calls `confirm` between the two, and does not
+    /// propose the step if that fails.
     pub(super) async fn restore_step<F: Future<Output = Result<(), Failure>>>(
         &self,
         proof: &mut Authorized<WriteTree, Place>,
@@ -123,8 +127,8 @@ impl Service {
         super::instant::check_past(settings.at, self.now_micros())?;
         let place = proof.subject().clone();
         let context = context.at_most_once(RecordId(self.draw_id()));
-        // The result of a last step with an unknown outcome. The next comparison shows whether it
-        // was applied.
+        // The counts to report if the final step was sent but we do not know whether it was
+        // applied. The next comparison shows whether it was.
         let mut maybe_applied = None;
         let why = "it kept changing during the restore; try again";
         let mut failure = Failure::new(ErrorCode::Conflict, why);
@@ -141,7 +145,8 @@ impl Service {
                     break;
                 }
             };
-            // The first step is only a precondition.
+            // The batch always begins with a precondition, so if that is all it holds, there is
+            // nothing to change.
             if settings.dry_run || steps.len() <= 1 {
                 return Ok(maybe_applied.unwrap_or(restored));
             }
@@ -149,7 +154,8 @@ impl Service {
             // Restart the deadline, because comparing a large folder may have used it up. It is
             // short even for a job, so that the command is not sent long after it was authorized.
             let context = context.until(Instant::now() + limits::METADATA_WAIT);
-            // The idempotency key stands for the whole restore, so only the last step uses it up.
+            // The idempotency key identifies the whole restore, so only the final step carries it.
+            // Otherwise later steps would be mistaken for retries of the first.
             let is_last = restored.left == 0;
             let context = if is_last { context } else { context.once() };
             let what = tree_command::What::Batch(TreeBatch { steps });
@@ -160,7 +166,8 @@ impl Service {
                 }
                 Ok(_done) => return Ok(restored),
                 Err(changed) if changed.code == ErrorCode::PreconditionFailed => {}
-                // If this step was not applied, the next one finds the same differences.
+                // It is safe to go on without knowing the outcome: if this step was not applied,
+                // the next one finds the same differences again.
                 Err(lost) if lost.code == ErrorCode::Unknown && !is_last => {
                     return Ok(restored);
                 }
@@ -168,8 +175,9 @@ impl Service {
                     tracing::info!(%lost, "a restore may have been applied; comparing again");
                     (maybe_applied, settings.in_steps) = (Some(restored), false);
                 }
-                // If entries cannot be moved back, recreate them instead. Only the last step may do
-                // that: an earlier one could succeed just by putting off an unrelated fault.
+                // If entries cannot be moved back, recreate them instead. Fall back only in the
+                // final step. An earlier step might succeed without moves just because the
+                // difference that really caused the error is then left for a later step.
                 Err(refusal)
                     if settings.moves && is_last && may_be_caused_by_moves(refusal.code) =>
                 {
@@ -198,7 +206,7 @@ impl Service {
         let restricted = rights::restrictions(&view)?.entries;
         drop(view);
         let RestoreSettings { at, moves, in_steps, step_size, .. } = *settings;
-        // The recycle bin is never restored with its workspace.
+        // Restoring a whole workspace leaves its recycle bin as it is.
         let without_bin = proof.subject().is_workspace_root();
         let question = DiffQuery {
             path: Some(proof.subject().entry()),
@@ -273,8 +281,8 @@ impl Service {
         Ok((steps.map(|what| BatchStep { what: Some(what) }).collect(), restored))
     }
 
-    /// Makes the deletions among `steps` use the recycle bin. What was moved in from elsewhere, or
-    /// written since the instant, would otherwise be lost when the history expires.
+    /// Makes the deletions among `steps` use the recycle bin. Entries that were moved in from
+    /// elsewhere, or written since the instant, would otherwise be lost when the history expires.
     fn recycle_removed(&self, place: &Place, page: &DiffPage, steps: &mut [batch_step::What]) {
         let Some(root) = bin_root(place) else { return };
         let bin = id_bytes(self.draw_entry().0);
@@ -350,7 +358,8 @@ pub(super) fn unknown_outcome() -> Failure {
     Failure::new(ErrorCode::Unknown, "the outcome of the restore is unknown; try again")
 }
 
-/// Adds to the failure of a first step that it has changed nothing, if that is certain.
+/// Appends "Nothing was restored" to the error, unless the outcome is unknown. Use this only if no
+/// earlier step has changed anything.
 pub(super) fn unrestored(mut failure: Failure) -> Failure {
     if failure.code != ErrorCode::Unknown {
         failure.detail.push_str(". Nothing was restored");

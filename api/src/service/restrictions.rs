@@ -1,5 +1,7 @@
-//! Tells a datasource which restrictions and shares must survive a command that replaces an entry.
-//! Only the system group knows them, and the caller's reach contains only the caller's own.
+//! Looks up the access restrictions and shares that a command must preserve when it replaces an
+//! entry, so that they can be sent with the command. The datasource's group cannot find them
+//! itself: only the system group stores them, and the rights that a command carries include only
+//! the restrictions on its caller.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +40,7 @@ impl Service {
         let is_named = |entry: &Entry| {
             restrictions.entries.iter().any(|named| lineage::are_related(named, &entry.entry))
         };
-        // The list can be long, so an ordinary rename or save goes without it.
+        // The list of restrictions can be long, so it is not sent with an ordinary rename or save.
         let needs_list = |target: &Entry| {
             is_folder(target)
                 || is_named(target)
@@ -53,7 +55,8 @@ impl Service {
             (_, [_, target]) if !target.as_ref().is_some_and(needs_list) => {
                 restrictions.entries.clear();
             }
-            // The source's restrictions live on in a target that has them too.
+            // The target has the same restrictions as the source, so the moved content stays
+            // restricted. The source's restrictions can therefore be left off the list.
             (What::MoveEntry(_), [Some(source), Some(target)])
                 if !is_folder(target)
                     && is_named(source)
@@ -123,7 +126,8 @@ fn overwrites(what: &What) -> Option<Vec<EntryPath>> {
     Some(ends.into_iter().map(|path| path.clone().unwrap_or_default()).collect())
 }
 
-/// Returns the lineage of the entry that a step creates. Restrictions on it stay in force.
+/// Returns the lineage (the id prefix to which restrictions are tied) of the entry that a step
+/// creates. Restrictions on that lineage will apply to the new entry.
 fn created_lineage(step: &BatchStep) -> Option<&[u8]> {
     match step.what.as_ref()? {
         batch_step::What::CreateFolder(command) if !command.existing_ok => {

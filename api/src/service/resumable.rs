@@ -7,7 +7,8 @@
 //! - The group accepts each part number once and in order, so of two racing requests one wins, and
 //!   the hashes in the progress always describe the recorded chunks.
 //! - Just before the commit, every part has a write quorum on devices that are in service.
-//! - Each part names the digest of the file up to its end, so two files are never mixed.
+//! - With each part, the client sends a digest of the file from its start to the end of that part,
+//!   so parts of two different files are never mixed.
 
 use std::fmt;
 use std::str::FromStr;

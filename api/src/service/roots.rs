@@ -34,9 +34,9 @@ impl Service {
         is_gone && self.release_root(group, held.clone(), false, context).await
     }
 
-    /// Releases the root of a workspace that does not exist. If the workspace is known to have
-    /// existed (`was_made`), there is no grace period. Returns true on success. Otherwise the root
-    /// is released when it next blocks a command.
+    /// Removes the protection from the root folder of a workspace that does not exist. If the
+    /// workspace is known to have existed (`was_made`), there is no grace period. Returns true on
+    /// success. Otherwise the root is released when it next blocks a command.
     pub(super) async fn release_root(
         &self,
         group: GroupId,

@@ -1,5 +1,5 @@
-//! Makes each account's expensive reads wait for each other, so that many requests or sockets
-//! collect no more results in memory than one.
+//! Runs each account's expensive reads one at a time, so that many requests or sockets use no more
+//! memory for results than a single one does.
 
 use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::Semaphore;
@@ -21,7 +21,8 @@ pub(crate) enum ScanKind {
     SocketFeed(DatasourceId),
 }
 
-/// The queues of one node. Reads can wait for a silent group, so accounts do not compete for slots.
+/// The queues of one node. Each account has its own and there is no shared limit, because a read
+/// that waits for an unresponsive group would otherwise block other accounts.
 #[derive(Debug)]
 pub(crate) struct ScanTurns(Turns<(RecordId, ScanKind)>);
 

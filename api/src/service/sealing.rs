@@ -1,7 +1,7 @@
 //! Encrypts the secrets that the cluster must be able to read again, with AES-256-GCM.
 //!
-//! The key is not part of the metadata. The purpose is authenticated too, so that one sealed secret
-//! cannot be substituted for another.
+//! The key is not part of the metadata. Each secret's purpose is included as associated data, so
+//! that one sealed secret cannot be substituted for another.
 
 use bytes::Bytes;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};

@@ -4,7 +4,8 @@
 //! is authorized like any other file access, and is always limited by the owner's current rights.
 //! The checks on files in this module therefore only serve to give early and clear errors.
 //!
-//! Invariant: a share whose card the caller may not read is answered like one that does not exist.
+//! Invariant: if the caller may not read a share's card (see below), the answer is the same as if
+//! the share did not exist.
 //!
 //! A *cell* shares files and folders with other users. A share's *card* is its name, description
 //! and members.

@@ -100,8 +100,8 @@ impl Service {
             }
             Some(SignInStep::Enrol) => {
                 let seed = Seed::derive(&input.ticket.secret);
-                // If a factor was set up in the meantime, someone who knows only the password must
-                // not be able to add another.
+                // If a second factor was set up in the meantime, someone who knows only the
+                // password must not be able to add another.
                 let factor =
                     NewFactor { seed, code: input.code, label: String::new(), only_first: true };
                 recovery_codes = self.put_factor(&proof, factor, context).await?;
@@ -120,7 +120,8 @@ impl Service {
         Ok(SignInProgress { step, token: next.stored_at(stamp), recovery_codes })
     }
 
-    /// Hashes a password that must differ from the one that someone else chose.
+    /// Hashes a new password. It must differ from the current one, which someone other than the
+    /// user chose.
     async fn hash_changed(
         &self,
         passwords: &Passwords,

@@ -1,4 +1,5 @@
-//! The top level of a workspace with named roots: a folder that exists in no datasource.
+//! The top level of a workspace with named roots: a virtual folder that lists the roots and is not
+//! stored in any datasource.
 //!
 //! Invariant: each root is authorized and read separately, so one that is hidden or gone is not
 //! listed.

@@ -279,7 +279,8 @@ pub(crate) fn absent_or_fault(place: &Place, what: Option<answer::What>) -> Fail
     }
 }
 
-/// Returns true if the whole path exists, which means that the entry has the wrong kind.
+/// Returns true if every component of the path exists. The query then failed because the entry has
+/// the wrong kind (file or folder).
 fn is_whole_path(place: &Place, depth: u64) -> bool {
     // A root that is hidden or gone is absent at depth 0.
     depth != 0

@@ -87,8 +87,8 @@ async fn show_code(
     }
 }
 
-/// Asks for confirmation before an authorization code signs this browser in. Otherwise a link could
-/// put its reader into somebody else's account unnoticed.
+/// Asks for confirmation before an authorization code signs this browser in. Otherwise an attacker
+/// could send a link that silently signs its reader in to the attacker's account.
 async fn confirm_code(
     State(app): State<App>,
     site: Site,

@@ -201,8 +201,9 @@ impl Door {
             (CONTENT_TYPE, "text/html; charset=utf-8"),
             (CACHE_CONTROL, "no-store"),
             (CONTENT_SECURITY_POLICY, POLICY),
-            // Paths contain secrets, so the referrer must not include them. With `no-referrer`,
-            // forms would be sent without their origin.
+            // Paths contain secrets, so the referrer must not include them. `no-referrer` is not an
+            // option, because browsers would then leave out the origin of forms, which the
+            // cross-site check needs.
             (REFERRER_POLICY, "strict-origin"),
         ];
         let mut response = (headers, page.into_string()).into_response();

@@ -112,7 +112,8 @@ impl InboxCursor {
         let (service, user) = (self.caller.service().clone(), self.caller.user());
         let changed = service.signal(self.datasource, SignalKey::of(user.0), self.signal);
         let changed = timeout(limits::STREAM_RIGHTS_CHECK, changed).await;
-        // This also lets go of the old view, which keeps a snapshot of the store alive.
+        // Refreshing also drops the old system view, which would otherwise keep a database snapshot
+        // alive.
         self.caller = self.caller.refreshed(&self.caller.context().continued()).await?;
         let Ok(signal) = changed else { return Ok(Vec::new()) };
         let query = InboxQuery { user: id_bytes(user.0), after: self.number, unread_only: false };

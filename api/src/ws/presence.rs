@@ -1,4 +1,4 @@
-//! Knows who has joined the chat of a cell.
+//! Tracks who is currently in the chat of a cell.
 //!
 //! Nothing is stored: each node knows its own sockets, and asks the others on demand. A person
 //! therefore goes offline together with their socket or their node.
@@ -22,7 +22,8 @@ pub(super) struct Attendance {
     pub(super) user: RecordId,
 }
 
-/// The attendances on this node. The limits on sockets and their rooms bound their number.
+/// The users who are in a chat on this node. Their number is bounded by the limits on sockets and
+/// on rooms per socket.
 #[derive(Debug, Default)]
 pub(crate) struct ChatPresence(Mutex<Vec<Weak<Attendance>>>);
 

@@ -41,7 +41,8 @@ struct ClientMessage {
 enum SocketSlot {
     /// A slot for clients that have not authenticated yet.
     Anonymous { _slot: Slot },
-    /// One of the feed slots of the account that subscribed first, which pays for the socket.
+    /// A feed slot of the first account that subscribed on this socket. The socket stays charged to
+    /// that account.
     Account { _slot: BudgetPermit<RecordId> },
 }
 
@@ -131,7 +132,8 @@ impl Socket {
                         format!("invalid WebSocket message: {error}"),
                     ));
                 }
-                // Automatic replies would pile up in memory if the client does not read them.
+                // Send the pong here, with a timeout. The library's automatic pongs would pile up
+                // in memory if the client does not read them.
                 SocketWakeup::Received(Some(Ok(Message::Ping(data)))) => {
                     self.last_received = Instant::now();
                     self.send(Message::Pong(data)).await
@@ -218,7 +220,8 @@ impl Socket {
         if let Some(subscription) = &mut self.subscription {
             subscription.refresh().await?;
         } else if let Some(chat) = &mut self.chat {
-            // Each delivery is authorized separately, so a failed check lets nothing through.
+            // A temporary failure can be ignored here. Each delivery is authorized separately, so
+            // no message leaks in the meantime.
             chat.refresh()
                 .await
                 .or_else(|why| if is_transient(&why) { Ok(()) } else { Err(why) })?;

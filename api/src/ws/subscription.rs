@@ -162,7 +162,8 @@ async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEv
     loop {
         match follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_HEARTBEAT).await {
             Ok(FeedPoll::Changes { changes, .. }) => {
-                // Moves can make paths longer than clients may send. They would bloat the queue.
+                // Moves can make paths longer than the limit for paths that clients send. Skip such
+                // changes, because they would take too much memory in the queue.
                 for change in changes.iter().filter(|it| it.paths_bytes() <= 2 * limits::PATH_BYTES)
                 {
                     let message = message(follower.place(), change, IdPlacement::Each);
@@ -173,7 +174,8 @@ async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEv
                     }
                 }
             }
-            // Events have no positions, so the client sees missed changes in its next listing.
+            // Some changes have expired. This protocol has no way to report the gap, so just
+            // continue. The client sees the missed changes in its next listing.
             Ok(FeedPoll::ResyncRequired) => {}
             Err(failure) if super::is_transient(&failure) => {
                 tokio::time::sleep(limits::FEED_POLL_INTERVAL).await;

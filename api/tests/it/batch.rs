@@ -84,7 +84,8 @@ async fn batch_is_limited_to_ten_thousand_operations() {
     assert!(node.names(&token, "common-files/b").await.is_empty());
     let (status, done) = batch(&node, &token, (0..10_000).map(folder).collect()).await;
     if status == 504 {
-        // An unoptimised node on a busy machine misses the deadline, but must still apply it all.
+        // An unoptimised node on a busy machine may miss the deadline, but must still apply the
+        // whole batch.
         node.until(|totals| totals.entries > 10_000).await;
     } else {
         assert_eq!((status, done["Nodes"].as_array().map(Vec::len)), (200, Some(10_000)));

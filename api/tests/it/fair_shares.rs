@@ -19,7 +19,7 @@ fn id_of(person: &Person) -> RecordId {
     RecordId(uuid::Uuid::parse_str(&person.id).expect("a UUID").into_bytes())
 }
 
-/// Uses up an account's requests in flight, until the result is dropped.
+/// Takes all of an account's slots for requests in flight. Dropping the result frees them.
 fn exhaust(node: &Node, account: RecordId) -> Vec<Meter> {
     let meters = (0..ACCOUNT_REQUESTS_MAX).map(|_| Meter::new(node.metadata.shares()));
     meters.filter(|meter| meter.measure(|| admit(account)).is_ok()).collect()

@@ -393,7 +393,8 @@ async fn a_resumed_move_keeps_its_linked_copy_if_the_source_is_locked() {
     resume_linked_move("LOCK", lock, "the source may remain").await;
 }
 
-/// Resumes a move after a request to its source, and checks that the linked copy stays.
+/// Interrupts a move after its copy is linked into place, sends a request to the source, and
+/// resumes the move. Checks that the copy stays.
 async fn resume_linked_move(method: &str, body: &'static str, message: &str) {
     let node = Node::start().await;
     let worker = node.start_worker();

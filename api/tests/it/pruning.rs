@@ -47,7 +47,9 @@ async fn a_paused_datasource_keeps_its_versions_until_it_is_resumed() {
     let settings = json!({"skep:pruning_paused": "1"});
     let paused = json!({"VersioningPolicyName": "none", "StorageConfiguration": settings});
     assert_eq!(change(paused).await["StorageConfiguration"]["skep:pruning_paused"], "1");
-    // Each sweep removes expired locks before it prunes versions, so two of them span a whole one.
+    // Wait until a whole sweep has run. Each sweep removes expired locks before it prunes versions,
+    // so once two locks have been removed one after the other, the first of those sweeps has
+    // finished.
     for name in ["b", "c"] {
         let lock = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope>\
                     <locktype><write/></locktype></lockinfo>";

@@ -297,7 +297,8 @@ async fn large_restore_takes_steps_and_keeps_all_ids() {
     let then = now();
     fill(&node, &token, "common-files/d", 10_001).await;
     node.write("common-files/d/changed", "two").await;
-    // The newer folder comes first, and the file that it holds is beyond the first step.
+    // This restore takes several steps. The new folder `a` sorts first, so the first step handles
+    // it. But `z`, which is moved into it, sorts last and is restored only in a later step.
     node.mkdir("common-files/a").await;
     move_to(&node, "common-files/z", "common-files/a/z").await;
     assert_eq!(node.dav("DELETE", "/dav/common-files/gone", &[], Body::empty()).await.status, 204);
@@ -329,7 +330,7 @@ async fn a_restore_job_that_runs_again_keeps_what_was_written_after_it() {
     assert_eq!(node.read("common-files/d/a").await, Ok("old".to_owned()));
     node.write("common-files/d/a", "edited").await;
     node.write("common-files/d/b", "new").await;
-    // This puts the job back as if its node had died before it reported the result.
+    // Reset the job as if its node had died before it reported the result.
     node.skip_seconds(2).await;
     for what in [
         job_command::What::Prune(PruneJobs { retention_seconds: 1, limit: 10 }),

@@ -111,7 +111,8 @@ async fn client_that_connects_just_before_shutdown_is_served() {
     let mut answer = String::new();
     clients[1].write_all(request).await.expect("sent");
     clients[1].read_to_string(&mut answer).await.expect("answered and closed");
-    // Connections are accepted in order, so the first one has been accepted too.
+    // The second connection was answered. Connections are accepted in order, so the first one was
+    // also accepted before the shutdown begins.
     stop.cancel();
     while TcpStream::connect(address).await.is_ok() {
         tokio::task::yield_now().await;

@@ -111,7 +111,7 @@ impl Office {
         text_of(&self.call("GET", &card_path(link), Value::Null).await["CurrentDownloads"])
     }
 
-    /// Lets one more person act on the card of a share.
+    /// Allows another person these actions on a share's card, that is, on its settings.
     async fn show(&self, share: &TestShare, who: &Person, actions: &[&str]) {
         let subject = format!("user:{}", who.login);
         let row = |action| json!({"Subject": subject, "Action": action, "Effect": "allow"});

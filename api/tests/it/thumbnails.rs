@@ -62,7 +62,8 @@ async fn one_users_thumbnails_do_not_delay_anothers_and_failing_peers_are_replac
         () = node.eventually("a read", async || reads() > 0) => {}
     }
     let report = || node.metadata.worker(WorkerName::Thumbnails).report();
-    // The administrator's requests keep their places, but make no progress until they are awaited.
+    // The administrator's requests stay queued, because nothing polls them until `many` is awaited.
+    // Alice's request must complete without waiting for them.
     node.chunks.held.send_replace(false);
     get(&alice, 0).await;
     assert_eq!(reads(), 2);

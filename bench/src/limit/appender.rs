@@ -58,7 +58,8 @@ impl BatchAppender {
         );
         if let Some(length) = ring_bytes {
             // Write page by page. Larger writes would create larger page cache folios, and the
-            // kernel accounts later writes by whole folios.
+            // kernel would then count each later small write as a whole folio, which inflates the
+            // measured write volume.
             let zeros = vec![0; usize::try_from(SECTOR_BYTES).map_err(io::Error::other)?];
             for block in 0..length / SECTOR_BYTES {
                 file.write_all_at(&zeros, block * SECTOR_BYTES)?;

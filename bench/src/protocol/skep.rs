@@ -73,7 +73,7 @@ pub(super) fn call(operation: &Operation) -> Result<CheckedRequest, Fault> {
                 .json(&json!({"NodePaths": [rest_path(name)], "Versions": true}));
             call.expecting(r#""versionId""#, *count)
         }
-        // The size appears twice: for the version and for the file.
+        // Expect the size twice in the response: once for the version and once for the file.
         Operation::Revert { file, version, length } => CheckedRequest::new(
             Method::POST,
             &format!("/n/node/{file}/versions/{version}/promote"),

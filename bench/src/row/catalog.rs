@@ -31,8 +31,8 @@ const fn setting(nodes: usize, one_dead: bool) -> Setting {
 const SETTINGS: [Setting; 5] =
     [setting(3, false), setting(3, true), setting(1, false), setting(6, false), setting(6, true)];
 
-/// The rows that the default run measures on each cluster other than `3n`, the healthy three-node
-/// cluster.
+/// The rows that the default run measures on the other clusters, that is, all but `3n` (the healthy
+/// three-node cluster).
 const DEFAULT_ELSEWHERE: [(&str, &[&str]); 4] = [
     (
         "3n-1",

@@ -100,7 +100,7 @@ impl FeedWriter {
             let known = match &mut follower {
                 Some(follower) => wait_for_event(follower, &rest_path(&name), self.length).await?,
                 None => {
-                    // An empty instant selects the current state.
+                    // An empty `at` selects the current state instead of a past one.
                     let now = PastFiles { at: String::new(), length: self.length };
                     self.side.client.perform(&mut elsewhere, &Operation::StatAt(name, now)).await?;
                     Instant::now()

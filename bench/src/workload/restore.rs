@@ -35,7 +35,7 @@ pub(crate) async fn restore(side: &Side, entries: u64) -> Result<Duration, Fault
     let then = PastFiles { at: String::new(), length: u64::try_from(THEN.len()).unwrap_or(0) };
     for offset in (0..entries).step_by(usize::try_from(PAGE).unwrap_or(usize::MAX)) {
         let page = ListingPage { offset, limit: PAGE.min(entries - offset), step: 1 };
-        // An empty instant selects the current state.
+        // An empty `at` selects the current state instead of a past one.
         let listed = side
             .client
             .perform(&mut connection, &Operation::ListAt(folder.clone(), page, then.clone()))

@@ -87,7 +87,7 @@ pub(super) struct ClientState {
     random: SmallRng,
     /// The ETag or lock token saved from an earlier response.
     pub(super) held: String,
-    /// The client's own file as its last request left it.
+    /// The name and content that the client's own file should have after its last request.
     pub(super) left: Option<KnownFile>,
 }
 

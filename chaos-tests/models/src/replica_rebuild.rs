@@ -5,12 +5,12 @@
 //! starts. It may crash between any two steps. Alternatively it loses its whole log, and rejoins
 //! under a new Raft id. Both can happen any number of times.
 //!
-//! **Abstracted.** An election and a replication are single steps between two replicas. An entry
-//! is only its term. Purged entries stay in the list, but cannot be applied. Finding the damage and
-//! verifying the copy are not modelled.
+//! **Abstracted.** An election and a replication are single steps between two replicas. A log entry
+//! is represented by its term alone. Purged entries stay in the list, but cannot be applied.
+//! Finding the damage and verifying the copy are not modelled.
 //!
-//! **Invariants.** A term has one leader. No committed entry is replaced. The log of a rebuilt
-//! replica continues its state.
+//! **Invariants.** A term has one leader. No committed entry is replaced. A rebuilt replica has no
+//! gap or conflict between its state and its log.
 
 use stateright::{Model, Property};
 

@@ -1,4 +1,5 @@
-//! A model of one shard that moves between devices. Its record alone says where the shard is.
+//! A model of one shard that moves between devices. Only the chunk's record says where the shard
+//! is.
 //!
 //! Invariants:
 //! - The device that the record names has the shard, on the leader and on a lagging voter.
@@ -6,9 +7,10 @@
 //! - When the scan for a topology is complete, the shard is on the device that the topology assigns
 //!   to it (its home), or in the repair queue.
 //!
-//! Two movers act on maps of any age, and may pause or die at any step. A deletion that was sent
-//! may arrive at any later time, and many times. The shards of a chunk move independently, so one
-//! stands for all. Failing devices and re-encodings are in the `write_rule` model.
+//! Two movers (workers that move the shard) may each use an arbitrarily stale topology, and may
+//! pause or die at any step. A deletion that was sent may arrive at any later time, and many times.
+//! The shards of a chunk move independently, so it is enough to model one. Failing devices and
+//! re-encodings are in the `write_rule` model.
 
 use stateright::{Model, Property};
 
@@ -56,7 +58,8 @@ struct Record {
 struct Replica {
     index: u8,
     record: Option<Record>,
-    /// The index of the entry that listed each device's copy.
+    /// For each device, the log index at which its copy was listed as surplus, that is, for
+    /// deletion.
     surplus: [Option<u8>; DEVICES],
     is_queued: bool,
     begun: usize,
@@ -84,7 +87,7 @@ enum Reader {
 pub struct State {
     leader: Replica,
     voter: Replica,
-    /// The last index ever used. A recovery does not reuse indexes.
+    /// The highest log index ever used for a listing. It does not go back after a lost quorum.
     listings: u8,
     topology: usize,
     /// The revision that each device's copy was written for.
@@ -93,7 +96,8 @@ pub struct State {
     deletions: [Option<u8>; DEVICES],
     movers: [Option<Mover>; 2],
     reader: Reader,
-    /// The topology of the scanner's page, and the record on it.
+    /// The scanner's current page of results: the topology that it scans for, and the record it
+    /// read.
     page: Option<(usize, Option<Record>)>,
 }
 
@@ -262,7 +266,9 @@ impl Model for ShardMove {
         if state.leader.record.is_none() {
             actions.push(CommitFirstWrite);
         }
-        // Without the scan, only the destination matters. The scan needs only one stale mover.
+        // Keep the state space small. Without the scan, a mover's topology only selects its
+        // destination, so topologies 1 to 3 cover all devices. With the scan, one mover with a
+        // stale topology is enough.
         let (movers, known) =
             if self.part == Part::Scan { (1, 0..=state.topology) } else { (2, 1..=3) };
         for mover in 0..movers {

@@ -1,6 +1,7 @@
 //! Begins and ends each kind of fault, and looks for evidence that it has taken effect.
 //!
-//! Evidence is an effect that the runner observes, never the fact that an injection succeeded.
+//! It is not enough that the command that injects a fault succeeds. The runner must also observe an
+//! effect of the fault; the code says that the fault *bites*.
 
 mod bit_flips;
 
@@ -19,7 +20,7 @@ use super::workload::{WITNESS, Workload};
 use super::{eventually, require, text};
 use crate::power::Disk;
 
-/// The time for which a paused node must have kept a client waiting.
+/// A pause has taken effect once the paused node has kept a client waiting for this long.
 const PAUSE_NOTICED: Duration = Duration::from_millis(500);
 /// The jumps of a clock, in seconds. Forward jumps are short, because an orphaned shard that is
 /// dated in the future is not collected until that time has come.

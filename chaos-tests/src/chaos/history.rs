@@ -24,7 +24,8 @@ pub enum KeyAction {
     Write(u64),
     /// The key was emptied.
     Clear,
-    /// The first number was there and was replaced by the second: a compare-and-set or a rename.
+    /// The key held the first number, which was replaced by the second: a compare-and-set or a
+    /// rename.
     Replace(u64, u64),
     /// A change was refused because this number was not there.
     Lacks(u64),
@@ -59,8 +60,9 @@ pub fn is_linearizable(history: &[KeyOperation]) -> Option<bool> {
     search(history)
 }
 
-/// Walks through the answers in order. Each answered operation must have taken effect by then,
-/// possibly after others that were in flight.
+/// Searches for a valid order, taking the operations by the time of their answers. An operation
+/// must have taken effect by the time it was answered. Any operations that were in flight at that
+/// time may have taken effect before it.
 ///
 /// Source: Lowe, "Testing for linearizability", 2017.
 fn search(history: &[KeyOperation]) -> Option<bool> {

@@ -1,7 +1,7 @@
 //! A network namespace for each node, joined by a bridge in the runner's own namespace.
 //!
-//! Filters spare the runner's address, so clients still reach a node that is cut off from its
-//! peers. Such a node is the one that could give a stale answer.
+//! Packet filters never block the runner's address, so clients still reach a node that is cut off
+//! from its peers. That matters because such a node is the most likely to give a stale answer.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

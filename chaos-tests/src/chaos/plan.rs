@@ -91,7 +91,8 @@ pub fn runs(seed: u64, faults: &[FaultKind]) -> impl Iterator<Item = RunPlan> {
             (FaultLayer::Network, 0.3),
             (FaultLayer::Machine, 0.4),
         ] {
-            // A join is never an overlapping fault, because each one enlarges the cluster for good.
+            // A join is only ever a run's main fault, never an extra one. Joins must be rare,
+            // because each enlarges the cluster permanently.
             let fits = |fault: &&FaultKind| fault.layer() == layer && **fault != FaultKind::Join;
             let candidates: Vec<FaultKind> = faults.iter().filter(fits).copied().collect();
             if layer != first.layer() && random.random_bool(probability) {

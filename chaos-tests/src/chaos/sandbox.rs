@@ -72,7 +72,8 @@ impl Sandbox {
             std::process::exit(1);
         });
         if sandbox.has_namespaces {
-            // libfaketime names shared memory by process id, which other sandboxes use too.
+            // libfaketime names its shared memory after the process id. Process ids repeat across
+            // sandboxes, so each sandbox needs its own shared memory.
             let _stays_shared =
                 run_tool(Command::new("mount").args(["-t", "tmpfs", "tmpfs", "/dev/shm"]));
         }

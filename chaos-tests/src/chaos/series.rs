@@ -112,7 +112,8 @@ impl Series<'_> {
         let disturbed = self.disturb(plan, &workload, &mut random).await;
         workload.stop(tasks).await;
         (record.operations, record.unknown) = (workload.answered(), workload.unknown());
-        // Even a run that is invalid may have shown a bug in Skep.
+        // If the run was cut short, check the history anyway, because it may already show a bug in
+        // Skep.
         let faults =
             disturbed.or_else(|stop| verdict::is_linearizable(&workload).and(Err(stop)))?;
         record.bit_flips = faults.iter().map(|fault| fault.bit_flips).sum();

@@ -15,7 +15,7 @@ pub(super) use host::Host;
 /// With four nodes, data has somewhere to move, and one gateway has no replica of the datasource's
 /// Raft group.
 const NODES: usize = 4;
-/// The size beyond which a cluster does not grow. The profile `auto` becomes 4+2 here.
+/// The size beyond which a cluster does not grow. At this size, the profile `auto` becomes 4+2.
 pub(super) const NODES_MAX: usize = 6;
 /// The datasource that the workloads use.
 pub(super) const DATASOURCE: &str = "pydiods1";

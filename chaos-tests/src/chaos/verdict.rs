@@ -51,7 +51,7 @@ pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
         Ok(Ok(status))
     })
     .await??;
-    // The replicas are equal, so one recount stands for all.
+    // The replicas are equal, so it is enough to recount on one of them.
     testbed.hosts[testbed.leader(&status, DATASOURCE).unwrap_or(0)].skep("debug check").await?;
     for host in &testbed.hosts {
         let log = host.log();

@@ -27,7 +27,8 @@ impl HostileClient {
 
         let restored = self.restore(folder, instant).await.is_some();
         for (name, possible) in &mut self.folders[folder].files {
-            // An unanswered request may still take effect after the restore.
+            // Forget the newer content only if it was certain. If it was not, a request went
+            // unanswered, and that request may still take effect after the restore.
             if restored && possible.len() == 1 {
                 possible.clear();
             }

@@ -1,5 +1,5 @@
-//! The drill: a cluster is backed up, grows, re-encodes and deletes data, and then loses everything
-//! but its disks. The backup and the recovery sheet must bring it back.
+//! A disaster recovery drill: a cluster is backed up, grows, re-encodes and deletes data, and then
+//! loses everything but its disks. The backup and the recovery sheet must bring it back.
 
 use std::fs;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use skep_chaos_tests::wait::wait_for;
 
 const LIMIT: Duration = Duration::from_secs(180);
 const DELETED: &str = "/common-files/deleted";
-/// The number and the length of files that are erasure-coded, copied and inline. The inline ones
-/// fill more than one page of the backup.
+/// The count and length of three kinds of file: erasure-coded, stored as full copies, and inline.
+/// The inline ones fill more than one page of the backup.
 const FILES: [(usize, usize); 3] = [(4, 300_000), (20, 10_000), (70, 4_000)];
 
 /// Runs a command. A word that starts with `@` is a path in the cluster's folder.

@@ -171,7 +171,8 @@ async fn a_slow_download_finishes_although_its_file_is_deleted() {
     for path in paths {
         assert_eq!(client.delete(path).await, Outcome::Acknowledged);
     }
-    // The unread file was deleted last. Once it is gone, only the pin protects the other one.
+    // The unread file was deleted last. Once its space is freed, the other file's grace period is
+    // over too, and only the download's lease (its pin) keeps its shards.
     wait_until_freed(&cluster, 90 << 20).await;
     assert!(download.bytes().await.unwrap() == bytes, "the download differs from the file");
     wait_until_no_shard_is_left(&cluster).await;

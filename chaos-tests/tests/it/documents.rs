@@ -70,7 +70,8 @@ async fn nodes_share_thumbnails_and_assets() {
         let name = "skep_api_thumbnails_made_total";
         one.counter(name).await.unwrap() + other.counter(name).await.unwrap()
     };
-    // A node that believes its peer to be down makes the thumbnail itself.
+    // Retry, because a node that believes its peer to be down makes the thumbnail a second time
+    // instead of fetching it.
     wait_for("a thumbnail that is made only once", LIMIT, async || {
         accepted(one.request(Method::PUT, "/dav/common-files/a.gif").body(GIF)).await;
         let before = made().await;

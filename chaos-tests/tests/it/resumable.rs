@@ -71,7 +71,8 @@ async fn a_commit_rewrites_the_parts_that_a_dead_node_held() {
     assert!(stored < 2 * bytes.len() as u64, "the parts are still erasure-coded");
     accepted(client.request(Method::POST, &url)).await;
 
-    // With 2+1 and one node down, the next failure would lose the acknowledged file.
+    // The commit must have re-encoded the parts as 1+1. Had they stayed at 2+1 with one node down,
+    // the next failure would lose the acknowledged file.
     let chunks = wait_for("the file's chunks", LIMIT, async || {
         cluster.skep(0, &["debug", "chunk", "--path", "common-files/file"]).into_stdout()
     })

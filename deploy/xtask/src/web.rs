@@ -59,7 +59,8 @@ impl Npm {
     /// Builds the page, and fails if it exceeds a size budget.
     pub(crate) fn build(&self) -> Result<(), Fault> {
         self.install()?;
-        // Rewriting an unchanged page would make cargo compile the crates that embed it again.
+        // Skip the build if nothing has changed. Rewriting the output would make cargo recompile
+        // the crates that embed the page.
         if !is_up_to_date(&self.folder) {
             self.run(&["run", "build"])?;
             let marker = self.folder.join(BUILD_MARKER);

@@ -50,8 +50,8 @@ pub struct ShardHeader {
     pub began: Stamp,
     /// The placement group it was written for.
     pub pg: PgId,
-    /// The revision that this copy was written for: 0 for the original write. A repair uses the
-    /// revision of the chunk record that it read, plus one.
+    /// The revision of the chunk record that this copy was written for: 0 for the original write. A
+    /// repair uses the revision of the chunk record that it read, plus one.
     pub revision: Revision,
     /// Length of the chunk in bytes, before encryption.
     pub plaintext_length: u32,

@@ -1,9 +1,10 @@
 //! The node's side of `skep backup`: says where the groups are, and streams a snapshot of each.
 //!
-//! Groups have separate logs, so their snapshots are taken moments apart. Only changes of rights,
-//! new datasources and jobs span several groups. Invariant: if the system group's fingerprint is
-//! the same before and after all snapshots, none of these operations advanced in between, so the
-//! snapshots are consistent with each other.
+//! Groups have separate logs, so their snapshots are taken moments apart. That matters only for
+//! operations that span several groups: changes of rights, new datasources and jobs. Their progress
+//! changes the system group's *fingerprint*. Invariant: if the fingerprint is the same before and
+//! after all snapshots, none of these operations advanced in between, so the snapshots are
+//! consistent with each other.
 
 use std::ops::Bound;
 
@@ -59,9 +60,9 @@ fn sources(view: &SystemView, own: NodeId) -> Result<Vec<BackupSource>, StateErr
     Ok(sources)
 }
 
-/// Returns the system group's fingerprint, or `None` while a move between datasources is making its
-/// copy visible and removing its source. The move saves no progress between those two steps, so the
-/// fingerprint would not reveal them.
+/// Returns the system group's fingerprint, or `None` if a move between datasources is in its last
+/// phase. There the move makes its copy visible and then removes its source, without saving
+/// progress in between. A backup could catch it halfway, and the fingerprint would not change.
 fn fingerprint(view: &SystemView) -> Result<Option<Bytes>, StateError> {
     let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
     digest.update(&view.rights_revision()?.to_be_bytes());

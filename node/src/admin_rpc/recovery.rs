@@ -93,8 +93,9 @@ async fn check_tail(
         let why = "no file was checked, because this node is still starting".to_owned();
         return TailReport { reverted: Vec::new(), unresolved: vec![why] };
     };
-    // The log may have grown since the survey, so check up to the index at which the recovered
-    // group's log starts.
+    // The chosen replica may have received more entries since the survey, so do not stop at the
+    // last index that the survey saw. Check up to the index at which the recovered group's log
+    // starts.
     let tail = wanted.committed_index.saturating_add(1)
         ..wanted.last_index.saturating_add(LOST_ENTRIES_MAX);
     TailCheck::new(group, &parts.metadata, &parts.maps, parts.transport.as_ref()).run(tail).await

@@ -1,5 +1,5 @@
-//! Passes a REST call of the command line to the API, so that the rules for people, shares and
-//! policies exist only once.
+//! Forwards a REST call from the command line to the API's own handlers. This way the rules for
+//! people, shares and policies are implemented only once.
 
 use tonic::Status;
 

@@ -54,7 +54,7 @@ pub(super) struct Inventories {
     pub(super) heads: Vec<InventoryHead>,
     /// The highest node id in any instance id.
     pub(super) last_writer: NodeId,
-    /// The highest revision of any copy. Revisions are log indexes.
+    /// The highest revision in any shard header. A revision is a Raft log index.
     pub(super) last_revision: u64,
     /// Maps (chunk, instance, shard, device) to the shard's header.
     pub(super) shards: Arc<dyn ReplicaStore>,
@@ -105,8 +105,9 @@ impl Inventories {
         Ok(())
     }
 
-    /// Tracks the highest node id and revision in the shard headers, and checks the boot numbers,
-    /// so that the restored cluster never reuses an id.
+    /// Tracks the highest node id and revision in the shard headers, so that the restored cluster
+    /// never reuses an id. Fails if a shard was written under a higher boot number than the one its
+    /// node will continue from.
     fn note_ids(&mut self, header: &ShardHeader) -> Result<(), BackupError> {
         self.last_revision = self.last_revision.max(header.revision.0);
         for id in [header.chunk.0, header.instance] {

@@ -85,8 +85,8 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
     durable_file::create_folder(&inventories)?;
     let unfinished = inventories.join(format!("node-{node}-{made_at}.unfinished"));
     write_inventory(MessageWriter::create(unfinished.clone())?, &head, &devices).await?;
-    // Both ids come from the clock, so they are higher than any in the lost cluster. Calls that use
-    // the old ids are then refused.
+    // Use the current time as the Raft id and as the generation, so that both are higher than any
+    // in the lost cluster. Calls that still use the old values are then refused.
     let identity = StoredIdentity {
         cluster,
         node,
@@ -146,9 +146,9 @@ fn node_record(config: &Config, known: Option<NodeRecord>, now_micros: u64) -> N
         api_address: advertised(config.api.advertise.as_ref(), config.api.listen),
         api_scheme: config.api_scheme().to_owned(),
         rpc_address: advertised(config.rpc.advertise.as_ref(), config.rpc.listen),
-        // The node may have restarted since the backup, but less than once a second, so the Unix
-        // time in seconds exceeds every boot number used. The second step of the restore checks
-        // this against the ids in every shard header.
+        // The node must not reuse a boot number, but it may have restarted since the backup. It
+        // restarts less than once a second, so the Unix time in seconds exceeds every boot number
+        // used. The second step of the restore checks this against the ids in every shard header.
         boot: known.boot.max(now_micros / 1_000_000),
         ..known
     }

@@ -35,7 +35,7 @@ const SCRATCH_FOLDER: &str = "restoring";
 pub(crate) struct StagedRestore {
     /// The nodes that were found.
     pub(crate) nodes: Vec<InventoryHead>,
-    /// The devices that were in service at the backup, and are in no inventory.
+    /// The devices that were in service when the backup was made, but that no inventory lists.
     pub(crate) missing_devices: Vec<DeviceRecord>,
     /// The name and the chunks of each datasource.
     pub(crate) datasources: Vec<(String, ChunkCounts)>,
@@ -98,9 +98,9 @@ impl StagedRestore {
         Ok(Self { nodes: found.heads, missing_devices, datasources, scratch, folder })
     }
 
-    /// Makes the restored metadata the node's own, and deletes the inventories. The inventories
-    /// become stale when the cluster starts, and a second node must not create another cluster from
-    /// them.
+    /// Moves the restored metadata into place as the node's metadata, and deletes the inventories.
+    /// They become stale once the cluster starts, and deleting them keeps a second node from
+    /// creating another cluster from them.
     pub(crate) fn commit(self, backup: &Backup) -> Result<(), FileError> {
         let built = self.scratch.path().join(METADATA_FOLDER);
         let metadata = self.folder.path().join(METADATA_FOLDER);
@@ -141,9 +141,9 @@ fn plan(
         host: options.node,
         replicas: ids.zip((unused..).map(RaftId)).collect(),
         generation: Generation(unused),
-        // The orphan sweep would delete all shards written after the backup. The operator may first
-        // want to try a newer backup, or to add a disk that was overlooked.
-        // These workers free data, which a newer backup may still need.
+        // Start with the workers that delete data paused. The orphan sweep, for example, would
+        // delete all shards written after the backup. The operator may first want to try a newer
+        // backup, which needs those shards, or to add a disk that was overlooked.
         paused_workers: [WorkerName::Pruning, WorkerName::Collection, WorkerName::Sweep]
             .map(|name| name.to_string())
             .to_vec(),

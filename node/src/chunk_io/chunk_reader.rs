@@ -106,8 +106,9 @@ impl ChunkSource {
         })
     }
 
-    /// Widens the search to all devices that answer. Metadata that was restored from a backup or
-    /// an old replica does not know where shards have moved since.
+    /// Makes the read look for each shard on every device that answers. This is needed if the
+    /// metadata was restored from a backup or an old replica, and so does not know where shards
+    /// have moved since.
     fn anywhere(mut self, shared: &ChunkIoContext) -> Self {
         let devices = shared.answering_devices();
         self.order.fill(devices);
@@ -185,7 +186,8 @@ async fn read_pieces(
     if range != (0..source.length) {
         return RangeRead::new(shared, source, range, BlockCheck::Verify).run().await;
     }
-    // The hash covers every byte. Block checksums are needed only to find the damaged shard.
+    // The chunk's hash covers every byte, so skip the block checksums at first. Only if the hash
+    // does not match, read again with checksums to find the damaged shard.
     for check in [BlockCheck::Skip, BlockCheck::Verify] {
         let pieces = RangeRead::new(shared, source, range.clone(), check).run().await?;
         let expected = source.blake3;

@@ -81,7 +81,8 @@ type PutsInFlight = FuturesUnordered<BoxFuture<'static, ShardPutResult>>;
 /// The state of one chunk write.
 struct ChunkWrite {
     shared: Arc<ChunkIoContext>,
-    /// The map from which the devices were chosen. The record must not claim a newer topology.
+    /// The cluster map from which the devices were chosen. The chunk record must get this map's
+    /// topology version, even if a newer map exists by the end of the write.
     map: Arc<ClusterMap>,
     registered: Registered,
     datasource: DatasourceId,
@@ -273,8 +274,9 @@ impl ChunkWrite {
         }));
     }
 
-    /// Deletes a shard from a device that was replaced during the write. If the deletion arrives
-    /// late and the shard has meanwhile been moved to that device, the moved copy is kept.
+    /// Deletes a shard from a device that the write gave up on in favour of another. Only a copy of
+    /// revision 0 (the original write) is deleted. So if this request arrives late, after a repair
+    /// has moved the shard to that device, the moved copy is kept.
     fn discard(&self, instance: InstanceId, device: DeviceId) {
         let transport = Arc::clone(&self.shared.transport);
         let shards = 0..self.encoded.writing.code.total();
@@ -339,8 +341,9 @@ impl ChunkWrite {
         let length = u32::try_from(self.plaintext.bytes.len()).expect("a chunk is at most 4 MiB");
         let missing = missing.iter().fold(0, |mask, index| mask | 1 << index);
         let placed = ChunkRecord { code, length: u64::from(length), devices, missing };
-        // If the chunk cannot be assessed, the topology version defaults to 0. That is older than
-        // every real version, so the group queues the chunk for repair.
+        // If the chunk's devices cannot be compared with its placement group, the topology version
+        // defaults to 0. That is older than every real version, so the group queues the chunk for
+        // repair.
         let (Assessment { away, below_profile, .. }, topology) =
             self.map.assess(self.datasource, self.chunk, &placed).unwrap_or_default();
         metrics::counter!(CHUNKS_STORED).increment(1);

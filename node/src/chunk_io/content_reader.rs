@@ -76,8 +76,8 @@ struct ContentRead {
     given_at: Instant,
     /// True if read-ahead is disabled because the client is slow.
     is_slow: bool,
-    /// Protects the content from garbage collection. It is set as soon as the fetch of any chunk
-    /// has to be deferred.
+    /// Protects the content from garbage collection. It is set once the read has to fetch a chunk
+    /// later: either not all chunks could be fetched at once, or fetched data was discarded.
     pin: Option<ContentPin>,
 }
 
@@ -171,7 +171,8 @@ impl ContentRead {
         client: &mpsc::Sender<Result<Bytes, BodyError>>,
     ) -> Result<(), BodyError> {
         if self.is_slow {
-            // This wait holds no memory. The server closes connections that stall for long.
+            // The read holds no memory while it waits here, so it needs no timeout. The server
+            // closes connections that stall for long.
             wants.notified().await;
             wants.notify_one();
             self.is_slow = self.given_at.elapsed() >= self.shared.times.unread_max;

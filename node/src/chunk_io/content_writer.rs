@@ -201,7 +201,8 @@ impl ContentWrite {
                 chunk.expect_full();
             }
             let taken = chunk.fill(&mut self.rest).await?;
-            // If the declared length ends with this chunk, read on to detect an overlong body.
+            // If the chunk is full and the declared length ends here, keep reading: the body must
+            // now end, and any further byte makes it too long.
             let is_done = chunk.is_full() && !(ends_full && self.rest.is_empty());
             if is_done || taken == FillOutcome::NoMemory {
                 return Ok(BodyChunk { bytes: chunk.finish(), last: false });

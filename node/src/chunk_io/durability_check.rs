@@ -26,7 +26,7 @@ use crate::cluster_map::{ClusterMap, code};
 pub(super) struct AppendedChunks {
     /// The counter part of each chunk id. Node and boot number are the same for all of them.
     counters: BTreeMap<DeviceId, Vec<u64>>,
-    /// Any one of the ids, which supplies the node and boot number.
+    /// The id of any one chunk. Its node and boot number, plus a counter, give each full chunk id.
     like: InstanceId,
     /// The oldest topology version under which any of the chunks was placed.
     topology: Option<u64>,

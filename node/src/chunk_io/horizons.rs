@@ -34,7 +34,9 @@ impl Horizons {
             && rejection.code() == RejectionCode::InstanceTooOld
         {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            // A rejection for a closed device names no horizon.
+            // A command that names a closed device (one that is being removed) gets the same
+            // rejection code, but without a horizon. Taking the maximum keeps the known horizon in
+            // that case.
             let horizon = known.entry(group).or_insert(Stamp(0));
             *horizon = Stamp(rejection.value).max(*horizon);
         }

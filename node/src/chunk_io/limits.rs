@@ -91,11 +91,12 @@ pub const PIN_LEASE_MIN: Duration = Duration::from_secs(10);
 /// The longest lease of a reader's pin. The state machine refuses leases of more than a week.
 pub const PIN_LEASE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How long the check of a recovered group's last versions may take.
+/// The time limit for checking the file versions that a recovery took from uncommitted log entries
+/// (the log's tail).
 pub const TAIL_CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// How long the check of a recovered group waits for a device.
+/// How long that check waits for a device.
 pub const TAIL_STAT_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The number of changes, or of a file's versions, that the check reads in one query.
+/// The number of changes, or of a file's versions, that the same check reads in one query.
 pub const TAIL_PAGE: u32 = 1_000;

@@ -114,7 +114,7 @@ async fn abort(shared: Arc<ChunkIoContext>, datasource: DatasourceId, upload: u6
         .await
     {
         Ok(_aborted) => {}
-        // A commit whose reply was lost has already closed the upload.
+        // The upload is already closed if the commit was applied and only its reply was lost.
         Err(ProposeError::Rejected(rejection))
             if rejection.code() == meta::RejectionCode::UploadNotFound => {}
         Err(error) => {

@@ -101,8 +101,8 @@ impl OwnedInstances {
             });
         }
         let answer = shared.spawn(async move {
-            // The command may be applied from here on. Disown the instances, so that nothing is
-            // deleted if the runtime drops this task.
+            // From here on, the command may be applied. Take the instances out of the owner, so
+            // that its `Drop` deletes nothing if the runtime drops this task.
             let named = std::mem::take(&mut self.instances);
             let groups = &self.shared.metadata;
             let answer = proposal.send(|command| groups.propose(group, command, deadline)).await;
@@ -139,9 +139,11 @@ pub(super) fn ended_early() -> ProposeError {
 /// former leader's log.
 pub(super) fn is_never_referenced(answer: &Result<Proposed, ProposeError>) -> bool {
     match answer {
-        // On a repeated idempotency key, the file keeps the first request's instances.
+        // If the idempotency key was used before, the file keeps the instances of the first
+        // request, so the ones of this request are never referenced.
         Ok(proposed) => proposed.done.replayed,
-        // An instance that already has a record belongs to the group.
+        // A rejected command records nothing. The exception is `InstanceKnown`: an instance already
+        // has a record, so its shards are in use and must not be deleted.
         Err(ProposeError::Rejected(rejection)) => {
             rejection.code() != meta::RejectionCode::InstanceKnown
         }

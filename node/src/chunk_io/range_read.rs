@@ -60,7 +60,8 @@ pub(super) struct RangeRead<'a> {
     /// another device has them.
     not_found: u32,
     degraded: bool,
-    /// True while parity is read only to save a call to another node.
+    /// True while a local parity shard is read instead of a healthy data shard on another node,
+    /// only to save the network call.
     is_parity_by_choice: bool,
     /// The metric label for the next request: [`FIRST`] until the initial requests are sent.
     asking: &'static str,
@@ -409,7 +410,8 @@ impl<'a> RangeRead<'a> {
             .map(|shard| {
                 let (begin, bytes) =
                     self.received.get_mut(&shard).filter(|_| complete.contains(&shard))?;
-                // The last reference to a buffer converts without a copy.
+                // If this is the only reference to the buffer, the conversion below reuses it
+                // instead of copying.
                 let part = std::mem::take(bytes).slice(common.start - *begin..common.end - *begin);
                 Some(Vec::from(part))
             })
@@ -427,7 +429,8 @@ impl<'a> RangeRead<'a> {
 
     /// Reports damaged and missing shards to the repair queue.
     fn report(&self) {
-        // A shard in flight may still arrive. If it is really missing, a later read reports it.
+        // Do not report shards whose read is still in flight, because they may yet arrive. If one
+        // is really missing, a later read reports it.
         let unsettled =
             self.received.keys().copied().chain(self.in_flight.iter().map(|(shard, _)| *shard));
         let not_found =

@@ -6,7 +6,8 @@
 //! - A repair never deletes shards of the existing instance. The Raft group lists surplus copies
 //!   for deletion.
 //! - A device is added to a record only if its copy of the shard has a higher revision than the
-//!   record. No deletion in flight can remove such a copy.
+//!   record. A deletion that is still in flight was issued for an older revision, so it cannot
+//!   remove such a copy.
 //! - Shards are rebuilt only from plaintext that matches the chunk's hash.
 
 use std::collections::BTreeSet;
@@ -113,7 +114,9 @@ impl Chunks {
         let _memory = self.shared.repairs.acquire_many(record.length.div_ceil(1 << 20)).await;
         let repair = ChunkRepair::new(&self.shared, datasource, chunk, &record, 0)?;
         let (_, topology) = repair.assess(&repair.seen)?;
-        // With a stale placement, shards would go to the wrong devices and have to move again.
+        // Wait if the placement is older than the record. If no shard is missing, also wait until
+        // the placement has caught up with the current topology. Otherwise shards would go to the
+        // wrong devices and have to move again.
         if topology < record.topology || (record.missing == 0 && topology < repair.map.topology) {
             return Ok(Repaired::Waits("the placement is being updated".to_owned()));
         }
@@ -196,10 +199,11 @@ impl<'a> ChunkRepair<'a> {
     /// Makes an existing copy of a shard durable on a device. Returns false if there is none.
     async fn copy(&self, shard: u8, to: DeviceId) -> Result<bool, RepairError> {
         let recorded = self.seen.devices.get(usize::from(shard)).copied();
-        // The device may have the shard from a late write, an interrupted repair or an earlier
-        // placement. If that copy was written for a revision before the next one, a pending
-        // deletion could remove it. So it is safe only if no copy of this instance was ever listed
-        // as surplus.
+        // The device may already have the shard, from a late write, an interrupted repair or an
+        // earlier placement. But a deletion of that old copy may still be in flight. The copy can
+        // be used as it is in two cases: it was written for the next revision or a later one, which
+        // such a deletion spares; or the record is still at revision 0 and lists this device, so no
+        // copy of this instance was ever listed for deletion.
         let is_safe = |there: &ShardBlocks| {
             there.header.revision >= self.next_revision()
                 || (self.record.revision == 0 && recorded == Some(to))

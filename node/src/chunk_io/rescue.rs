@@ -1,5 +1,5 @@
-//! Stores a chunk again from shards that its record does not count on: those on failed devices, or
-//! those of the instance (encoding) that it has replaced.
+//! Rewrites a chunk from shards that a normal repair would not use: shards on failed devices that
+//! still serve reads, or shards of the chunk's previous instance (encoding).
 //!
 //! Invariant: as in every re-encoding, the bytes must match the chunk's hash, and the record
 //! changes by compare-and-set once all new shards are durable. So a needless rescue is harmless.
@@ -13,7 +13,7 @@ use super::durability_check::rewrite_chunk;
 use super::repairer::ChunkRepair;
 use super::{Chunks, Repaired, StoreError, instance_id};
 
-/// The records of a rescue.
+/// The two chunk records that a rescue works with.
 struct Rescue<'a> {
     /// The instance to read.
     from: &'a meta::ChunkRecord,
@@ -22,8 +22,8 @@ struct Rescue<'a> {
 }
 
 impl Chunks {
-    /// Rewrites a chunk that has k shards only together with those on failed devices. Returns
-    /// `None` if that is not possible now.
+    /// Rewrites a chunk that has k readable shards only if those on failed devices are counted too.
+    /// Returns `None` if that is not possible now.
     pub(super) async fn rescue_from_failed_devices(
         &self,
         datasource: DatasourceId,
@@ -31,7 +31,8 @@ impl Chunks {
         record: &meta::ChunkRecord,
     ) -> Option<Repaired> {
         let (health, devices) = (&self.shared.health, record.device_ids());
-        // The shards of a failed device are marked as missing once its grace period is over.
+        // Count a shard on a failed device even if the record marks it as missing. That mark is set
+        // when the device's grace period ends, and does not mean that the shard is unreadable.
         let readable = (0..u32::BITS).zip(&devices).filter(|(shard, device)| {
             health.is_unwritable(**device)
                 || (health.answers(**device) && record.missing >> shard & 1 == 0)
@@ -42,10 +43,12 @@ impl Chunks {
         self.rescue(datasource, chunk, Rescue { from: record, current: record }).await
     }
 
-    /// Returns true if an instance on the delete list is not its chunk's last readable one.
+    /// Returns true if an instance on the delete list can safely be deleted, because its chunk is
+    /// gone or is readable from the instance that replaced it (its successor).
     ///
-    /// A recovery may have applied a re-encoding that was never committed, and whose shards the
-    /// lost majority has deleted. The chunk is then rewritten from the listed instance.
+    /// A group recovery may have applied a re-encoding that was never committed, and the nodes that
+    /// were lost may have deleted the new shards. So if the successor is incomplete, this first
+    /// tries to rewrite the chunk from the listed instance.
     pub(crate) async fn secure_successor(
         &self,
         datasource: DatasourceId,

@@ -103,9 +103,10 @@ fn search(
     let spare = fetched.len() - usize::from(code.data());
     let mut wrong: Vec<_> =
         fetched.into_iter().filter(is_wrong).map(|one| (one.shard, one.device)).collect();
-    // More mismatches than spare shards means that one of the k shards used for decoding differs
-    // too. The fault is then in its padding or in this node's memory. Report no shard, because
-    // deleting them would lose the chunk.
+    // If more shards differ than were fetched beyond k, then one of the k shards used for decoding
+    // differs too, although they gave the right hash. So the fault is in that shard's padding or in
+    // this node's memory. Report no shard as wrong, because deleting that many would lose the
+    // chunk.
     if wrong.len() > spare {
         wrong.clear();
     }

@@ -1,7 +1,8 @@
 //! Checks the file versions that a recovery took from the uncommitted tail of a log.
 //!
-//! Such a version may never have been acknowledged, and its shards may have been deleted. It would
-//! then hide the acknowledged version before it.
+//! Such a version may never have been acknowledged, and its shards may have been deleted. The file
+//! would then be unreadable, although its previous, acknowledged version is intact. The check
+//! reverts such files.
 //!
 //! Invariants:
 //! - A file is reverted only if a chunk has lost more shards than its erasure code tolerates, and
@@ -224,7 +225,8 @@ impl<'a> TailCheck<'a> {
         if gone <= code.parity() {
             return Ok(if stored >= code.data() { Presence::Stored } else { Presence::Unknown });
         }
-        // A repair may have moved or replaced the shards since the record was read.
+        // Read the record again before declaring the chunk lost, because a repair may have moved or
+        // replaced the shards in the meantime.
         let now = self.query(Query::Chunk(meta::ChunkQuery { chunk: Some(chunk) })).await?;
         let location = |record: meta::ChunkRecord| (record.instance, record.revision);
         let Answer::Chunk(now) = now else { return Err(TailError::Absent) };
@@ -236,7 +238,8 @@ impl<'a> TailCheck<'a> {
         if presence != Presence::Gone {
             return presence;
         }
-        // A log entry that was lost may have moved the shard.
+        // Look on all other devices too, because a log entry that the recovery lost may have moved
+        // the shard.
         let devices: Vec<_> = self.maps.current().view.devices().map(|device| device.id).collect();
         for device in devices {
             if device != recorded && self.copy(key, device).await == Presence::Stored {

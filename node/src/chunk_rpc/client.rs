@@ -158,7 +158,8 @@ impl ShardClient {
     ) -> Result<(Reply, Bytes), TransportError> {
         let node = self.directory.node_of(device).ok_or(TransportError::UnknownDevice(device))?;
         if node == self.local.node() {
-            // The device is not open, or the caller would have used it directly.
+            // The device belongs to this node. If it were open, the caller would have used it
+            // directly, so report why it is not.
             return Err(local_failure(device, node, &self.local.refusal(device)));
         }
         let (reply, bytes) = self.call(node, what, &payload, REQUEST_TIMEOUT).await?;

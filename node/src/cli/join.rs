@@ -73,7 +73,8 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
     let token: JoinToken = text
         .parse()
         .map_err(|error: crate::join::token::InvalidToken| CliError::usage(error.to_string()))?;
-    // The disks are checked first, so that a copied one does not use up the token.
+    // Check the device folders before joining, so that a folder that cannot be used, such as a
+    // copied disk, does not waste the single-use token.
     if crate::identity::require_member(&config.node.data_dir).is_err() {
         for device in &config.devices {
             check_unused(&device.path).map_err(|refusal| CliError::failed(refusal.to_string()))?;

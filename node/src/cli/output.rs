@@ -29,7 +29,8 @@ pub(super) fn table(header: &[&str], rows: Vec<Vec<String>>, if_empty: &str) {
     table.load_style(NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(header.iter().map(|name| Cell::new(name.to_uppercase())));
     for row in rows {
-        // Users choose some of these texts, and must not be able to control the terminal.
+        // Replace control characters. Users choose some of these texts, and could otherwise send
+        // escape sequences to the terminal.
         table.add_row(row.iter().map(|cell| cell.replace(char::is_control, "?")));
     }
     table.lines().for_each(|text| line(text.trim_end()));

@@ -81,8 +81,9 @@ pub(super) async fn follow(admin: &Admin) -> Result<(), CliError> {
         let work = match BackgroundWork::fetch(admin).await {
             Ok(work) if work.settled => break Ok(work.summary()),
             Ok(work) => work,
-            // This command authenticates with the node's certificate, which the cluster refuses
-            // once the node's removal is complete.
+            // If this node itself was being removed, the cluster refuses its certificate once the
+            // removal is complete. This command authenticates with that certificate, so it cannot
+            // continue.
             Err(error) if error.to_string().contains(REMOVED) => {
                 break Ok(format!("this node {REMOVED} and can be shut down"));
             }

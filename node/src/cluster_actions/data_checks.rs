@@ -1,5 +1,5 @@
-//! The checks of an action that the system group cannot make, because they need chunk records or
-//! the free space of devices.
+//! The checks of an operator's action that need chunk records or the free space of devices. The
+//! system group has neither, so it cannot make these checks itself.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -101,8 +101,8 @@ impl ActionRequest<'_> {
         Ok(())
     }
 
-    /// Checks that the data of `leaving` and of all draining devices fits on the others. Returns
-    /// the bytes on `leaving`.
+    /// Checks that the data on the `leaving` devices and on all draining devices fits on the
+    /// others. Returns the bytes stored on the `leaving` devices.
     pub(super) async fn check_room_without(&self, leaving: &[DeviceId]) -> Result<u64, Failure> {
         let (map, usage) = (self.map()?, self.actions.health.usage());
         let stored = |id: &DeviceId| usage.get(id).map_or(0, |usage| usage.live_bytes);
@@ -145,7 +145,8 @@ impl ClusterActions {
         }
     }
 
-    /// Returns true if a datasource has not read all its shards since the loss at `loss_at`.
+    /// Returns true if a device reported lost records at `loss_at`, and the datasource's scrub has
+    /// not read all its shards since.
     async fn has_unchecked_loss(&self, of: DatasourceId, loss_at: u64) -> Result<bool, Failure> {
         match self.ask(of, query::What::Scrub(meta::ScrubQuery {})).await? {
             Some(answer::What::Scrub(record)) => Ok(is_unchecked(loss_at, &record)),
@@ -191,9 +192,12 @@ impl ClusterActions {
     }
 }
 
-/// Returns the scope of the chunks that the loss of devices may destroy. Once the datasource has
-/// been scanned for misplaced chunks, every chunk outside the repair queue survives the loss of m
-/// failure domains, where m is the profile's number of parity shards.
+/// Returns the chunks that must be checked before the devices in `gone` are given up.
+///
+/// Once the datasource has been scanned for misplaced chunks, every chunk outside the repair queue
+/// survives the loss of m failure domains (m is the profile's number of parity shards). So if
+/// `gone` spans at most m domains, checking the queued chunks is enough. Otherwise all chunks must
+/// be checked.
 fn endangered(
     map: &ClusterMap,
     datasource: DatasourceId,
@@ -224,8 +228,9 @@ fn is_doomed(
 /// Returns true if a chunk would stay unreadable even if every silent device returned, so that no
 /// removal can make it worse.
 ///
-/// A shard is also marked as missing while its device is out (silent beyond its grace period), and
-/// until a repair finds it after the device's return. Such a shard may well be intact.
+/// A shard that is marked as missing may well be intact. The mark is also set when its device has
+/// been silent beyond the grace period, and it stays after the device returns, until a repair finds
+/// the shard.
 pub(crate) fn is_beyond_repair(chunk: &meta::ChunkRecord, view: &ClusterView) -> bool {
     let is_destroyed = |(shard, device): &(u32, DeviceId)| match view.state(*device) {
         DeviceState::Lost => true,

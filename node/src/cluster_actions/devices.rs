@@ -116,14 +116,14 @@ impl ActionRequest<'_> {
         let place = path.as_ref().unwrap_or(&old.label);
         let message = format!("a new device at {place} replaces device {id}; {fate}");
         let command = |device, nonce| {
-            // With the same weight, no data moves except that of the old device.
+            // Give the new device the old one's weight, so that only the old device's data moves.
             let device = meta::DeviceRecord { weight: old.weight, ..device };
             let replace = meta::ReplaceDevice { old: Some(removal), device: Some(device), nonce };
             What::ReplaceDevice(replace).into()
         };
         let path = path.unwrap_or_default();
-        // The data of a working device must fit, or its removal would never end. For a dead one,
-        // a small disk is better than none.
+        // If the old device still works, its data must fit on the new disk, or its removal would
+        // never finish. If it is dead, accept any size, because a small disk is better than none.
         let usage = self.actions.health.usage().remove(&DeviceId(id));
         let moving = usage.filter(|_| removal.step() == meta::RemovalStep::Begin);
         let needed_bytes = moving.map_or(0, |usage| usage.live_bytes);
@@ -131,7 +131,8 @@ impl ActionRequest<'_> {
         Ok(prepared(self.with_folder(old.node, request, command).await?, message))
     }
 
-    /// Lets a node offer a folder, and returns the command that turns it into a device.
+    /// Asks a node to offer a folder (to check it and reserve it for a new device), and returns the
+    /// command that turns the folder into a device.
     async fn with_folder(
         &self,
         node: u64,

@@ -59,7 +59,8 @@ impl ActionRequest<'_> {
     }
 
     pub(super) fn forget_node(&self, name: &str) -> Result<PreparedAction, Failure> {
-        // A current node may have taken over the name, so look among the removed ones first.
+        // A current node may have been given the same name since, so look among the removed nodes
+        // first.
         let listed = self.view.nodes()?.into_iter().rfind(|node| {
             let is_named = node.name == name || node.id.to_string() == name;
             is_named && node.state() == NodeState::Removed && !node.forgotten

@@ -1,8 +1,8 @@
-//! Checks that the data still fits after a drain, although each failure domain can take only one
-//! shard of a chunk.
+//! Checks that the data still fits after a drain. Total free space is not enough to tell, because
+//! each failure domain can take only one shard of a chunk.
 //!
-//! Invariant: the estimate errs on the side of allowing a drain, because nothing overrides a
-//! refusal. Each pool is therefore checked as if it had the devices to itself.
+//! Invariant: when in doubt, the estimate allows the drain, because an operator cannot override a
+//! refusal. For this reason each pool is checked as if no other pool used the devices.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,8 @@ struct PoolContents {
 }
 
 impl ActionRequest<'_> {
-    /// Fails if a pool would lack more room without the devices `leaving` than it does now.
+    /// Fails if draining the `leaving` devices would leave a pool short of space, or shorter than
+    /// it already is.
     pub(super) async fn check_domains_without(
         &self,
         map: &ClusterMap,
@@ -86,7 +87,8 @@ fn shortage(
         let capacity = domains.entry(device.domain(profile.domain)).or_default();
         *capacity = capacity.saturating_add(*capacities.get(&device.id).unwrap_or(&u64::MAX));
     }
-    // It is the system group that decides whether there are enough domains.
+    // Count at most one shard per existing domain. Too few domains are not a lack of space, and the
+    // system group checks for that itself.
     let width = |shards: u8| u64::from(shards).min(domains.len() as u64);
     let shard_bytes = contents.coded_bytes / u64::from(profile.code.data());
     let needed = shard_bytes * width(profile.code.total())

@@ -255,7 +255,8 @@ pub(super) fn network(text: &str) -> Result<IpNet, String> {
     })
 }
 
-/// Validates the name of a node. Commands take a node's name or its id, so the two must differ.
+/// Validates the name of a node. It must not be a number, because commands accept either a node's
+/// name or its id.
 pub(super) fn node_name(text: &str) -> Result<String, String> {
     if text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(format!("`{text}` must not be a number, which commands take for a node's id"));

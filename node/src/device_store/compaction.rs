@@ -293,8 +293,8 @@ impl Compactor {
         Ok(())
     }
 
-    /// Sleeps, and checks the open segments if that is due. A long or throttled compaction thus
-    /// does not delay the check.
+    /// Sleeps, and runs the check for deleted or overwritten segment files if it is due. This way a
+    /// long or throttled compaction does not delay that check.
     fn wait(&self, time: Duration) -> Result<(), CompactionError> {
         match self.open.recv_timeout(time) {
             Err(RecvTimeoutError::Timeout) => {}

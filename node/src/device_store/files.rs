@@ -36,8 +36,8 @@ pub trait SegmentFile: Send + Sync + fmt::Debug {
     /// Any file system error.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// Writes all of `bytes` past the page cache, if the file system and their alignment allow it.
-    /// They still need a sync to be durable.
+    /// Writes all of `bytes` without going through the page cache, if the file system and their
+    /// alignment allow it. They still need a sync to be durable.
     ///
     /// # Errors
     /// Any file system error.

@@ -182,7 +182,7 @@ pub(super) fn check(folder: &Path, expected: DeviceIdentity) -> Result<(), OpenE
     Ok(())
 }
 
-/// Makes a copied folder the original, and returns its identity.
+/// Accepts a copied folder in place of the original, and returns its identity.
 ///
 /// The copy may be incomplete or outdated. Its index is therefore rebuilt when it is opened, which
 /// also requests a scrub.

@@ -103,7 +103,8 @@ fn look_up(shared: &DeviceContext, key: ShardKey) -> Result<Option<IndexEntry>, 
     shared.index.get(key).map_err(|error| index_failed(shared, error))
 }
 
-/// Fails the device until its index is rebuilt, since it no longer knows what it stores.
+/// Marks the device as failed until its index is rebuilt. With a broken index, the device cannot
+/// tell which shards it stores.
 fn index_failed(shared: &DeviceContext, error: IndexError) -> ReadError {
     shared.fail_index(&error.to_string());
     ReadError::Index(error)

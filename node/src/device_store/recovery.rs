@@ -24,7 +24,8 @@ use intake::Intake;
 
 const INDEX_FOLDER: &str = "index";
 pub(super) const REBUILD_MARK: &str = "skep-index-rebuild";
-/// The file that exists from the discovery of lost records until the cluster knows about it.
+/// A marker file. It is created when records are found to be lost, and removed once the cluster has
+/// been told.
 pub(super) const LOSS_MARK: &str = "skep-lost-records";
 
 /// The state of a device after recovery.
@@ -43,7 +44,8 @@ pub(crate) fn needs_rebuild(folder: &Path) -> bool {
 
 /// Marks a failed index to be rebuilt when the device is next opened.
 pub(super) fn mark_for_rebuild(folder: &Path) -> std::io::Result<()> {
-    // Nothing may be written to the bare mount point of a disk that has vanished.
+    // Check that the identity file exists. If the disk has been unmounted, the marker would
+    // otherwise be written to the empty mount point.
     std::fs::metadata(folder.join(super::IDENTITY_FILE))?;
     std::fs::write(folder.join(REBUILD_MARK), b"")
 }
@@ -69,9 +71,10 @@ pub(super) fn recover(
         bytes_written: 0,
     };
     let mut intake = Intake::new(&index, segments, events);
-    // Tombstones are stored in small segments, so replay large segments first to let tombstones
-    // find their targets. The newest large segment comes last, though, so that a punched payload in
-    // it is not mistaken for a torn write.
+    // The order of replay matters. Tombstones are stored in small segments, so replay the large
+    // segments first: a tombstone then finds its target in the index. The exception is the newest
+    // large segment, which comes last. By then its deleted records are known, so their punched
+    // payloads are not mistaken for torn writes.
     let [large, small] = positions;
     let newest_large = read_class(SegmentClass::Large, large, segments, &mut intake, folder)?;
     let newest_small = read_class(SegmentClass::Small, small, segments, &mut intake, folder)?;
@@ -93,17 +96,19 @@ pub(super) fn recover(
     intake.commit().map_err(index_failed)?;
     let Intake { quarantined, corrupt, .. } = intake;
     for entry in &quarantined {
-        // A later scan skips the payloads of older segments. Without a tombstone, it would accept
-        // this record as valid.
+        // Write a tombstone for each corrupt record. A later recovery does not verify the payloads
+        // in older segments, so without the tombstone it would accept the record as valid.
         ignore_full(appender.append_tombstone(entry), folder)?;
     }
     appender.sync().map_err(|source| OpenError::io(folder, source))?;
-    // Advance the position even for a class without an active segment. Otherwise its records could
-    // be replayed again without their later tombstones.
+    // Advance the indexed position even for a size class that has no active segment. Otherwise the
+    // next recovery could replay that class's records again, but not the tombstones that deleted
+    // them.
     let [large, small] = appender.positions();
     let positions = [large.or(read_to[0]), small.or(read_to[1])];
     index.commit(&[], Some(positions)).map_err(index_failed)?;
-    // The saved index must name the active segments, so that their loss is noticed after a crash.
+    // Flush the index so that it lists the active segments. If one of their files is missing after
+    // a crash, recovery can then notice it.
     let space = options.files.space(folder).map_err(|source| OpenError::io(folder, source))?;
     if space.free_bytes >= FLUSH_BYTES_FREE {
         index.flush().map_err(index_failed)?;
@@ -128,7 +133,8 @@ fn ignore_full(appended: Result<(), AppendError>, folder: &Path) -> Result<(), O
 /// Opens the index, or creates an empty one if it does not match the segments. Also returns whether
 /// the index has to be rebuilt.
 ///
-/// Only the index knows which segments there were, so a device without it must assume a loss.
+/// Only the index records which segments existed. If it has to be rebuilt, a missing segment cannot
+/// be detected, so the device must assume that records were lost.
 fn open_index(
     options: &DeviceOptions,
     segments: &SegmentSet,
@@ -268,7 +274,8 @@ fn read_newest(
     }
 }
 
-/// Records that records are gone, before the index forgets them. A full disk must still open.
+/// Creates the marker file which says that records were lost. Call this before the index forgets
+/// them. A failure is only logged, because a device must still open on a full disk.
 pub(super) fn mark_loss(folder: &Path) {
     let marked = std::fs::write(folder.join(LOSS_MARK), b"")
         .and_then(|()| std::fs::File::open(folder)?.sync_all());

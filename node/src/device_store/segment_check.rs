@@ -4,8 +4,9 @@
 //! deleted or has lost its header. The compaction thread runs this check, because no other thread
 //! removes segments.
 //!
-//! Invariant: a device that finds such a segment accepts no further write until it has been opened
-//! again, and then requests a scrub. Before that, it saves what it can through the open handle.
+//! Invariant: if a segment is damaged in this way, the device first saves what it can through the
+//! open handle. It then accepts no further write until it has been reopened, and after that it
+//! requests a scrub.
 
 use std::io;
 use std::path::Path;
@@ -19,7 +20,7 @@ use super::shared::DeviceContext;
 
 /// Fails the device if an open segment is deleted or lacks its header.
 pub(super) fn run(shared: &DeviceContext) {
-    // An I/O error proves nothing, and reads report it anyway.
+    // Do not count an I/O error as damage. It may be transient, and reads report it anyway.
     let is_damaged = |segment: &Segment, path: &Path| {
         is_deleted(segment, path).unwrap_or(false) || !segment.has_header().unwrap_or(true)
     };
@@ -29,7 +30,8 @@ pub(super) fn run(shared: &DeviceContext) {
         .filter(|(path, segment)| is_damaged(segment, path))
         .collect();
     let Some((first, _segment)) = damaged.first() else { return };
-    // Nothing may be written to the folder of a disk that was emptied or unmounted.
+    // If the identity file is gone too, the disk was emptied or unmounted. Do not write to its
+    // folder.
     if !shared.folder.join(IDENTITY_FILE).exists() {
         return;
     }
@@ -41,7 +43,8 @@ pub(super) fn run(shared: &DeviceContext) {
             tracing::error!(path = %path.display(), %error, "a segment cannot be restored");
         }
     }
-    // The node opens a device again when its index has to be rebuilt.
+    // Mark the index as failed, because that makes the node reopen the device and rebuild the
+    // index.
     shared.fail_index(&reason);
 }
 
@@ -49,7 +52,7 @@ fn is_deleted(segment: &Segment, path: &Path) -> io::Result<bool> {
     Ok(segment.file.is_unlinked()? || !std::fs::exists(path)?)
 }
 
-/// Gives a segment its header back, and copies it to its path if it was deleted.
+/// Rewrites a segment's header. If the file was deleted, also recreates it from the open handle.
 fn restore(shared: &DeviceContext, segment: &Segment, path: &Path) -> io::Result<()> {
     segment.rewrite_header()?;
     if !is_deleted(segment, path)? {
@@ -64,7 +67,7 @@ fn restore(shared: &DeviceContext, segment: &Segment, path: &Path) -> io::Result
         let piece = MOVED_BYTES_MAX.min(length - offset);
         let bytes =
             segment.file.read_vec_at(piece.try_into().expect("a piece is short"), offset)?;
-        // Keep the holes of deleted records.
+        // Skip pieces that are all zeros, so that the holes punched for deleted records stay holes.
         if bytes.iter().any(|byte| *byte != 0) {
             copy.write_all_at(&bytes, offset)?;
         }

@@ -252,7 +252,8 @@ impl SegmentSet {
     fn keep(&self, segment: Arc<Segment>) -> Arc<Segment> {
         let mut state = self.state();
         while state.open.len() >= self.open_max {
-            // Dropping a segment that is in use would close no file.
+            // Evict only a segment that nobody else is using. Evicting one that is in use would not
+            // close its file.
             let oldest = state
                 .open
                 .iter()

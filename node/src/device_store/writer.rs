@@ -240,7 +240,8 @@ impl DeviceWriter {
         let entry = self.appender.append_shard(record)?;
         self.available -= length;
         if is_intact {
-            // A power cut must not keep the old copy's tombstone and lose the new copy.
+            // The old copy is intact, so sync the new copy before writing the old one's tombstone.
+            // Otherwise a power cut could keep the tombstone and lose the new copy.
             self.appender.sync().map_err(AppendError::Io)?;
         }
         if let Some(old) = known {
@@ -317,8 +318,9 @@ impl DeviceWriter {
                 .increment(refused as u64);
             index.commit(&[], Some(positions)).map_err(failed)?;
         }
-        // The saved index must name every segment with an acknowledged record. Otherwise the loss
-        // of that segment would go unnoticed after a crash.
+        // Flush the index when a new segment has been started, so that it lists every segment with
+        // an acknowledged record. Otherwise, if that segment's file were lost, recovery would not
+        // notice.
         let segment = |position: IndexedPosition| position.map(|position| position.segment);
         let has_new_segment = positions.map(segment) != before.map(segment);
         if has_new_segment || self.unflushed_bytes >= self.index_flush_bytes || batch.is_last {

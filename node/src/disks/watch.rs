@@ -26,8 +26,8 @@ use crate::device_folders::DeviceFolder;
 use crate::device_store::{IDENTITY_FILE, identity_of, is_vacant, needs_rebuild};
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The first pause before a replacement. It gives other nodes time to notice if their disks are
-/// empty too.
+/// The pause before the first attempt to replace a device. It gives the other nodes time to notice
+/// if their own disks have come back empty too.
 const PAUSE_MIN: Duration = Duration::from_secs(3);
 /// The longest pause between attempts.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -136,7 +136,8 @@ impl DiskWatcher {
         let sight = self.actions.disks.run(move |disks| look(disks, &seen, id)).await;
         match sight {
             FolderSight::Device => {
-                // Reopen only a device that was absent. Otherwise it failed for another reason.
+                // The folder holds the device, but the device is not open. Reopen it only if its
+                // folder was missing before. Otherwise it failed for some other reason.
                 if self.absent.remove(&id).is_some() {
                     self.open(entry, id).await;
                 }
@@ -156,7 +157,8 @@ impl DiskWatcher {
 
     async fn replace(&self, id: DeviceId) -> Result<(), Failure> {
         let view = self.actions.metadata.system(Instant::now() + DEADLINE).await?;
-        // A disk that an operator has taken out of service must not be filled again.
+        // Replace only active devices. If an operator has taken the disk out of service, a
+        // replacement would fill it with data again.
         if view.device(id)?.is_none_or(|record| record.state() != meta::DeviceState::Active) {
             return Ok(());
         }

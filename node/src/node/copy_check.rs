@@ -2,7 +2,8 @@
 //!
 //! The check runs before the first Raft call, because that call carries a higher boot number and
 //! peers would then reject the running process. The check also runs before the ports are bound, so
-//! any answer in this node's name comes from another process. If none answers, the node starts.
+//! if anything answers with this node's certificate, it is another process. If none answers, the
+//! node starts.
 //!
 //! Invariant: a folder that was refused once stays refused. The copy lacks the original's later
 //! votes and log entries, so it must not take over while the original is restarting.
@@ -36,7 +37,8 @@ pub(super) async fn refuse_copy(base: &NodeBase) -> Result<(), NodeStartError> {
         let address = String::from_utf8_lossy(&address).into_owned();
         return Err(NodeStartError::Copied { node, address, mark });
     }
-    // The node may have moved since the copy was made, which only its peers know.
+    // Ask the peers for this node's address. The original may have moved to another address since
+    // the copy was made, and the copy would not know.
     let registered = timeout(PEERS_TIMEOUT, registered_address(base)).await.ok().flatten();
     let remembered = base.book.get(node).filter(|address| Some(address) != registered.as_ref());
     for address in registered.into_iter().chain(remembered) {

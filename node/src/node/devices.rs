@@ -53,7 +53,8 @@ pub(super) async fn open(
         let id = match entry.device() {
             Some(id) => id,
             None => {
-                // A folder that cannot be used must not leave a device in the cluster map.
+                // Check the folder before registering it. Otherwise an unusable folder would leave
+                // a useless device in the cluster map.
                 check_unused(&entry.path)?;
                 let device = disks.settings(&entry.path);
                 let id = or_signal(register(base, metadata, &device, &entry)).await?;

@@ -108,7 +108,8 @@ pub(super) struct Port {
     readiness: ReadinessTracker,
     metrics: Metrics,
     status: StatusSource,
-    /// The latest status. It is locked during a collection, so that callers wait for the same one.
+    /// The latest status. The lock is held while a new one is being collected, so that concurrent
+    /// callers wait and share the result.
     recent: tokio::sync::Mutex<Option<(Instant, ClusterStatus)>>,
     pub(super) actions: ClusterActions,
     tasks: Weak<Tasks>,

@@ -21,7 +21,7 @@ use super::connection::ConnectionPeer;
 
 type RpcService = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
-/// The services of the port by their names.
+/// The gRPC services on the node's RPC port, keyed by service name.
 #[derive(Default)]
 pub struct RpcRouter {
     services: BTreeMap<&'static str, RpcService>,

@@ -1,4 +1,5 @@
-//! The facts that only a node itself knows: its certificates, configuration, load and transfers.
+//! The part of the cluster status that each node must report itself: its certificates,
+//! configuration, load and transfers.
 
 use std::sync::Arc;
 

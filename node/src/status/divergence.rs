@@ -1,8 +1,8 @@
 //! Detects replicas that applied the same entries but reached different states.
 //!
-//! This must never happen, because such replicas return different results from then on. This module
-//! reports it if it does. A replica in the minority rebuilds itself after the next comparison of
-//! all rows.
+//! This must never happen, because such replicas return different results from then on. If it does,
+//! this module only reports it. The repair happens elsewhere: the next time the replicas compare
+//! all their rows, a replica that differs from the majority rebuilds itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Warns about overlapping workspaces, where access to one exposes files that the other appears to
-//! protect.
+//! Warns about workspaces that contain the same files. A user with access to one of them can reach
+//! those files even if the other one denies access.
 
 use skep_metadata::state::overlap::overlaps;
 use skep_metadata::store::StateError;

@@ -16,7 +16,7 @@ use crate::cluster_map::{ClusterMap, DatasourceMap, code};
 
 /// The state of a node or device that is draining in order to be removed.
 pub(super) const LEAVING: &str = "leaving";
-/// The clock offset above which a node does not lead if another node can.
+/// If a node's clock offset exceeds this, it leads a group only if no other node can.
 const CLOCK_OFF_MS_MAX: u64 = 2_000;
 /// The number of removed nodes that the status names.
 const REMOVED_NODES_MAX: usize = 20;
@@ -219,7 +219,8 @@ pub(super) fn datasource_row(
 /// Breaks the devices' total disk usage down into parts that add up to that total.
 pub(super) fn disk_usage(devices: &[DeviceStatus], condemned_bytes: u64) -> DiskUsage {
     let sum = |bytes: fn(&DeviceStatus) -> u64| devices.iter().map(bytes).sum::<u64>();
-    // Devices measure these figures at slightly different times, so cap each by what is left.
+    // A device measures these figures at slightly different times, so they may not add up. Cap each
+    // part at what remains of the total.
     let total_bytes = sum(|device| device.allocated_bytes);
     let shard_bytes = sum(|device| device.live_bytes).min(total_bytes);
     let reclaimable_bytes = sum(|device| device.reclaimable_bytes).min(total_bytes - shard_bytes);

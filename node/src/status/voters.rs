@@ -1,7 +1,8 @@
-//! Judges whether the Raft groups have their redundancy, from the reports of their replicas.
+//! Checks whether each Raft group has enough working voters, using the reports of its replicas.
 //!
-//! Invariant: the rules ask for no more than the reconciler brings about, so a cluster whose nodes
-//! all work comes to meet them. It may thus count as redundant with one voter or two.
+//! Invariant: these checks never demand more than the reconciler (the task that assigns voters)
+//! will set up. So a cluster whose nodes all work eventually passes them, even if it is so small
+//! that its groups have only one or two voters.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +12,9 @@ use skep_placement::ids::GroupId;
 use skep_raft::consensus::voters_wanted;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
-/// Returns the reports of the replicas that belong to their group. A node may still run one that
-/// was dropped from its group, or whose group has been recovered since. Its state is frozen.
+/// Returns the reports of the replicas that are current members of their group. A node may still
+/// run a replica that was removed from its group, or that dates from before a recovery of the
+/// group. The state of such a replica no longer changes, so it is left out.
 pub(super) fn current_replicas(
     groups: &[GroupRecord],
     replicas: &[ReplicaStatus],
@@ -57,7 +59,8 @@ fn working_voters(group: u64, replicas: &[ReplicaStatus]) -> Option<usize> {
     let works = |voter: &u64| {
         own().any(|it| it.raft_id == *voter && it.damage.is_empty() && it.state != "stopped")
     };
-    // A joint membership lists the new voters, but still needs a quorum of the old ones.
+    // During a membership change (joint consensus), the leader already lists the new voters, but
+    // still needs a quorum of the old ones. So the list counts only when no change is under way.
     let is_steady = !leader.joint && !leader.unsettled;
     (is_steady && leader.voters.iter().all(works)).then_some(leader.voters.len())
 }

@@ -24,7 +24,7 @@ pub(crate) fn local(metadata: &Metadata) -> Vec<WorkerStatus> {
     reports.map(|report| WorkerStatus::of(metadata.node().0, report)).collect()
 }
 
-/// A node's account of itself.
+/// A node's report on its own state and workers.
 pub(super) struct NodeReport {
     node: NodeId,
     workers: Vec<WorkerStatus>,
@@ -80,7 +80,8 @@ pub(super) fn sum_up(
     // The count of chunks on unresponsive devices lags, so check the device states as well.
     let is_missed = |device: &DeviceStatus| {
         let state = map.view.state(DeviceId(device.id));
-        // The chunks on a draining device are queued for a move, so they never count as silent.
+        // The chunks on a draining device are queued for a move, so they are never counted in
+        // `silent_chunks`. Treat such a device as needed until the repair queue is empty.
         let is_needed =
             state.keeps_places() || (state == DeviceState::Draining && status.repair_queue > 0);
         is_needed && matches!(&*device.state, "silent" | "failed")

@@ -1,8 +1,9 @@
 //! Polls the totals of the datasources that this node leads, and reports the progress of repairs
 //! and moves.
 //!
-//! The storage workers look at these totals instead of at their queues, so together they cost an
-//! idle datasource one query per second. Progress is replicated, and survives a change of leader.
+//! The totals are a datasource's counters, such as the bytes that await repair. The storage workers
+//! check them instead of each polling its own queue, so an idle datasource gets only one query per
+//! second. The counters are replicated, so progress survives a change of leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -49,7 +50,8 @@ pub async fn follow(metadata: Metadata, maps: ClusterMaps, published: watch::Sen
     }
 }
 
-/// Sums the progress. The total does not shrink when one datasource finishes before the others.
+/// Adds up the progress of all datasources. While any work is left, the total never falls below
+/// `total_bytes_was`, so that it does not shrink when one datasource finishes before the others.
 fn progress(lane: Lane, backlog: &Backlog, total_bytes_was: u64) -> Progress {
     let (done, left) = backlog.values().fold((0, 0), |(done, left), totals| match lane {
         Lane::Repair => (done + totals.repaired_bytes, left + totals.damaged_bytes),

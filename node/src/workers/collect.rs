@@ -6,8 +6,9 @@
 //!
 //! Invariant: an instance is deleted only after every voter has the command that listed it. A
 //! deletion cannot be undone, and a group that loses its quorum may be recovered from an older
-//! replica. What was listed before such a recovery is deleted only once its successor was read,
-//! because the command that listed it may never have been committed.
+//! replica. An instance that was listed before such a recovery needs an extra check, because the
+//! command that replaced it may never have been committed. It is deleted only after the instance
+//! that replaced it has been read successfully.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -218,8 +219,9 @@ impl CollectWorker {
     }
 }
 
-/// Returns true if the group was recovered between two log indexes. Only a recovery advances the
-/// index that far.
+/// Returns true if the group was recovered from a loss of quorum between two log indexes. A
+/// recovery skips `LOST_ENTRIES_MAX` indexes, far more than normal operation could use, so a gap of
+/// that size reveals one.
 pub(super) fn precedes_recovery(listed: u64, replicated: u64) -> bool {
     replicated.saturating_sub(listed) >= LOST_ENTRIES_MAX
 }

@@ -1,8 +1,9 @@
 //! Requests a scrub when a device of this node has lost records. The device cannot name the shards
 //! that it has lost, so only a pass over the chunk records finds them.
 //!
-//! Invariant: a device keeps its mark until the system group has recorded the request. The loss
-//! then stays open in each datasource until a pass that began after it has read every shard.
+//! Invariant: a device keeps the marker file that records the loss until the system group has
+//! recorded the request. Each datasource then treats the loss as unchecked until a scrub pass that
+//! began after the loss has read every shard.
 
 use std::time::Duration;
 
@@ -40,7 +41,8 @@ pub(crate) async fn run(metadata: Metadata, local: LocalDevices) {
     }
 }
 
-/// Returns true if a datasource has not read all its shards since the loss at `loss_at`.
+/// Returns true if a device reported lost records at `loss_at`, and the datasource's scrub has not
+/// read all its shards since.
 pub(crate) fn is_unchecked(loss_at: u64, datasource: &meta::ScrubRecord) -> bool {
     datasource.pass.unwrap_or_default().completed_request < loss_at
 }

@@ -4,8 +4,8 @@
 //! for the grace period, resolves the `auto` profile and updates the device set of each placement
 //! group. The [scan](super::scan) then finds the data that must move.
 //!
-//! Invariant: a set is proposed with the epoch it was computed from, and is rejected if that epoch
-//! has changed.
+//! Invariant: a proposal for a new device set includes the epoch (version number) that it was
+//! computed from. If the epoch has changed in the meantime, the proposal is rejected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,9 +154,10 @@ fn changes(
 ) -> Vec<meta::PgChange> {
     let change = |(index, pg): (u32, &PlacementGroup)| {
         let current = &pg.acting;
-        // Recompute the set from scratch if the erasure code changed (every chunk is re-encoded
-        // anyway) or the set was never full (it holds no complete chunks). Keeping positions would
-        // leave a device at the same position in every group.
+        // Normally devices keep their positions in the set, so that little data moves. Recompute
+        // the set from scratch if the erasure code changed (every chunk is re-encoded anyway) or
+        // the set was never full (it holds no complete chunks). In those cases, keeping positions
+        // would leave a device at the same position in every group.
         let is_kept =
             profile.code == sets.profile.code && current.len() == usize::from(profile.code.total());
         let acting = match is_kept {

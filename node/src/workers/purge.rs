@@ -1,7 +1,7 @@
 //! Makes room in the full datasources that this node leads, by purging permanently deleted files.
 //!
 //! Invariant: only devices that keep reporting themselves as full cause a purge. An unreachable
-//! device counts as having room, so an outage never costs history.
+//! device counts as having room, so an outage never causes deleted files to be purged early.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +26,8 @@ use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_health::DeviceHealth;
 
-/// The time for which devices must stay full. A failed upload gives its room back sooner.
+/// How long devices must stay full before a purge starts. If a failed upload filled them, its space
+/// is freed in less time than this.
 const FULL_FOR: Duration = Duration::from_secs(60);
 /// The pause between rounds, in which garbage collection frees the space of the purged files.
 const ROUND_PAUSE: Duration = Duration::from_secs(20);
@@ -39,7 +40,8 @@ struct PurgeProgress {
     after: Bytes,
     full_since: Option<Instant>,
     purged_at: Option<Instant>,
-    /// The datasource's deleted bytes when nothing was left to purge.
+    /// The datasource's `unlinked_bytes` when a round last found nothing to purge. No new round
+    /// starts until that counter changes.
     exhausted_at_bytes: u64,
 }
 
@@ -61,7 +63,8 @@ pub async fn run(
                 && purge.is_due(&totals)
                 && let Err(error) = purge.round(&metadata, datasource, &totals, needs_room).await
             {
-                // The command may have been applied.
+                // The command may have been applied despite the error, so pause as after a
+                // successful round.
                 purge.purged_at = Some(Instant::now());
                 metadata.worker(WorkerName::Purge).failed(error);
             }
@@ -94,7 +97,7 @@ impl PurgeProgress {
         let mut bytes = totals.chunk_bytes / 100 * ROUND_PERCENT;
         while bytes > 0 && !worker.is_paused() {
             worker.admit(1).await;
-            // The wait may have been long, so the conditions are checked after it.
+            // Waiting for the rate limit may have taken long, so check the conditions only now.
             if !is_allowed(metadata, datasource).await || !needs_room() {
                 break;
             }
@@ -121,15 +124,16 @@ impl PurgeProgress {
     }
 }
 
-/// Returns false if the datasource is frozen, a job reads the past, or a needed worker is paused.
-/// A purge cannot be undone, so this asks the system group instead of the node's own copy.
+/// Returns false if the datasource is frozen, a job is reading old versions, or a needed worker is
+/// paused. A purge cannot be undone, so this asks the system group instead of the node's own copy.
 async fn is_allowed(metadata: &Metadata, datasource: DatasourceId) -> bool {
     use WorkerName::{Collection, Compaction, Pruning, Purge};
     let Ok(view) = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await else {
         return false;
     };
     let Ok(Some(record)) = view.datasource(datasource) else { return false };
-    // Nobody can restore the deleted files of a frozen datasource, so they must stay.
+    // Do not purge a frozen datasource: it is read-only, so users have no chance to restore their
+    // deleted files first.
     if record.frozen || record.pruning_paused {
         return false;
     }

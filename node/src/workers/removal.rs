@@ -1,9 +1,9 @@
 //! Retires leaving nodes and devices once they are empty. It runs on the system group's leader.
 //!
-//! Invariant: **nothing is retired while a chunk record or a quorum depends on it.** A paused
-//! gateway may still be about to record a shard, so every datasource closes the devices before the
-//! last search of its records. The worker has no durable state of its own, so the next leader
-//! simply checks again.
+//! Invariant: **nothing is retired while a chunk record or a quorum depends on it.** A stalled
+//! gateway may still be about to record a shard on a leaving device. So before the final search of
+//! the chunk records, every datasource *closes* the devices: it refuses any further record that
+//! names them. The worker has no durable state of its own, so the next leader simply checks again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -106,7 +106,8 @@ impl RemovalWorker {
 
     /// Returns true if a node has any Raft role other than learner in the system group.
     async fn has_duties(&self, view: &SystemView, node: NodeId) -> Result<bool, Failure> {
-        // A record only holds the intended role, so the actual membership is checked too.
+        // The system group's records hold only the role that the node should have, which may not be
+        // in effect yet. So check the actual Raft membership too.
         let replicas = self.actions.metadata.replicas().await;
         let system = replicas.iter().find(|replica| replica.group == GroupId::SYSTEM.0);
         let Some(system) = system.filter(|it| !it.joint && !it.unsettled) else { return Ok(true) };
@@ -128,7 +129,8 @@ impl RemovalWorker {
                 && !is_beyond_repair(chunk, &map.view)
         };
         for pool in map.datasources.values().filter_map(|source| map.pools.get(&source.pool)) {
-            // A placement group keeps a device that has no substitute, and still writes to it.
+            // If no other device can take its place, a draining device stays in its placement group
+            // and still receives writes. It is then still in use.
             if pool.groups.iter().flat_map(|set| &set.acting).any(|id| devices.contains(id)) {
                 return Ok(true);
             }

@@ -95,7 +95,8 @@ impl RepairWorker {
             }
             let begun = Instant::now();
             let QueuePass { first_done_at, waiting, error } = self.pass(&led).await;
-            // Report a reason for waiting only once, and only if it blocks all work.
+            // Report why chunks are waiting only if the pass finished no chunk at all, and only if
+            // the reason has changed.
             let waiting = waiting.filter(|_| first_done_at.is_none());
             let is_new = waiting != waited_for;
             waited_for.clone_from(&waiting);
@@ -185,7 +186,8 @@ impl RepairWorker {
         self.worker.begin_transfers(transfers_of(&plan, &record));
         let repaired = match receiver {
             Some(to) if self.nodes.delegate_repair(to, datasource, chunk).await => Repaired::Done,
-            // This node may reach devices that the receiver cannot.
+            // If there is no receiver or it did not confirm the repair, repair the chunk here. This
+            // node may be able to reach devices that the receiver cannot.
             Some(_) | None => self.chunks.repair(datasource, chunk).await?,
         };
         if repaired == Repaired::Done {

@@ -3,8 +3,9 @@
 //! Chunk records are not indexed by device, so the leader of each datasource walks all of them, at
 //! most 100,000 per second. The group stores the position, and a new leader continues there.
 //!
-//! Invariant: the scan is begun in the group before the first record is read. From then on, the
-//! group itself queues every new chunk record that was placed for an older topology.
+//! Invariant: the start of the scan is committed in the group before the first record is read. From
+//! then on, the group itself queues every new chunk record that was placed for an older topology,
+//! so the scan cannot miss a chunk that is written while it runs.
 
 use std::time::Duration;
 
@@ -81,7 +82,8 @@ fn finding(
     datasource: DatasourceId,
     placed: &meta::PlacedChunk,
 ) -> Option<meta::ScanFinding> {
-    // A record for a later topology may name devices that this map does not know yet.
+    // Skip a record that was placed for a newer topology than this map's. It may name devices that
+    // this map does not know yet.
     let record = placed.record.as_ref().filter(|record| record.topology <= map.topology)?;
     let (Assessment { gone, away, below_profile }, _) =
         map.assess(datasource, ChunkId(placed.chunk?.into()), &placement_of(record)?)?;

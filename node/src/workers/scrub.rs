@@ -1,7 +1,8 @@
 //! The scrub reads every shard of the datasources that this node leads, and queues repairs for
 //! those that are damaged or absent. It also tells the groups when to compare their replicas.
 //!
-//! It walks the chunk records, not the devices, because a device cannot know what it should have.
+//! It walks the chunk records, not the devices, because only the records tell which shards a device
+//! should have but lacks.
 //!
 //! Invariant: the position of a pass is stored in the group, and moves past a chunk only after the
 //! group has recorded that chunk's damage. Any later leader can therefore continue.
@@ -28,7 +29,7 @@ use crate::cluster_map::ClusterMaps;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of chunks that are checked before the position is saved again.
 const STEP_CHUNKS_MAX: u32 = 256;
-/// The time after which a step takes no further chunk.
+/// The time limit of a step. Once it has passed, the step starts no further chunk.
 const STEP_TIME_MAX: Duration = Duration::from_secs(2);
 /// The time for which a pass waits for a device, which may only be restarting.
 const OUTAGE_WAIT_MAX: Duration = Duration::from_secs(60);
@@ -134,7 +135,8 @@ impl ScrubWorker {
         Some((schedule, self.metadata.scrub_record(group)?))
     }
 
-    /// Takes and records the step that is due. Returns false if the pass stays as it was.
+    /// Runs the step that is due, and records its result in the group. Returns false if the pass
+    /// has not changed.
     async fn step(
         &mut self,
         datasource: DatasourceId,
@@ -228,7 +230,8 @@ impl ScrubWorker {
         Ok(true)
     }
 
-    /// Notes a read without an answer. Returns true while the outage is short.
+    /// Records that a device did not answer a read. Returns true if the scrub should wait for it,
+    /// because the outage has lasted less than `OUTAGE_WAIT_MAX`.
     fn waits_for_devices(&mut self) -> bool {
         let current = self.outage.filter(|(_, latest)| latest.elapsed() < OUTAGE_WAIT_MAX);
         let first = current.map_or_else(Instant::now, |(first, _)| first);

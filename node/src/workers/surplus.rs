@@ -6,8 +6,9 @@
 //!   recovery from any voter finds its shards.
 //! - A deletion names that command's index, and the device keeps a copy that was written for a
 //!   higher revision. So a deletion may arrive at any time, even after the shard has moved back.
-//! - A copy that was listed before a recovery is kept until the recorded device has the shard. The
-//!   move may never have been committed, and the lost majority may have freed its new copy.
+//! - If a copy was listed before the group was recovered from a loss of quorum, it is kept until
+//!   the device in the chunk's record is seen to have the shard. The move that made it surplus may
+//!   never have been committed, and the nodes that were lost may have deleted the new copy.
 
 use futures_util::{StreamExt, stream};
 use skep_metadata::wire::meta::v1 as meta;
@@ -69,8 +70,9 @@ impl CollectWorker {
         self.delete_shard(DeviceId(copy.device), key, up_to, record.since).await.then_some(record)
     }
 
-    /// Returns `None` if the chunk may still need the copy on `device`. If the recorded copy is
-    /// absent, the chunk is queued for repair.
+    /// Checks that the copy on `device` can be deleted, and returns `None` if the chunk may still
+    /// need it. If the device that the record lists does not have the shard, also queues the chunk
+    /// for repair.
     async fn confirm_move(
         &self,
         group: GroupCalls<'_>,

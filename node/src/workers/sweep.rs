@@ -158,9 +158,9 @@ impl SweepWorker {
         }
     }
 
-    /// Returns true if an orphan's chunk is in use, and too few of its recorded shards are found.
-    /// The orphan may then be the chunk's last instance, because a group that was recovered from an
-    /// old replica does not know of later re-encodings.
+    /// Returns true if an orphan's chunk is in use, but too few of the shards in the chunk's record
+    /// can be found. The orphan may then be the only readable instance of the chunk. This happens
+    /// if the group was recovered from an old replica, whose record predates a re-encoding.
     async fn may_be_last_instance(&self, orphan: &ShardHeader) -> Result<bool, String> {
         let query = meta::ChunkQuery { chunk: Some(instance_record(orphan.chunk.0)) };
         let calls = GroupCalls::new(&*self.metadata, orphan.datasource);

@@ -37,7 +37,7 @@ impl ChunkChecksum {
         }
     }
 
-    /// Returns whether the pieces, in this order, are the chunk.
+    /// Returns true if the concatenation of `pieces` has this checksum.
     pub fn matches(self, pieces: &[impl AsRef<[u8]>]) -> bool {
         let length: usize = pieces.iter().map(|piece| piece.as_ref().len()).sum();
         // BLAKE3 panics on a subtree that is empty or too long.

@@ -87,7 +87,8 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
     let is_system = transaction.kind() == GroupKind::System;
     let belongs_here = match what {
         What::OpenSession(_) | What::CloseSessions(_) | What::PruneMeta(_) | What::Scrub(_) => true,
-        // Reads are audited in the group that stores the file.
+        // A datasource's group accepts this command too, because a read of a file is audited in the
+        // group that stores the file.
         What::Identity(IdentityCommand { what: Some(identity_command::What::NoteRefusal(_)) }) => {
             true
         }

@@ -1,9 +1,11 @@
 //! Tests whether a command would leave its author unable to edit the security policies.
 //!
 //! The command is applied to a scratch copy of the state, and the policies are evaluated on that
-//! copy. So one test covers changes of rules, of roles and of the author's own account.
+//! copy. The same test therefore works whether the command changes the rules, roles or the author's
+//! own account.
 //!
-//! Invariant: after each such change, an administrator who could change the rules still can.
+//! Invariant: an administrator who could edit the policies before making such a change can still
+//! edit them afterwards.
 
 use std::sync::Arc;
 
@@ -48,8 +50,8 @@ pub fn is_risky(command: &Command) -> bool {
         )
 }
 
-/// Returns what `author` could no longer do after `command`, with the address and client of
-/// `facts`. Returns `None` if the command is safe, or if the group will refuse it anyway.
+/// Returns the ability that `author` would lose if `command` were applied, assuming the address and
+/// client in `facts`. Returns `None` if the command is safe, or if the group will refuse it anyway.
 ///
 /// # Errors
 /// The state cannot be read.

@@ -213,7 +213,8 @@ fn look_up_within(
 ) -> Result<Result<Located, Absence>, StateError> {
     let resolve = if path.names.is_empty() { look_up } else { look_up_folder };
     let found = resolve(sight, Some(path))?;
-    // A caller can have rights on inner entries without any on the root. Each result is judged
+    // A caller can have rights on entries inside a folder without any on the folder itself. Accept
+    // the folder in that case. This reveals nothing, because the rights on each result are checked
     // separately.
     if found.is_err()
         && sight.reach.is_some()

@@ -10,8 +10,9 @@
 //! 2. Entries that did not exist at the instant are deleted.
 //! 3. Entries that did exist are restored, folders before their members.
 //!
-//! The first two kinds of step run from the inside out. An entry is therefore deleted where it is
-//! now, and keeps the protection of that place in a recycle bin.
+//! The first two kinds of step handle the deepest entries first. An entry is therefore deleted
+//! before any folder above it is moved. If it goes to a recycle bin, it keeps the access
+//! restrictions of the location that it had before the restore.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,8 +41,8 @@ pub struct UndoPlan {
     /// The number of entries to delete because they did not exist at the instant. A folder counts
     /// as one.
     pub removed: u64,
-    /// The ids of the current entries that get contents or members of another lineage, only
-    /// because they have its path now.
+    /// The ids of the current entries that receive the old content or members of an unrelated entry
+    /// (one of another [`lineage`]), only because they now have that entry's path.
     pub namesakes: BTreeSet<Bytes>,
 }
 
@@ -113,8 +114,9 @@ impl UndoPlanner<'_> {
             .filter(|one| one.was.is_some())
             .filter_map(|one| Some(&one.is.as_ref()?.entry))
             .collect();
-        // Each step has the depth of its entry. That of a deleted entry is known, and matters, only
-        // if it holds an entry that is moved back.
+        // Pair each step with the depth of its entry, to sort the deepest first. The depth of a
+        // folder to delete is known only if it contains an entry that is moved back. Other
+        // deletions do not depend on the order, and run first.
         let mut steps = Vec::new();
         let mut depths: BTreeMap<&Bytes, usize> = BTreeMap::new();
         for difference in differences.iter().filter(|one| one.moved) {

@@ -65,8 +65,8 @@ impl meta::v1::ChunkRecord {
         self.missing.count_ones() > self.code.unwrap_or_default().parity
     }
 
-    /// Returns the size of the chunk's next repair step: the shards to rebuild or else to move, or
-    /// the plaintext to re-encode.
+    /// Returns the number of bytes that the chunk's next repair step handles. These are the shards
+    /// to rebuild, the shards to move if none needs rebuilding, or the plaintext to re-encode.
     #[must_use]
     pub fn repair_bytes(&self) -> u64 {
         match (self.missing, self.away) {

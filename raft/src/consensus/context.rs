@@ -44,7 +44,7 @@ pub(crate) struct Context {
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) log: Log,
     /// The lowest Raft id that a new replica may have. It is set only if this node has ever
-    /// abandoned its log.
+    /// discarded a damaged log. Lower ids may have voted in that log, so they must not be reused.
     pub(crate) raft_id_floor: Option<RaftId>,
     pub(crate) damaged: DamagedReplicas,
     /// Held by the task that is starting, stopping or removing replicas. Requests never take it.
@@ -58,7 +58,7 @@ pub(crate) struct Context {
     pub(crate) clocks: Arc<Clocks>,
     /// The queue of commands for leaders on other nodes.
     pub(crate) forwards: Forwards,
-    /// The streams that carry small calls to other nodes.
+    /// The *lines*: one long-lived stream to each peer, which carries all small calls to it.
     pub(crate) lines: Arc<Lines>,
     /// Becomes true when incoming lines (multiplexed call streams) must close.
     pub(crate) lines_end: watch::Sender<bool>,
@@ -81,7 +81,7 @@ pub(crate) struct Context {
     leadership: Mutex<BTreeMap<GroupId, watch::Sender<Leadership>>>,
     /// The last known leader of each group, for groups without a local replica.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
-    /// The node that answered the last query for each such group.
+    /// The node that answered the last query for each group without a local replica.
     pub(crate) answered_by: Mutex<BTreeMap<GroupId, NodeId>>,
     /// The highest boot number seen in calls from each node.
     boots: Mutex<BTreeMap<NodeId, BootNumber>>,
@@ -169,7 +169,7 @@ impl Context {
         self.replica(key.group).filter(|replica| replica.id == key.raft)
     }
 
-    /// Returns the damage alarm of a local placement.
+    /// Returns the alarm through which a local replica reports that it is damaged.
     pub(crate) fn alarm(&self, group: GroupId, raft: RaftId) -> DamageAlarm {
         DamageAlarm { key: GroupKey { group, raft }, all: self.damaged.clone() }
     }
@@ -217,7 +217,8 @@ impl Context {
         }
     }
 
-    /// Keeps the view of a system replica that is about to be replaced. `None` releases it.
+    /// Stores a view for [`Self::system_stale`] to return while the system replica is being
+    /// replaced. `None` drops the stored view.
     pub(crate) fn keep_system_view(&self, view: Option<SystemView>) {
         *self.system_last.lock().unwrap_or_else(PoisonError::into_inner) = view;
     }

@@ -8,32 +8,33 @@ pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The maximum number of requests that one account has in flight on a node.
 pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
 
-/// The number of blocking threads that one account may use at once, unless the node has more
-/// processors.
+/// The number of blocking threads that one account may use at once. A node with more processors
+/// than this allows one thread per processor.
 pub const ACCOUNT_THREADS_MIN: usize = 4;
 
-/// The eighths of the processors that an account may keep busy while no other is active.
+/// The share of the processors, in eighths, that an account may use while no other is active.
 pub const ACCOUNT_EIGHTHS_ALONE: u64 = 7;
 
-/// The eighths of the processors that an account may keep busy while others are active.
+/// The share of the processors, in eighths, that an account may use while others are active.
 pub const ACCOUNT_EIGHTHS_CONTENDED: u64 = 3;
 
 /// The time for which an account counts as active after its last work.
 pub const ACCOUNT_ACTIVE: Duration = Duration::from_secs(1);
 
-/// The time by which an account may be ahead of its share without a pause.
+/// The burst allowance: an account is paused only once it needs longer than this to pay off the
+/// work that it has done beyond its share.
 pub const ACCOUNT_BURST: Duration = Duration::from_millis(250);
 
-/// The maximum time that an account needs to pay off its work.
+/// The maximum debt of an account: the time that it must stay idle to be within its share again.
 pub const ACCOUNT_DEBT_MAX: Duration = Duration::from_secs(2);
 
-/// The shortest pause of a request, in which other tasks run.
+/// The shortest pause of a request whose account is over its share. It lets other tasks run.
 pub const ACCOUNT_PAUSE_MIN: Duration = Duration::from_millis(1);
 
-/// The longest pause of a request at one point.
+/// The longest single pause of a request whose account is over its share.
 pub const ACCOUNT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// The part of a request's deadline that pauses leave to it.
+/// Pauses end this long before a request's deadline, so that the request has time to finish.
 pub const ACCOUNT_DEADLINE_KEPT: Duration = Duration::from_secs(3);
 
 /// The maximum number of commands in one entry.
@@ -203,11 +204,12 @@ pub const FIRST_CLOCK_INTERVAL: Duration = Duration::from_millis(100);
 /// cluster time. This is slightly longer than [`CLOCK_DEADLINE`].
 pub const FIRST_CLOCK_DEADLINE: Duration = Duration::from_millis(1_500);
 
-/// The number of polling intervals for which a clock step must persist before it is followed.
+/// The number of polling intervals for which a clock jump must last before the cluster time follows
+/// it.
 pub const CLOCK_STEP_INTERVALS: u32 = 15;
 
-/// The maximum offset of a leader's clock from its peers' median. Larger corrections of the cluster
-/// time also count as steps.
+/// The maximum offset of a leader's clock from its peers' median. A correction of the cluster time
+/// that is larger than this counts as a jump (see [`CLOCK_STEP_INTERVALS`]).
 pub const LEADER_CLOCK_OFF_MICROS_MAX: u64 = 2_000_000;
 
 /// The pause between hand-over attempts of a leader whose clock is off.
@@ -269,7 +271,8 @@ pub const LEADER_MOVE_PAUSE: Duration = Duration::from_secs(60);
 /// while it catches up.
 pub const SUCCESSOR_LAG_MAX: u64 = 16;
 
-/// The period whose log entries share one arrival time, from which a member's lag is computed.
+/// The resolution at which a replica records when its log entries arrived. These arrival times are
+/// used to report a member's lag as a duration.
 pub const APPEND_TIME_RESOLUTION: Duration = Duration::from_millis(10);
-/// The number of such times that a replica keeps.
+/// The maximum number of arrival times that a replica keeps.
 pub const APPEND_TIMES_MAX: usize = 256;

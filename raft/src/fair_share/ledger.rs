@@ -1,4 +1,6 @@
-//! The work that each account has caused on this node, and the rate at which it is paid off.
+//! Tracks the thread time that each account has used on this node. Work is booked as a debt, which
+//! is paid off as time passes, at the rate of the account's share. An account whose debt exceeds a
+//! burst allowance is paused.
 //!
 //! An account that is alone may use nearly all threads. While others are active too, it gets less
 //! than half of them. Times are in nanoseconds.
@@ -35,7 +37,7 @@ struct WorkLedger {
 #[derive(Debug, Default)]
 struct AccountTable {
     shares: BTreeMap<RecordId, Arc<AccountShare>>,
-    /// The number of shares at which the idle ones are removed next.
+    /// Idle accounts are removed the next time that the map reaches this size.
     sweep_at: usize,
 }
 
@@ -86,7 +88,8 @@ impl FairShares {
         self.now() < self.0.contended_until.load(Relaxed)
     }
 
-    /// Records that an account is active. This writes nothing while only one account is.
+    /// Records that an account is active. While only one account is active, this writes to no
+    /// shared memory.
     pub(crate) fn note_active(&self, account: RecordId) {
         let bits = u128::from_le_bytes(account.0);
         let digest = u64::try_from((bits >> 64) ^ (bits & u128::from(u64::MAX))).unwrap_or(0);
@@ -145,7 +148,8 @@ impl FairShares {
             limits::ACCOUNT_EIGHTHS_ALONE * processors
         };
         let cost = time.end.saturating_sub(time.start).saturating_mul(8) / eighths;
-        // A process that was suspended measures very long polls, so the debt has a limit.
+        // Cap the debt. If the process was suspended during a poll, that poll seems very long, and
+        // the account would otherwise be slowed down for a long time.
         let latest = time.end + nanos(limits::ACCOUNT_BURST + limits::ACCOUNT_DEBT_MAX);
         let add = |paid_at: u64| Some((paid_at.max(time.start) + cost).min(latest));
         let _always_updated = share.paid_at.fetch_update(Relaxed, Relaxed, add);
@@ -157,8 +161,9 @@ impl FairShares {
         ahead.saturating_sub(limits::ACCOUNT_BURST)
     }
 
-    /// Waits until the debt is paid or `latest` has come. Even after that, the tasks leave one at a
-    /// time, so that a crowd of them cannot fill the queue of the runtime.
+    /// Waits until the debt is paid, or until `latest`. An account's tasks wait in a queue, and
+    /// each sleeps briefly even if its `latest` has passed. They therefore resume one at a time and
+    /// cannot flood the runtime's run queue.
     pub(super) async fn pause(&self, share: &AccountShare, latest: Instant) {
         if self.debt(share).is_zero() {
             return;

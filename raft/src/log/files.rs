@@ -59,7 +59,8 @@ pub trait LogFiles: fmt::Debug + Send + Sync {
     /// Any I/O error. It is then unknown which changes are durable.
     fn sync_folder(&self) -> io::Result<()>;
 
-    /// Durably notes, outside the segments, the number of a segment that has become durable.
+    /// Durably stores the newest segment's number in a separate file, so that recovery notices if
+    /// that segment goes missing. The segment must already be durable.
     ///
     /// # Errors
     /// Any I/O error.

@@ -2,7 +2,8 @@
 //!
 //! - An invalid batch is a torn tail only if it is in the last segment and no valid batch follows
 //!   it. Anything else is corruption, and recovery fails.
-//! - A segment supersedes all batches in earlier segments from its own first batch number onwards.
+//! - If a segment starts with batch number n, batches n and later in earlier segments are ignored:
+//!   the segment *supersedes* them.
 //! - The last valid batch may never have been synced, so it is held back for the caller to rewrite.
 
 use std::collections::BTreeMap;
@@ -196,7 +197,8 @@ impl Recovery {
             .collect();
     }
 
-    /// Holds back the newest batch and replays the previous one.
+    /// Replays the batch that was held back, and holds back this one instead. The last batch of the
+    /// log thus stays unreplayed, because it must be rewritten first.
     fn hold(&mut self, batch: HeldBatch) -> Result<(), LogError> {
         if let Some(held) = self.last.replace(batch) {
             self.replay_batch(&held.body, held.segment, held.offset)?;
@@ -348,7 +350,8 @@ fn next_batch(
     }
     let mut later = offset + u64::from(sector);
     while let Some(rest) = at(later).filter(|rest| rest.len() >= HEAD_BYTES) {
-        // A lower number can only come from payload bytes that look like a batch.
+        // Ignore a match with a lower number than expected. It can only be payload bytes that
+        // happen to look like a batch.
         if let Some(found) =
             find_batch(rest, segment.header.salt).filter(|found| found.number >= expected)
         {

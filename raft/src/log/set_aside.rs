@@ -69,7 +69,8 @@ impl SpaceReserve {
         }
         let wanted =
             SET_ASIDE_BYTES.min(space.total / SET_ASIDE_DIVISOR) / PIECE_BYTES * PIECE_BYTES;
-        // Do not reserve space while other writes may be rejected for lack of it.
+        // Grow the reserve only if there is plenty of free space, so that growing it never causes
+        // other writes to be rejected.
         let has_plenty = space.free >= space.total / 8 + wanted;
         if self.length()? >= wanted || !has_plenty {
             return Ok(());

@@ -30,7 +30,7 @@ use super::{Salt, limits, metrics as names};
 enum WriterAction {
     /// Requests are queued.
     Batch,
-    /// The log is idle, and no later batch proves yet that the last one is durable.
+    /// The log is idle. An empty batch is due, to prove to recovery that the last one was durable.
     Settle,
     /// The log has failed, or it is closing and the queue is empty.
     Stop,
@@ -46,7 +46,8 @@ pub(crate) struct LogWriter {
     pub(crate) durable: DurableState,
     pub(crate) segment: OpenLogSegment,
     pub(crate) next_number: u64,
-    /// True if no later batch proves yet that the last one is durable.
+    /// True if the last batch holds requests and no batch follows it yet, so that recovery would
+    /// have no proof that it was durable.
     pub(crate) unproven: bool,
 }
 
@@ -147,9 +148,10 @@ impl LogWriter {
         self.write(taken, true).map(|()| true)
     }
 
-    /// Writes a batch that is empty except for pending commit positions. Does so only if no batch
-    /// proves yet that the last one is durable, or if the log is closing with such positions
-    /// unwritten.
+    /// Writes a batch that holds no requests, only the commit positions that are still unwritten.
+    /// It does nothing unless one of two cases applies. First, no batch follows the last one yet:
+    /// recovery could then mistake damage to that batch for a torn tail, and one more batch rules
+    /// that out. Second, the log is closing, so unwritten commit positions would be lost.
     ///
     /// # Errors
     /// See [`Self::step`].
@@ -298,15 +300,16 @@ impl LogWriter {
         counter!(names::ENTRIES).increment(entries);
     }
 
-    /// Unlinks unneeded segments, oldest first, and publishes the resulting pressure.
+    /// Unlinks unneeded segments, oldest first, and reports how full the log is and which groups
+    /// prevent old segments from being deleted.
     ///
     /// # Errors
     /// Unlinking a file or syncing the folder failed.
     pub(crate) fn remove_oldest(&mut self) -> Result<(), LogError> {
         while let Some(oldest) = self.durable.removable() {
             assert!(oldest < self.segment.number, "cannot unlink the active segment {oldest}");
-            // An entry leaves the in-memory log before its removal is durable, so the in-memory log
-            // never needs a segment that the durable state has released.
+            // Entries are removed from memory first and on disk second. Once the durable state no
+            // longer needs a segment, nothing in memory can refer to it.
             let in_use = self.shared.memory().has_log_starting_in(oldest);
             assert!(!in_use, "cannot unlink segment {oldest}: it still has live entries");
             let name = segment::name(oldest);

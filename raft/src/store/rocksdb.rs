@@ -145,7 +145,8 @@ impl RocksShared {
         // not shrink.
         options.set_compression_type(DBCompressionType::Lz4);
         if matches!(family, Family::Tree | Family::Data) {
-            // Commands check that a key is absent before creating it, so most of their reads miss.
+            // Commands check that a key is absent before creating it, so most lookups find nothing.
+            // A Bloom filter on the write buffer makes those lookups cheap.
             options.set_memtable_whole_key_filtering(true);
             options.set_memtable_prefix_bloom_ratio(MEMTABLE_FILTER_RATIO);
         }
@@ -200,7 +201,8 @@ impl RocksStore {
     /// # Errors
     /// [`StateError::Storage`]: there is no store in the folder, or it is damaged.
     pub fn open_read_only(dir: &Path, shared: &RocksShared) -> Result<Self, StateError> {
-        // The shared cache would serve the live store's blocks, and hide damage in their files.
+        // Use a separate cache. The checkpoint shares its files with the live store, so the shared
+        // cache would serve their blocks from memory and hide damage on disk.
         let shared =
             RocksShared { cache: Cache::new_lru_cache(CHECKPOINT_CACHE_BYTES), ..shared.clone() };
         let db = DB::open_cf_descriptors_read_only(

@@ -106,7 +106,8 @@ impl WorkerHandle {
     /// Cancel safe: the amount counts only when the call returns.
     pub async fn admit(&self, amount: u64) {
         loop {
-            // The future is created first, so that it sees a change that follows the check.
+            // Subscribe before checking, so that a change of the settings right after the check is
+            // not missed.
             let configured = self.0.configured.notified();
             let Err(wait) = self.take(amount) else { return };
             let _busy = self.busy();

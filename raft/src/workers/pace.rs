@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// The unused time that a worker may catch up on. It makes up for timers that fire late.
+/// The burst allowance: a worker that has been idle may use up to this much of the time that it did
+/// not use. Without it, timers that fire late would keep the worker below its limit.
 const BURST: Duration = Duration::from_millis(100);
 /// The longest wait that one piece of work can cause.
 const WAIT_MAX: Duration = Duration::from_secs(24 * 3_600);

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use skep_placement::ids::DeviceId;
 
-/// The time for which a device counts after its last transfer began. A worker has few chunks in
-/// flight, so the devices of those alone would change all the time.
+/// The time for which a device is still reported after its last transfer began. A worker has few
+/// chunks in flight, so a list of only their devices would change all the time.
 const SHOWN_FOR: Duration = Duration::from_secs(60);
 
 /// The two ends of some transfers of shards.

@@ -42,7 +42,8 @@ async fn an_entry_that_its_leader_loses_has_an_unknown_outcome() {
     }
     let outside = outside.expect("three of four nodes have a replica");
     for attempt in 0..20 {
-        // A leader appends only if a quorum has answered recently. A write ensures that.
+        // A leader appends only if a quorum has answered recently. Write something first, so that
+        // this holds.
         make_folder(cluster.node(outside.0), &format!("a{attempt}"), 10_000 + attempt, later())
             .await
             .expect("the partition is healed");

@@ -1,4 +1,4 @@
-//! The facts that a leader reports about its group.
+//! Tests the status that a leader reports about its group.
 
 use skep_raft::wire::raft::v1::{ElectionReason, ReplicaStatus};
 

@@ -1,6 +1,7 @@
 //! Compact forms of a folder's members and of its recent changes.
 //!
-//! Invariant: a listing ends with a line of its own, so a truncated one never looks complete.
+//! Invariant: a complete listing ends with a special final line, so a truncated one never looks
+//! complete.
 
 use std::collections::BTreeMap;
 

@@ -313,8 +313,8 @@ fn with_login(view: &SystemView, subject: String) -> Result<String, Failure> {
     Ok(user.map_or(subject, |user| format!("user:{}", user.login)))
 }
 
-/// A login that looks like an id or a pattern must not be matched by a rule that is meant for other
-/// users.
+/// Returns false for a login that looks like an id or a pattern. Such a login must not be matched
+/// by a rule that is meant for other users.
 fn is_plain_login(login: &str) -> bool {
     !login.contains('<') && login.parse::<RecordId>().is_err()
 }

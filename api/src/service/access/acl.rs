@@ -146,8 +146,10 @@ impl Service {
         self.change_grants(&proof, plan, context).await
     }
 
-    /// Fails if a matching row was made for another entry of the lineage of `named`, and that entry
-    /// is still in use. Deleting the row would open that entry unnoticed.
+    /// Fails if a matching row was created for a different entry that is still in use. This happens
+    /// when that entry shares its lineage (the id prefix to which restrictions are tied) with
+    /// `named`, for example after a restore. Deleting the row would silently lift the other entry's
+    /// restrictions too.
     async fn refuse_rows_of_relatives(
         &self,
         named: EntryId,
@@ -278,7 +280,8 @@ pub(crate) fn admin_workspace(view: &SystemView, id: RecordId) -> Result<Workspa
     Ok(workspace)
 }
 
-/// Returns the admin workspaces, and an empty record under which the denials are listed.
+/// Returns the admin workspaces, plus a placeholder workspace record under which the denials are
+/// listed.
 fn editable_workspaces(view: &SystemView) -> Result<BTreeMap<RecordId, WorkspaceRecord>, Failure> {
     let denials = WorkspaceRecord { id: id_bytes(DENIALS.0), ..WorkspaceRecord::default() };
     let all = view.admin_workspaces()?.into_iter().chain([denials]);

@@ -68,7 +68,7 @@ pub(crate) struct AclRow {
     pub(super) inner: Option<AclNode>,
 }
 
-/// A test of rows. An empty list matches anything.
+/// A filter for rows. An empty list matches anything.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AclFilter {
     pub(crate) roles: BTreeSet<RecordId>,
@@ -89,7 +89,7 @@ impl AclFilter {
         // workspaces.
         let is_named_denial =
             row.action == AclAction::Deny && !self.nodes.is_empty() && !self.actions.is_empty();
-        // Listings show a root under the id of its workspace.
+        // Listings show a root under its workspace's id, so clients may name the root by that id.
         let is_named_root =
             || row.inner.is_none() && self.nodes.contains(&row.workspace.to_string());
         // A row also restricts its entry after a restore or move has given the entry a new id.

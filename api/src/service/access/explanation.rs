@@ -24,7 +24,7 @@ use crate::service::user_path::UserPath;
 const HIDDEN: &str = "A rule that you may not see applies.";
 const BY_ENTRY: &str = "A rule about the file itself applies, or the shared folder was deleted.";
 
-/// A question about the rights at a path.
+/// A request to explain a user's rights at a path.
 #[derive(Debug)]
 pub(crate) struct Inquiry {
     pub(crate) path: UserPath,
@@ -39,7 +39,7 @@ pub(crate) struct Inquiry {
 pub(crate) struct Explained {
     pub(crate) rights: u32,
     pub(crate) summary: String,
-    /// Each reason, with true if it decides the question.
+    /// The reasons. Each has a flag that is true if this reason decided the result.
     pub(crate) steps: Vec<(String, bool)>,
 }
 
@@ -207,7 +207,8 @@ impl Narrator<'_> {
         })
     }
 
-    /// Names the folder that a finding is about, using only a part of the path that the asker sent.
+    /// Names the folder that a finding is about, using only a prefix of the path that the asker
+    /// sent, so that no other folder names are revealed.
     fn location(&self, finding: &Finding) -> String {
         let path = self.place.path();
         match self.target.chain.iter().rev().position(|entry| Some(*entry) == finding.entry) {

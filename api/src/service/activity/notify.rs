@@ -1,6 +1,6 @@
-//! Tells people about a share. The share is in the system group and inboxes are not, so a node that
-//! dies between the two writes leaves the share unannounced. Its members still find it among their
-//! workspaces.
+//! Tells people about a share. The share is stored in the system group and inboxes are stored in
+//! datasource groups, so this takes two writes. If the node dies between them, nobody is notified.
+//! Its members still find it among their workspaces.
 
 use std::collections::BTreeSet;
 

@@ -1,10 +1,10 @@
 //! Tells watchers about downloads and previews.
 //!
 //! A read writes nothing, so it is not in the change feed. Each node collects its own reads, asks
-//! the datasource which of them are watched, and proposes only those.
+//! the datasource which of them are watched, and proposes notices only for those.
 //!
-//! Invariant: no read waits for this. A notice is lost if the queue is full, if the datasource does
-//! not respond, or if the node stops first.
+//! Invariant: a download never waits for its notice to be written. A notice is lost if the queue is
+//! full, if the datasource does not respond, or if the node stops first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -67,7 +67,7 @@ pub(super) async fn run(service: &Service) {
     }
 }
 
-/// Notifies the watchers of these reads. Returns the reads that had any.
+/// Notifies the watchers of these reads. Returns the reads that had at least one watcher.
 async fn report(
     service: &Service,
     datasource: DatasourceId,

@@ -108,8 +108,9 @@ impl NoticeReader<'_> {
                 None => self.finder.find(datasource, id).await?,
             };
             self.entries.insert((datasource, id), found.clone());
-            // A permanently deleted entry can no longer be checked, and may have been hidden from
-            // this reader. So report the deletion only where nothing can be hidden.
+            // The reader's rights on a permanently deleted entry can no longer be checked, and the
+            // entry may have been hidden from them. So report the deletion only in a workspace in
+            // which nothing can be hidden from this reader.
             let found =
                 found.filter(|it| it.hides_nothing || notice.kind() != NoticeKind::DeletedIn);
             let Some(found) = found.filter(|it| notice.stamp >= it.since()) else {
@@ -156,7 +157,8 @@ impl NoticeReader<'_> {
     fn actor(&self, notice: &NoticeRecord) -> Result<ActivityParty, Failure> {
         let id = record_id(&notice.actor);
         let mut user = self.caller.view().user(id)?;
-        // A read leaves no other trace, so it must not reveal a person who is otherwise hidden.
+        // Unlike a change, a read is visible nowhere else. Its notice must not name a person whom
+        // the watcher is not allowed to see.
         if notice.kind() == NoticeKind::Read {
             let known = Viewer::calling(self.caller).and_then(|viewer| viewer.holder(id));
             let is_known = if_allowed(known)?.flatten().is_some();

@@ -1,4 +1,4 @@
-//! Wakes the sockets whose room or inbox may have changed.
+//! Wakes the WebSockets whose chat room or inbox may have changed.
 //!
 //! Each Raft group keeps a small table of stamps. Every new chat message or notice increases the
 //! stamp in one slot of that table. All sockets of a node share one read of the table, so a busy
@@ -18,7 +18,7 @@ use crate::error_code::Failure;
 use crate::limits;
 use crate::service::Service;
 
-/// The latest reading of each datasource's table.
+/// The most recently read copy of each datasource's stamp table.
 #[derive(Debug, Default)]
 pub(crate) struct Signals(Mutex<BTreeMap<DatasourceId, Arc<SignalReading>>>);
 

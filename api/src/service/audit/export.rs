@@ -29,7 +29,8 @@ const HEADER: &str = "Time,MsgId,UserName,Action,NodePath,Outcome,Detail,Rule,Co
 const SHEET_ROWS: u32 = 1_048_575;
 
 impl Service {
-    /// Records an export in the audit log, and opens the lines that were written before it.
+    /// Records the export itself in the audit log, and returns a reader for the lines that were
+    /// written before that record.
     pub(crate) async fn export_audit(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -154,10 +155,11 @@ fn cells_of(record: AuditRecord) -> [String; 21] {
     .map(harmless)
 }
 
-/// Keeps a spreadsheet from running a text as a formula. Anonymous clients control some of these
-/// texts.
+/// Keeps a spreadsheet from running a text as a formula. This matters because anonymous clients can
+/// choose some of the logged texts.
 fn harmless(mut text: String) -> String {
-    // Where spreadsheets split CSV at semicolons, a cell can begin in the middle of a text.
+    // Some spreadsheets split CSV at these characters too, so a formula could also begin after one
+    // of them, in the middle of a text.
     for separator in [';', '\t', '\r', '\n'] {
         if text.contains(separator) {
             for start in ['=', '+', '-', '@', '"'] {

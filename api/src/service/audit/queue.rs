@@ -2,7 +2,7 @@
 //! batches.
 //!
 //! Invariants: no request waits for the write, no line is written twice, and lines that are dropped
-//! for lack of room or quorum are counted.
+//! because the queue is full or the group has no quorum are counted.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};

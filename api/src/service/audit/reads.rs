@@ -24,8 +24,8 @@ pub(crate) enum AuditedRead<'a> {
     Content(&'a VersionRecord),
 }
 
-/// The reads that already have a line, as hashes under a secret key. If one is evicted early, the
-/// only effect is a duplicate line.
+/// The reads that already have a line, stored as hashes that are keyed with a secret. If one is
+/// evicted early, the only effect is a duplicate line.
 #[derive(Debug, Default)]
 pub(crate) struct RecentReads {
     hasher: RandomState,

@@ -68,9 +68,10 @@ pub(crate) fn parse(query: &str) -> Result<AuditSearch, Failure> {
     Ok(search)
 }
 
-/// Limits a search to a period in Unix seconds, besides the period that it already has.
+/// Limits a search to a period in Unix seconds. If the search already has a period, the result is
+/// the intersection of both.
 pub(crate) fn narrow(search: &mut AuditSearch, seconds: std::ops::Range<u64>) {
-    // Zero would mean that the search has no such bound.
+    // A stamp of 0 means "no bound", so it must not be produced here.
     let stamp = |seconds: u64| seconds.saturating_mul(1_000_000).max(1);
     search.since = search.since.max(stamp(seconds.start));
     if search.until == 0 || stamp(seconds.end) < search.until {

@@ -1,5 +1,5 @@
-//! Finds entries by id for comments and activities, which need to know how far back the caller may
-//! look.
+//! Finds entries by id for comments and activities, which need to know how much of an entry's
+//! history the caller may see.
 
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::{DatasourceId, EntryId};

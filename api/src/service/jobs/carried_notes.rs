@@ -1,5 +1,6 @@
-//! Copies notes to the entries that a job stages: all shared notes and, for a move, the job owner's
-//! bookmarks. Other users' bookmarks stay on the source and are deleted with it.
+//! Copies notes (tags and other values attached to entries) to the entries that a job stages. It
+//! copies all shared notes and, for a move, the job owner's bookmarks. Other users' bookmarks stay
+//! on the source and are deleted with it.
 
 use bytes::Bytes;
 use skep_metadata::state::namespace::{BOOKMARK, is_reserved};

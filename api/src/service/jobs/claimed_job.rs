@@ -139,7 +139,8 @@ impl ClaimedJob {
     /// of the original request.
     pub(crate) fn commit_context(&self) -> RequestContext {
         let context = self.context().with_conditions(self.submitted.whole());
-        // A second restore would undo what was written after the first.
+        // A restore that runs twice would undo whatever users wrote after the first run, so it must
+        // be applied at most once.
         let is_restore = JobKind::of(&self.job) == Some(JobKind::Restore);
         if is_restore { context.at_most_once(self.id()) } else { context }
     }

@@ -70,7 +70,8 @@ impl TransferEndpoints {
         })
     }
 
-    /// Adds to a condition on the target that it is still in the folder that the job began with.
+    /// Extends a precondition on the target, so that it also requires the target's parent folder to
+    /// be the one that the job was queued with.
     pub(super) fn in_same_folder(&self, condition: Option<Precondition>) -> Option<Precondition> {
         let Some(folder) = self.target_folder else { return condition };
         Some(Precondition { within: vec![id_bytes(folder.0)], ..condition.unwrap_or_default() })
@@ -125,7 +126,8 @@ impl TransferEndpoints {
     ) -> Result<(), Failure> {
         let Some(condition) = self.condition.clone() else { return Ok(()) };
         if self.source.subject().instant() != 0 {
-            // The past is immutable, so a local check suffices.
+            // A past state cannot change, so the gateway can check the condition itself instead of
+            // asking the Raft group.
             let why = "the entry at that instant does not match the request's condition";
             return if may_hold(&condition, source) {
                 Ok(())

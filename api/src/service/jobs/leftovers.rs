@@ -1,5 +1,6 @@
-//! Deletes the hidden entries of stopped and failed jobs. No user can access these entries, and the
-//! job's user may have lost their rights, so the cluster deletes them in its own name.
+//! Deletes the hidden entries that stopped and failed jobs leave behind: unfinished copies, and
+//! sources of moves that were about to be deleted. No user can access these entries, and the job's
+//! user may have lost their rights, so the cluster deletes them in its own name.
 //!
 //! Invariant: only duplicates are deleted. A staged copy is hidden only while its source is in
 //! place, and the source of a move is hidden only after its copy was linked.
@@ -44,7 +45,8 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
     let Some(job) = view.job(id)?.filter(|job| ABORTED.contains(&job.state())) else {
         return Ok(());
     };
-    // A job saves its position before it hides anything.
+    // A job saves its position before it creates any hidden entry, so the position tells whether
+    // there can be leftovers.
     let position = JobPosition::parse(&job.position_json).unwrap_or_default();
     if !position.is_started() {
         return Ok(());

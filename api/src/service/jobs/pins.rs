@@ -1,7 +1,8 @@
-//! Records which entries the paths of a copy or move name when it is queued.
+//! Records the ids of the sources and of the target folder when a copy or move is queued.
 //!
-//! Invariant: a job, also one that is run again much later, transfers only those entries, and only
-//! into that folder. Another folder that has taken the name may have other readers.
+//! Invariant: a job transfers only those entries, and only into that folder, even if it is run
+//! again much later. By then the same path may lead to a different folder, which other people may
+//! be able to read.
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use crate::service::tree::{StatRequest, entry_id};
 
 impl Service {
     /// Adds the ids of the sources and of the target's folder to `parameters`. Ids that the client
-    /// has sent are kept. A path that names nothing gets no id, since an earlier job may create it.
+    /// has sent are kept. A path that does not exist yet gets no id, since an earlier job may
+    /// create it.
     pub(super) async fn pin_entries(
         &self,
         target: &Authorized<WriteTree, Place>,
@@ -35,7 +37,8 @@ impl Service {
             _ => return Ok(()),
         };
         let view = self.metadata().system(context.continued().deadline()).await?;
-        // A token's scope may name only the target itself.
+        // This can fail, because a scoped token may cover the target but not its parent folder. The
+        // folder's id is then not recorded.
         let proof = Authorized::<WriteTree, _>::decide(&view, Arc::clone(target.who()), folder);
         drop(view);
         if let Ok(proof) = proof {

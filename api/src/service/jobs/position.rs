@@ -32,8 +32,8 @@ pub(crate) struct JobPosition {
     pub stepwise: bool,
     /// The path of the last staged entry, relative to the source.
     pub after: Vec<String>,
-    /// True once the copy is complete and linked, so that only the source remains to be removed.
-    /// For a restore, true if its last step may have been applied.
+    /// True once the copy is complete and linked (visible at the target), so that only the source
+    /// remains to be removed. For a restore, true if its last step may have been applied.
     pub linked: bool,
     /// The copy's ETag when it was linked.
     pub copy_etag: Option<String>,
@@ -45,7 +45,8 @@ pub(crate) struct JobPosition {
     pub keeps_lineage: bool,
 }
 
-/// Returns true if a move to another datasource may be revealing its copy or removing its source.
+/// Returns true if a move to another datasource may have reached the phase in which it makes its
+/// copy visible and removes its source.
 ///
 /// Public: it only interprets a record that the caller already has.
 #[must_use]

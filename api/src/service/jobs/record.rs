@@ -77,7 +77,8 @@ pub struct TransferParameters {
     /// The paths to copy or move.
     #[serde(default)]
     pub nodes: Vec<String>,
-    /// The id that each of the nodes must have. An empty or missing id matches every entry.
+    /// The entry id that each path in `nodes` must have. An empty or missing id matches every
+    /// entry.
     #[serde(default, rename = "nodeIds", skip_serializing_if = "Vec::is_empty")]
     pub node_ids: Vec<String>,
     /// The target path.

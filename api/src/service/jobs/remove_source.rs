@@ -62,7 +62,8 @@ pub(super) async fn remove_source(
             Ok(_done) => return Ok(SourceRemoval::Removed),
             Err(failure) => failure,
         };
-        // A retry resolves the outcome, because the log orders it after the first attempt.
+        // We do not know whether the source was removed, so send the command again. The log orders
+        // the retry after the first attempt, so its answer settles the question.
         if refused.code == ErrorCode::Unknown {
             is_decided = false;
             continue;
@@ -92,8 +93,8 @@ pub(super) async fn remove_source(
     ))
 }
 
-/// Extends the message of a failed move: if the copy replaced a target, hiding the copy again does
-/// not bring that target back.
+/// Extends the error message of a failed move whose copy was hidden again. If the copy had replaced
+/// an existing target, the user must be told that this target was not put back.
 pub(super) fn withdrawn(mut failure: Failure, endpoints: &TransferEndpoints) -> Failure {
     if endpoints.overwrite {
         failure.detail.push_str("; if the target existed, it was deleted and can be restored");

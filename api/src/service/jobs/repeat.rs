@@ -1,7 +1,7 @@
 //! Runs a failed or stopped job again, as a new job for the remaining items.
 //!
 //! Invariant: the new job has the user, scopes, token and conditions of the old one, so it may do
-//! only what that user may do now. The administrator who repeats it lends it no rights.
+//! only what that user may do now. It does not get the rights of the administrator who repeats it.
 
 use std::sync::Arc;
 
@@ -41,7 +41,8 @@ impl Service {
                 "the job has not ended yet"
             }));
         }
-        // The original failure would tell the administrator to sign in again.
+        // Replace the authentication error. It is about the job's user, but would tell the
+        // administrator to sign in again.
         let owner = SignedIn::of_job(view, &old)
             .map_err(|_ended| conflict("the account or token that started the job has ended"))?;
         let mut job =
@@ -61,7 +62,8 @@ impl Service {
         Ok(proposed.done.job.unwrap_or(job))
     }
 
-    /// Returns the parameters of a copy or move without the items that have arrived.
+    /// Returns the parameters of a copy or move without the items that have already reached the
+    /// target.
     async fn remaining_items(
         &self,
         view: &SystemView,
@@ -73,7 +75,8 @@ impl Service {
         let position = JobPosition::parse(&job.position_json)
             .map_err(|_unknown| conflict("the job's position cannot be read"))?;
         let mut done = position.item;
-        // A job saves its position before each item, so a stopped one may have finished that item.
+        // A job saves its position before it works on an item, so it may have finished that item
+        // before it stopped. Look at the target to find out.
         if let (Some(target), Some(node)) = (&position.target, parameters.nodes.get(done)) {
             let source = EntryId::try_from(position.source_bytes().as_ref()).unwrap_or_default();
             let results =

@@ -2,10 +2,11 @@
 //! command, the restore is atomic. Otherwise the job repeats the same restore in steps, each of
 //! which compares the folder again and undoes as many differences as fit.
 //!
-//! The folder itself records the progress, so any node can resume the job, and a job that fails
-//! can simply be started again.
+//! No list of remaining work is stored, because each comparison finds what is left. So any node can
+//! resume the job, and a job that fails can simply be started again.
 //!
-//! Invariant: no step follows the last one, since it would undo what users have written since.
+//! Invariant: once the final step has been applied, no further step is. It would undo what users
+//! have written since the restore finished.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +104,7 @@ fn show(running: &ClaimedJob, all: Restored) {
     running.show(permille, said);
 }
 
-/// Adds to a failure that earlier steps have changed the folder.
+/// Appends to the error that earlier steps have already restored part of the folder.
 fn partly(mut failure: Failure) -> Failure {
     failure.detail.push_str(". Only a part was restored; restore it again to finish");
     failure

@@ -1,7 +1,8 @@
 //! Chooses the job that a node starts next, so that one account's jobs do not delay another's.
 //!
-//! Most of a node's slots are kept for accounts that have no job running there. If those are taken
-//! too, the accounts take turns. Each account's jobs start in order.
+//! A node runs a limited number of jobs at once. Most of these slots are reserved for accounts that
+//! have no job running on the node yet. If all slots are in use, the waiting accounts take turns as
+//! slots become free. Each account's jobs start in order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +31,8 @@ impl JobLane {
 #[derive(Debug, Default)]
 pub(super) struct JobSchedule {
     running: BTreeMap<RecordId, JobLane>,
-    /// The number of the latest turn of each lane with waiting jobs.
+    /// For each lane with waiting jobs, the value of `turns` when it last started a job. The lane
+    /// with the lowest value has waited longest.
     last_turns: BTreeMap<JobLane, u64>,
     turns: u64,
 }

@@ -1,5 +1,6 @@
 //! Stages one item of a copy or move, entry by entry, in a hidden folder of the target datasource.
-//! One command then links it into place.
+//! One command then *links* the finished copy, that is, moves it to the target path, where it
+//! becomes visible.
 //!
 //! The ids of staged entries are derived from the job and the source entry, so a retry produces the
 //! same entries and recognizes existing ones. For each file, only the version that was current at
@@ -121,7 +122,8 @@ impl<'a> StagedCopy<'a> {
     /// Stages the missing entries and links the item.
     ///
     /// After a failure, the staged entries must stay until the job is recorded as failed. Until
-    /// then another node may resume it, and would skip the entries that its position covers.
+    /// then another node may resume it, and that node assumes that all entries up to the saved
+    /// position are already staged.
     pub(super) async fn build(mut self, position: &mut JobPosition) -> Result<(), Failure> {
         self.planned.count(self.source);
         self.check_room().await?;
@@ -134,8 +136,9 @@ impl<'a> StagedCopy<'a> {
             self.notes([(&[][..], self.source)]).await?;
         }
         self.renew().await?;
-        // Read the target before the source. If another move has put its copy at the target, that
-        // copy then cannot be newer than ours.
+        // Read the target before the source. If a concurrent move of the same source has put its
+        // copy at the target, that copy was then made from a state no newer than the one we read,
+        // so we never replace a newer copy.
         let seen = self.target_as_seen().await?;
         if self.endpoints.removal.is_some() {
             // Linking may replace the target, so a move that cannot remove its source must fail
@@ -188,8 +191,9 @@ impl<'a> StagedCopy<'a> {
                 &context,
             )
             .await?;
-        // Count only the walk from the top. A subfolder is walked separately only while catching
-        // up, and may already have been counted under its old name.
+        // Count entries only when walking from the item's root. A subfolder is walked separately
+        // only while catching up with changes to the source, and its entries may already have been
+        // counted under its old name.
         if folder.is_empty() {
             self.planned.count_page(&page.entries);
             self.check_room().await?;
@@ -302,7 +306,8 @@ impl<'a> StagedCopy<'a> {
             return self.share_version(names, entry).await;
         }
         let command = CopyEntry {
-            // A lookup by id would follow the file to places that the user may not read.
+            // Address the source by path. A lookup by id would still find the file after it was
+            // moved to a folder that the user may not read.
             from: Some(self.endpoints.source.subject().entry()),
             to: Some(self.built_path(names)),
             seed: id_bytes(self.derived("share", &entry.entry)),

@@ -1,5 +1,6 @@
 //! The stored form of a request's lock tokens and conditions. A job keeps them in its record and
-//! attaches them to its commands, so that they are evaluated when those are applied.
+//! attaches them to its commands, so that the state machine evaluates them when it applies each
+//! command.
 
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{EntryPath, Precondition, StateList, StateTest};
@@ -8,8 +9,8 @@ use skep_placement::ids::EntryId;
 use crate::request_conditions::{RequestConditions, shown, token_of};
 use crate::service::id_bytes;
 
-/// Lock tokens, a fencing number and state lists. This is a stored format, so fields may only be
-/// added.
+/// Lock tokens, a fencing number and state lists (the conditions of a WebDAV `If` header). This is
+/// a stored format, so fields may only be added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct StoredConditions {
@@ -122,7 +123,8 @@ impl From<Precondition> for StoredPrecondition {
             etags_none,
             unmodified_since,
             fence,
-            // Only WebDAV stores conditions, and it cannot express these.
+            // Only WebDAV requests store preconditions in a job, and WebDAV has no way to set these
+            // fields, so they are not stored.
             entry: _,
             within: _,
         } = condition;

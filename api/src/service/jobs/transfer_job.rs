@@ -158,8 +158,9 @@ async fn begin(
     if endpoints.is_across() {
         endpoints.check_removable(running).await?;
     }
-    // A copy that may overwrite its target is always staged. As a single command, its retry would
-    // overwrite its own result, whereas a staged copy is linked only once.
+    // A copy that may overwrite its target is always staged. If it were a single command, a retry
+    // would overwrite the copy that the first attempt made, whereas a staged copy is linked only
+    // once.
     position.stepwise = endpoints.overwrite && endpoints.removal.is_none();
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
@@ -345,8 +346,9 @@ async fn move_across(
             }
             Ok(SourceRemoval::Changed) => (!is_folder(source)).then(source_changed),
             Ok(SourceRemoval::Elsewhere) => {
-                // Keep the copy, because it may be the only one left. A second move of the same
-                // source may have removed the source after our copy replaced that move's copy.
+                // Keep the copy, because it may be the only one left. If two moves of this source
+                // ran at once, our copy may have replaced the other move's copy, and the other move
+                // may then have removed the source.
                 let why = "somebody else moved or deleted it during the move; the copy was kept";
                 return Err(Failure::new(ErrorCode::Conflict, why));
             }
@@ -426,9 +428,9 @@ async fn step_and_verify(
     if there.is_some_and(|there| entry_id(&there) == wanted) { Ok(()) } else { Err(failure) }
 }
 
-/// Predicts the id that the state machine assigns to a copy made with this job's seed. It is only
-/// used for comparison: if the two derivations diverged, a finished copy would be reported as a
-/// name collision.
+/// Predicts the id that the state machine assigns to a copy made with this job's seed. The id is
+/// only used to recognize a finished copy. If this function ever disagreed with the state machine,
+/// a finished copy would be reported as a name collision.
 pub(super) fn copied_entry(job: RecordId, item: usize, source: EntryId) -> EntryId {
     let mut hasher = FileHasher::new();
     hasher.update(&derived_id(job, item, "copy", b""));

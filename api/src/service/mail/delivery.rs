@@ -1,8 +1,8 @@
 //! Hands queued mail to the SMTP server. Every node does this. A node first claims a mail (reserves
 //! it for a limited time), so that two nodes do not send it at once.
 //!
-//! Invariant: a mail leaves the queue only after the server has accepted it, or when it is given
-//! up. A node that dies in between causes a duplicate, never a loss.
+//! Invariant: a mail leaves the queue only after the server has accepted it, or when we give up on
+//! it. A node that dies in between causes a duplicate, never a loss.
 
 use std::net::Ipv4Addr;
 

@@ -35,7 +35,8 @@ const OWNER: &str = "skep:owner";
 const SIGNED_IN: &str = "skep:signed_in";
 /// The time at which the latest session began, in seconds since the Unix epoch.
 const LAST_SIGN_IN: &str = "skep:last_sign_in";
-/// The stamp of the record. It is an attribute, so that every client sends it back.
+/// The stamp of the user's record. It is exposed as an attribute because clients send all
+/// attributes back with an update.
 const REVISION: &str = "skep:revision";
 
 /// Returns the attributes of a visible user that the viewer may see.

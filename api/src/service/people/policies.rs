@@ -12,7 +12,7 @@ use crate::service::identity::record_id;
 
 impl Viewer {
     /// Returns the list to store if the viewer replaces the object's rows by `sent`, or `None` if
-    /// that changes nothing. Computed rows stay, whether or not they are sent.
+    /// that changes nothing. Rows that the server computes are kept, whether or not they are sent.
     pub(crate) fn changed_policies(
         &self,
         object: &Visibility,

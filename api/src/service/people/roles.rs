@@ -118,8 +118,8 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
     change(caller, plan).await
 }
 
-/// Returns true if a change only takes the viewer out of a team that it may leave. Leaving must
-/// not be a way around a security policy.
+/// Returns true if a change only takes the viewer out of a team that it may leave. A user may not
+/// leave a team in order to escape a security policy that applies to it.
 fn is_leaving(viewer: &Viewer, sent: &TeamChange) -> Result<bool, Failure> {
     let ([], [name]) = (sent.add.as_slice(), sent.remove.as_slice()) else { return Ok(false) };
     let own = viewer.subjects.user;
@@ -177,7 +177,8 @@ pub(super) fn replacement(
     Ok((set != unchanged).then_some(set))
 }
 
-/// Keeps anyone but administrators from deciding whom a security policy affects.
+/// Refuses to let a non-administrator delete a team or change its members if a security policy
+/// names the team. That would change whom the policy applies to.
 fn check_not_in_policy(viewer: &Viewer, team: RecordId) -> Result<(), Failure> {
     if viewer.is_admin() || !Rules::of(&viewer.view)?.name_role(team) {
         return Ok(());

@@ -47,7 +47,8 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
         let checked = authenticator.by_password(&form.login, old, caller.sign_in_context()).await?;
         plan.confirmed = Some(checked.identity().revision);
     }
-    // Refuse what can be refused before the new password is hashed, which is expensive.
+    // Plan the command once before hashing the new password. Hashing is expensive, so an invalid
+    // request should fail first.
     plan.command(&viewer)?;
     if !viewer.is_admin() && plan.stored(&viewer)?.is_none() {
         // Attempts are rate-limited, because each one reveals whether a login is free.
@@ -96,7 +97,7 @@ impl UserPlan<'_> {
         let is_confirmed = viewer.user.id == was.id && self.confirmed == Some(was.revision);
         let edit = AttributeEdit { viewer, was: &was, is_confirmed };
         let mut user = edit.apply(&self.form.attributes)?;
-        // A user's new external user is always in the root group.
+        // An external user who is created by a non-administrator is always put in the root group.
         if let Some(path) = self.form.group_path.as_ref().filter(|_| viewer.is_admin() || !is_new)
             && path.trim_matches('/') != viewer.view.group_path(group_of(&was))?.trim_matches('/')
         {
@@ -174,7 +175,8 @@ impl UserPlan<'_> {
             user: edit.was.id.clone(),
             password_phc: self.password_phc.clone(),
             revision_was: if is_own { edit.was.revision } else { 0 },
-            // An account whose password an administrator resets may have been stolen.
+            // If an administrator resets the password, also revoke the tokens, because the account
+            // may have been stolen.
             end_tokens: !is_own,
         }))
     }

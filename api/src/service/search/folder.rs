@@ -110,10 +110,11 @@ impl SearchedFolder {
         }
         let (top, below) = (self.proof.subject(), found.names.get(self.chain.len() - 1..)?);
         let place = top.with_path(top.path().descendant(below).ok()?);
-        // The words of an older version must not match: the caller may not be allowed to see it.
+        // Drop a candidate if the index matched an older version, because the caller may not be
+        // allowed to see that version's text.
         let entry = found.entry.filter(|entry| entry.version == hit.version)?;
-        // A shared file can be its own result. A root folder cannot, because the caller may not see
-        // its real name.
+        // If the searched root is a shared file, it can be a result itself. A root folder cannot,
+        // because the caller may not see its real name.
         let is_top_folder = below.is_empty() && entry.kind() != EntryKind::File;
         let is_recycled = place.is_in_recycle_bin() && !top.is_in_recycle_bin();
         (!is_top_folder && !is_recycled).then_some((entry, place))

@@ -84,7 +84,8 @@ impl PastSearch<'_> {
         Ok(())
     }
 
-    /// Adds those entries that match. One that several workspaces show keeps its first place.
+    /// Adds those entries that match. If several workspaces show the same entry, the path that was
+    /// found first is kept.
     fn keep_best(&mut self, seen: Vec<(Entry, Place)>) {
         let (found, matches) = (&mut self.outcome.found, self.terms.name_test());
         found.extend(seen.into_iter().filter(|(entry, _)| matches(entry)));

@@ -1,8 +1,8 @@
 //! Answers "what would this rule have done?" from the audit log. Nothing is stored.
 //!
 //! The request behind each audit line is evaluated twice, with and without the draft. Both use the
-//! recorded facts of the request, but today's roles and files. Policy groups on grants are not
-//! tried.
+//! recorded facts of the request, but today's roles and files. Policy groups that are attached to
+//! grants are not covered.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -185,7 +185,8 @@ fn default_label(viewer: &Viewer, cell: &Share) -> Result<String, Failure> {
     Ok(names.join(", "))
 }
 
-/// Derives a slug from a label. Its ending is random, so it does not reveal other cells.
+/// Derives a slug from a label. The suffix is random, because a counter would reveal that other
+/// cells have the same label.
 fn free_slug(caller: &Caller, label: &str) -> Result<String, Failure> {
     let start = label.chars().take(limits::CELL_NAME_CHARACTERS).collect::<String>();
     let start = start.to_ascii_lowercase();

@@ -79,8 +79,9 @@ impl Service {
         }
     }
 
-    /// Removes the count of a deleted link or recipient. The command carries the new revision of
-    /// rights, so a download that was authorized before the deletion cannot start the count again.
+    /// Removes the count of a deleted link or recipient. The command also tells the group that
+    /// rights have changed. The group then rejects downloads that were authorized before the
+    /// deletion, which would otherwise recreate the count.
     pub(super) async fn forget_downloads(
         &self,
         link: &WorkspaceRecord,

@@ -1,7 +1,8 @@
 //! Hands over the personal files and the shares of a user who leaves, or ends the shares.
 //!
-//! The user is disabled first, so nothing new appears. Every later step finds its work in the
-//! stored state, so an interrupted hand-over is finished by sending the same request again.
+//! The user is disabled first, so they cannot create further files or shares. Every later step
+//! looks up what remains to be done, so an interrupted hand-over is finished by sending the same
+//! request again.
 
 use bytes::Bytes;
 use skep_metadata::keys::OwnedKind;
@@ -46,7 +47,8 @@ pub(crate) async fn run(
     if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
         return Err(bad("the heir must be another enabled user who is not external"));
     }
-    // The steps look alike, so an idempotency key would replay the first one forever.
+    // Drop the idempotency key. With it, later commands would be mistaken for retries of the first
+    // one and never applied.
     let (service, context) = (caller.service(), caller.context().aside().once());
     let disable = UserChange { disabled: Some(true), ..UserChange::default() };
     service.change_user(caller.administer()?, login, disable, &context).await?;
@@ -81,8 +83,9 @@ pub(crate) async fn run(
     }
 }
 
-/// Returns the shares that would stay open although a root has left the user's home folder. The
-/// root may be in the heir's home folder, where the hand-over would make it reachable again.
+/// Returns the shares that would stay open although one of their roots was moved out of the user's
+/// home folder. If that root is now in the heir's home folder, the hand-over would make the share
+/// work again and expose it.
 async fn strayed_shares(caller: &Caller, step: &HandOver) -> Result<Vec<Bytes>, Failure> {
     let mut open: Vec<_> = step.kept_cells.iter().map(|cell| record_id(cell)).collect();
     if step.keeps_links {

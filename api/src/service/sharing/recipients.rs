@@ -1,4 +1,5 @@
-//! The named recipients of a public link. Each has the address `<hash>.<id>`, and a download count.
+//! The named recipients of a public link. Each has a download count and a personal URL, which ends
+//! in the *address* `<hash>.<id>`.
 //!
 //! Invariant: the id of a recipient is as secret as the hash, because it gives access.
 
@@ -8,7 +9,7 @@ use skep_metadata::wire::meta::v1::{LinkRecipient, LinkRecord, WorkspaceRecord};
 use crate::app::Caller;
 use crate::service::identity::record_id;
 
-/// Ends the hash in an address. A hash cannot contain it.
+/// The character between the hash and the recipient's id in an address. A hash cannot contain it.
 const SEPARATOR: char = '.';
 
 /// Returns the hash with which an address begins.

@@ -60,7 +60,7 @@ pub(super) async fn resolve(
             Some(_) => entry_id(&stat(caller, parent).await?),
             None => entry_of(&parent.root_record().entry),
         };
-        // The root of a workspace is not offered, because it contains the recycle bin.
+        // The root folder of a workspace cannot be shared, because it contains the recycle bin.
         if !above.contains(&from_root) {
             continue;
         }

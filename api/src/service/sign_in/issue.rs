@@ -1,7 +1,8 @@
 //! Generates and stores the tokens and tickets of a session.
 //!
-//! These commands carry no idempotency key: secrets are not stored, so no answer can be replayed,
-//! and each guess of a one-time code must count.
+//! These commands carry no idempotency key, for two reasons. Secrets are not stored, so a retry
+//! could not be given the original answer. And each guess of a one-time code must be counted, even
+//! if it repeats an earlier one.
 //!
 //! A *ticket* is a secret that cannot authenticate a request, and is only exchanged ("spent") for
 //! tokens or further tickets.

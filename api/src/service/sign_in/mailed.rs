@@ -1,7 +1,8 @@
 //! Password resets and invitations: secrets (*tickets*) that arrive by mail and can be used once to
 //! set a password.
 //!
-//! Invariant: such a ticket signs nobody in, so a stolen mailbox does not bypass a second factor.
+//! Invariant: using such a ticket sets the password but does not sign the user in, so a stolen
+//! mailbox does not bypass a second factor.
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
@@ -35,7 +36,8 @@ impl Service {
         let settings = settings_of(&view)?;
         authenticator.count_reset(context.remote)?;
         let user = view.user_by_login(login)?;
-        // An unconfirmed address may be that of the person who created the account.
+        // Do not mail a reset link to an unconfirmed address. It may belong to the person who
+        // created the account rather than to its user.
         let user = user.filter(|user| {
             !user.disabled && !user.password_phc.is_empty() && !user.email_unconfirmed
         });
@@ -50,7 +52,7 @@ impl Service {
             Err(failure) if failure.is_fault() || failure.code == ErrorCode::TooBusy => {
                 Err(failure)
             }
-            // A rejection would show that the account exists.
+            // Report success anyway, because an error would reveal that the account exists.
             _ => Ok(()),
         }
     }

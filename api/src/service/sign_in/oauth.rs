@@ -41,7 +41,8 @@ impl Service {
         context: &RequestContext,
     ) -> Result<ClientTokens, Failure> {
         steps::check_renewable(view, proof.subject().0)?;
-        // Signing comes first, so that a failure leaves the ticket unspent.
+        // Sign the ID token before using up the ticket, so that the client can retry if signing
+        // fails.
         let claims = id_token::claims(&proof, view, ticket, issuer)?;
         let id_token = self.signing_key(context).await?.sign(&claims)?;
         let (parent, oauth_scope) = (&ticket.record, ticket.details().oauth_scope);
@@ -85,7 +86,8 @@ impl Service {
     /// Ends the session of a token, or of a code or refresh token of any age. Does nothing if there
     /// is no such session.
     ///
-    /// Public: the secret is the proof, and it can only take rights away.
+    /// Public: knowing the secret is sufficient authorization, and this call can only take rights
+    /// away.
     pub(crate) async fn revoke_session(
         &self,
         secret: &Secret,

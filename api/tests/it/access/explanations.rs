@@ -1,4 +1,4 @@
-//! Tests of the questions "why?" and "who?".
+//! Tests the calls that explain why a user has or lacks a right, and who has access to an entry.
 
 use serde_json::{Value, json};
 

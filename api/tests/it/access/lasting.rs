@@ -411,7 +411,8 @@ async fn saving_by_rename_keeps_the_links_and_cells_of_a_file() {
     let step = json!({"Type": "MOVE", "Path": from, "Target": to, "Overwrite": true});
     node.call_as(ana, "POST", "/a/tree/batch", json!({"Operations": [step]})).await;
     assert_eq!(download().await.text(), "batch");
-    // A restricted file keeps its restriction instead, and is not published.
+    // If the moved file is restricted, it keeps its restriction and does not take over the public
+    // link of the file that it replaces.
     office.set(&bob.id, "deny", "common-files/pay.txt").await;
     office.play(ana, "MOVE ~/pay.txt ~/f.txt 204").await;
     office.play(bob, "GET ~/f.txt 404").await;

@@ -1,4 +1,4 @@
-//! Tests that a move to another datasource does not lose what is hidden from its user.
+//! Tests that a move to another datasource does not lose entries that the moving user cannot see.
 
 use super::Office;
 

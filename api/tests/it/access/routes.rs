@@ -132,7 +132,8 @@ impl Scene {
         let mut socket = self.server.connect(url).await;
         let subscribe = json!({"@type": "subscribe", "jwt": who.token}).to_string();
         let next = if message.is_empty() { Message::Ping("ready?".into()) } else { message.into() };
-        // Both leave in one write, before the server can have closed the socket.
+        // Send both messages in one write. Otherwise the server could reject the subscription and
+        // close the socket before the second is sent.
         socket.feed(subscribe.into()).await.expect("the socket is open");
         socket.send(next).await.expect("the socket is open");
         let text = loop {
@@ -148,7 +149,7 @@ impl Scene {
     }
 }
 
-/// Returns the callers of the first four columns.
+/// Returns the callers of the table's first four columns: anonymous, expired, revoked and locked.
 async fn invalid_callers(office: &Office) -> [Person; 4] {
     let Office { node, admin, .. } = office;
     let named =

@@ -1,4 +1,5 @@
-//! The node around the API of a test. It is always ready, and converts files in this process.
+//! A fake [`NodePort`], the interface through which the API calls the rest of the node. It is
+//! always ready, and converts files in this process.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

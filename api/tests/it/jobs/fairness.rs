@@ -23,7 +23,8 @@ async fn one_users_stuck_jobs_do_not_delay_anothers() {
         stuck.push(begin(&node, &admin, "copy", &parameters).await);
     }
     node.eventually("two reads", async || node.chunks.reads.load(Ordering::Relaxed) >= 2).await;
-    // A copy within a datasource reads no bytes.
+    // Alice's job must still get a slot. It can finish although reads are blocked, because a copy
+    // within a datasource reads no bytes.
     assert_eq!(run(&node, &alice, "copy", &copy_to("common-files/b")).await["Status"], "Finished");
     node.chunks.held.send_replace(false);
     for job in stuck {

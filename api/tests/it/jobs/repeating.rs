@@ -91,7 +91,7 @@ async fn an_item_that_arrived_just_before_the_stop_is_not_repeated() {
         let worker = node.start_worker();
         assert_eq!(end_of(&node, &token, &name).await["Status"], "Finished");
         worker.stop().await;
-        // This puts the job back to the position that it saved before the item.
+        // Reset the job to the position that it saved before it processed the item.
         node.skip_seconds(2).await;
         let position_json = json!({"target": target, "source": source}).to_string();
         let claim = ClaimJob { job: id.0.to_vec().into(), node: 1, lease_seconds: 60 };

@@ -1,4 +1,4 @@
-//! The members of a cell, and the visibility of its card.
+//! The members of a cell, and who may see the cell's settings (its card).
 
 use serde_json::{Value, json};
 

@@ -98,7 +98,8 @@ async fn ten_wrong_codes_close_the_second_step_for_ten_minutes() {
     let closed = answer_step(&node, &page, ("code", &recovery[0])).await;
     assert!(closed.text().contains("Try again in 10 minutes"), "{}", closed.text());
     assert_eq!(sign_in_with(&node, &recovery[0]).await, 429, "a new ticket does not help");
-    // A gateway may have compared a right guess before the tenth wrong one was applied.
+    // A gateway may have verified a correct code just before the tenth wrong one was applied. The
+    // state machine must still refuse it, so propose that command directly.
     let user = RecordId([1; 16]);
     let factor = node.metadata.system_stale().factors(user).unwrap().unwrap().factors.remove(0).id;
     let right =

@@ -79,7 +79,8 @@ impl Collection {
                         actions.push(Action::ProposeCopy(content));
                     }
                 }
-                // Only readers depend on the grace period.
+                // The grace period only protects readers, so the age of a condemned content matters
+                // only to them.
                 Content::Condemned { age, .. }
                     if age >= GRACE || !self.rules.grace || !self.rules.cast.reader =>
                 {

@@ -35,7 +35,8 @@ impl SegmentLog {
             accepted.retain(|id| {
                 state.numbers[*id as usize] < segment.first || self.rules.start != Start::NewSegment
             });
-            // Recovery sees only stored bytes, so ignore batches that left no trace.
+            // The model remembers every batch that was written, but real recovery sees only stored
+            // bytes. So ignore the batches of which no byte was stored.
             let seen: Vec<_> = segment
                 .batches
                 .iter()

@@ -1,7 +1,8 @@
 //! Reads and writes registers and files.
 //!
-//! A content begins with its number, which determines its length and all its other bytes. A reader
-//! can therefore check every byte, even if the download breaks off.
+//! Each write has a unique number. The content begins with that number, and its length and all its
+//! other bytes are derived from it. A reader can therefore check every byte, even if the download
+//! breaks off.
 
 use std::time::Duration;
 

@@ -35,7 +35,7 @@ impl Handbook {
                 .replace("TOKEN", token.trim());
             let mut command = shell(&format!("timeout {} {here}", LIMIT.as_secs()));
             command.current_dir(cluster.folder(index)).env("SKEP_CONFIG", "skep.toml");
-            // Unlike a person, the test can be faster than the cluster notices a fault.
+            // Retry, because the test may run the command before the cluster has noticed the fault.
             let output = wait_for(line, LIMIT, async || match output_of(&mut command) {
                 // An earlier attempt has recovered the group, but gave up waiting for its leader.
                 Err(why) if line.ends_with("--yes") && why.contains("has a quorum") => Ok(why),

@@ -31,7 +31,8 @@ fn lacks_failpoints(test: &str) -> bool {
     lacks
 }
 
-/// One node plays every part, so the same move meets each failpoint in turn.
+/// The cluster has one node, which therefore runs every step of the move. A single move can thus be
+/// crashed at each failpoint in turn.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_resumes_after_a_crash_at_every_step() {
     if lacks_failpoints("a_move_resumes_after_a_crash_at_every_step") {

@@ -101,7 +101,8 @@ async fn the_last_copy_of_a_state_is_kept() {
     let mut others = Oracle::default();
     others.put(&cluster.client(0), "/personal-files/other", 10_000).await;
     assert_eq!(others.acknowledged(), 1, "the other groups and the device still work");
-    // The same flip undoes the damage, which shows that nothing was discarded.
+    // Flipping the same bit again undoes the damage. That works only if the node has kept its
+    // damaged state instead of discarding it.
     cluster.kill(0);
     damage(&cluster, 0, FILES, "MANIFEST");
     cluster.start_again(0).await;
@@ -117,7 +118,8 @@ async fn a_rebuild_survives_a_crash_at_any_step() {
     for step in STEPS.iter().filter(|step| step.starts_with("rebuild-")) {
         cluster.kill(2);
         damage(&cluster, 2, FILES, "MANIFEST");
-        // The copy will be ahead of the node's log.
+        // Write while the node is down, so that the state it copies from a peer is ahead of its
+        // log.
         store(&cluster, 0, &mut oracle, 5, 1_000).await;
         cluster.start_armed(2, &format!("{step}:1"));
         cluster.wait_ended(2, LIMIT).await;

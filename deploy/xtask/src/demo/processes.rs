@@ -92,7 +92,8 @@ mod tests {
         let mut child = called_skep(ours.path());
         let pid = i32::try_from(child.id()).expect("process ids are small");
         let started = Instant::now();
-        // Between fork and exec, the shell's children have the shell's command line.
+        // Retry for a while: between fork and exec, the shell's children have the same command line
+        // as the shell, and so are found too.
         while of_folder(ours.path()) != [pid] && started.elapsed() < Duration::from_secs(10) {
             thread::sleep(POLL);
         }

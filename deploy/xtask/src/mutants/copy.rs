@@ -1,8 +1,9 @@
 //! The copy of the workspace that contains the bugs.
 //!
 //! It is built into the usual target folder, to share the builds of the dependencies. Invariant:
-//! **no ordinary build can pick up a bug.** The copy has another version number, so cargo keeps its
-//! crates apart, and it builds no program that could replace `debug/skep`.
+//! **no ordinary build can pick up a bug.** The copy has a different version number, so cargo never
+//! confuses its crates with the real ones. It also builds no program that could overwrite
+//! `debug/skep`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};

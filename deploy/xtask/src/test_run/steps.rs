@@ -115,7 +115,8 @@ pub(crate) fn cargo(
 ) -> Result<bool, Fault> {
     let mut command = target::cargo()?;
     command.args(arguments).env("SKEP_SKIPPED_LOG", skipped_log);
-    // Changing `PATH` itself could make cargo rerun build scripts.
+    // Pass the tools' folders in a separate variable, because changing `PATH` itself could make
+    // cargo rerun build scripts.
     command.env("SKEP_TOOLS_PATH", deployment_tools::search_path()?);
     count_tests(command, options, counts)
 }

@@ -129,7 +129,7 @@ async fn restored_metadata_finds_the_shards_that_have_moved_since() {
     file.assert_readable(file.group.file("f")).await;
     sweep(&file.rig, &file.group, DATASOURCE).await;
     assert_eq!(file.free(u64::MAX).await, [4, 5, 6], "the only copies are kept");
-    // The damage worker would forward what the reader has found.
+    // Report the damage to the group, as the damage worker would do with the reader's findings.
     let meta::StoredChunk { chunk, instance, .. } = file.stored[0];
     let damage = meta::ReportDamage { chunk, instance, missing: 0b111, revision: Some(0) };
     file.group.apply(content_command(meta::content_command::What::ReportDamage(damage))).unwrap();

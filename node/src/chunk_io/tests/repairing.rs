@@ -102,7 +102,8 @@ async fn the_second_chunk_of_a_file_is_verified_and_rebuilt() {
 
 #[tokio::test]
 async fn a_chunk_is_rebuilt_from_a_device_that_only_serves_reads() {
-    // The second mask is that after the failed device's grace period.
+    // In the second mask, the shard on the failed device is marked as missing too, as it is after
+    // the device's grace period.
     for missing in [0b010, 0b011] {
         let rig = Rig::new(&Settings::default());
         let (stored, failed) = (rig.store(&large()).await, rig.set[0]);

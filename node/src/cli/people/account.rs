@@ -84,7 +84,8 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
     | RemoveFactors(user)
     | HandOver { user, .. }) = command;
     let (target, name) = (&user.target, encoded(&user.login));
-    // This also keeps a PUT from creating a user whose login was mistyped.
+    // Fetch the user first. This fails for a mistyped login, for which the PUT below would create a
+    // new user.
     let record = target.get(&format!("/a/user/{name}"))?;
     let put = format!("PUT /a/user/{name}");
     let (call, body, done) = match command {

@@ -133,7 +133,8 @@ impl RoleKind {
     /// Returns the id of the only role or team that has this name or id.
     pub(super) fn id_of(self, target: &RestTarget, name: &str) -> Result<String, CliError> {
         let mut found = self.all(target)?;
-        // Users choose the names of teams, so a name that looks like an id must not shadow that id.
+        // If the text looks like an id, match only ids. Users choose the names of teams, and could
+        // otherwise name a team after another team's id to be picked in its place.
         let field = if uuid::Uuid::try_parse(name).is_ok() { "Uuid" } else { "Label" };
         found.retain(|role| role[field] == name);
         let noun = self.noun();

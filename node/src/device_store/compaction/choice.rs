@@ -37,7 +37,8 @@ impl SegmentCandidate {
 #[derive(Clone, Copy, Debug)]
 struct Tombstones {
     bytes: u64,
-    /// The number of removed segments at that time. Only a removal makes tombstones obsolete.
+    /// The number of segments that had been removed at the time of that scan. A tombstone becomes
+    /// obsolete only when a segment is removed, so the scan stays valid until this number changes.
     removed: u64,
 }
 
@@ -66,8 +67,8 @@ impl SegmentPicker {
         self.failed.insert(number, Instant::now());
     }
 
-    /// Returns the segment whose compaction is unfinished, or else the oldest worthwhile one. There
-    /// must be room for its copies.
+    /// Returns the segment whose compaction is unfinished, or else the oldest one that is worth
+    /// compacting. A segment is returned only if the disk has room for copies of its live records.
     pub(super) fn next(&mut self, shared: &DeviceContext) -> io::Result<Option<u64>> {
         let space = shared.files.space(&shared.folder)?;
         let candidates = self.candidates(shared);

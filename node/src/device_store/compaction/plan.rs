@@ -49,8 +49,8 @@ impl<'a> CompactionPlan<'a> {
         Ok(self.read_to - from)
     }
 
-    /// Returns whether all scanned bytes were readable. An unreadable region could hide a
-    /// tombstone.
+    /// Returns whether all scanned bytes were readable. If not, the scan may have missed a
+    /// tombstone that must be kept.
     pub(super) fn is_complete(&self) -> bool {
         !self.scan.tail().unreadable
     }

@@ -46,7 +46,8 @@ impl RocksIndexes {
         let mut options = Options::default();
         options.create_if_missing(true);
         options.set_paranoid_checks(true);
-        // The default of 4 MiB would use up the space that lets a node start on a full disk.
+        // By default RocksDB preallocates 4 MiB for its manifest. On a full disk, that would use up
+        // the little space that the node needs to start.
         options.set_manifest_preallocation_size(0);
         options.set_block_based_table_factory(&tables);
         options.set_compression_type(DBCompressionType::Lz4);

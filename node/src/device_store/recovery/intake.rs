@@ -24,7 +24,8 @@ pub(super) struct Intake<'a> {
     events: &'a Events,
     changes: Vec<IndexChange>,
     touched: BTreeSet<ShardKey>,
-    /// This segment is replayed after the tombstones, so `deleted` remembers its deletions.
+    /// The newest large segment. It is replayed after the tombstones, so tombstones that point into
+    /// it are remembered in `deleted`.
     newest_large: Option<u64>,
     deleted: BTreeSet<Location>,
     /// Records with a valid header but a corrupt payload.
@@ -69,7 +70,9 @@ impl<'a> Intake<'a> {
         match header.kind {
             RecordKind::Shard => {
                 if self.is_deleted(location) {
-                    // If this record is a copy, its original is deleted too.
+                    // If this deleted record is a copy made by compaction, the index may still
+                    // point to the earlier original. Remove that entry too, or the shard would
+                    // reappear.
                     self.changes.extend(
                         known.filter(|known| known.location < location).map(IndexChange::Remove),
                     );
@@ -88,7 +91,8 @@ impl<'a> Intake<'a> {
                     self.deleted.insert(target);
                 }
                 self.segments.retire_number(target.segment);
-                // The process may have crashed between the deletion and the punch.
+                // Punch the payload again, in case the process crashed between writing the
+                // tombstone and punching.
                 self.segments.punch(target);
             }
         }

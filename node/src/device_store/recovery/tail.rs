@@ -162,7 +162,8 @@ fn complete_copy(
 /// Returns the offset up to which the previous process is known to have synced.
 fn synced_mark(segment: &Segment, from: u64, length: u64) -> u64 {
     let marks = SegmentScan::new(segment, from, length).filter_map(|item| match item {
-        // The writer never stores a mark beyond the record's own offset, so ignore such marks.
+        // A record cannot have been written after a sync that went beyond its own offset. So if its
+        // `synced` field says that, the value is bogus and is ignored.
         ScanItem::Record { offset, header, .. } => {
             (header.synced <= offset).then_some(header.synced)
         }

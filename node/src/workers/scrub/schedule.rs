@@ -5,7 +5,8 @@ use skep_metadata::wire::meta::v1::{ScrubPass, ScrubRecord};
 
 /// The longest interval between two comparisons of a group's replicas.
 const COMPARISON_INTERVAL_MAX: u64 = 24 * 3_600 * 1_000_000;
-/// The pause before a pass is repeated because it could not read all shards after a loss.
+/// If a device has lost records and the pass that followed could not read all shards, the pass is
+/// repeated after this pause.
 const REPEAT_PAUSE: u64 = 10 * 1_000_000;
 
 /// The inputs that determine the scrub's next step.
@@ -17,7 +18,7 @@ pub(super) struct ScrubSchedule {
     pub(super) created_at: u64,
     /// The stamp of the last request for a scrub.
     pub(super) request: u64,
-    /// The stamp of the last request that a loss of records has caused.
+    /// The stamp of the last scrub request that was made because a device lost records.
     pub(super) loss_at: u64,
 }
 

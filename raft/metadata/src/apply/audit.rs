@@ -92,7 +92,8 @@ fn record_rejection(
     if matches!(rejection.code(), RejectionCode::RightsStale | RejectionCode::TooFrequent)
         || (transaction.kind() == GroupKind::System && rejection.code() == RejectionCode::Stale)
     {
-        // The gateway reads the state again and retries, and the retry is audited instead.
+        // Do not record this rejection: the gateway will read the state again and retry, and the
+        // retry is audited instead.
         return Ok(());
     }
     let step = usize::try_from(rejection.value)
@@ -136,7 +137,8 @@ fn entry_id_at(
     })
 }
 
-/// Replaces the id of the path's base in `subject` with the base's readable path.
+/// Makes `subject` readable. A path in a command starts at a base entry, which `subject` shows as
+/// an id. This replaces that id with the entry's path.
 fn readable(
     transaction: &Transaction<'_>,
     subject: String,

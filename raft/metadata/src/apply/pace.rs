@@ -1,8 +1,10 @@
 //! Makes an account pause after its commands have kept the group busy while others were waiting.
 //!
-//! Each account has a leaky bucket of reads. The bucket is part of the state, so parallel requests,
-//! other gateways and abandoned requests do not escape it. A rejected command counts too. An
-//! account that has the group to itself pays only for very large commands.
+//! The cost of a command is the number of reads that it makes from the store. Each account has a
+//! leaky bucket that fills with this cost, even if the command is rejected. The bucket is part of
+//! the replicated state, so a client cannot avoid the pause by sending requests in parallel, using
+//! another gateway or abandoning its requests. If nobody else is waiting for the group, only very
+//! large commands add to the bucket.
 
 use crate::keys::PauseKey;
 use crate::state::limits;
@@ -20,7 +22,8 @@ const BURST: u64 = (limits::READS_WITHOUT_PAUSE / limits::READS_PER_SECOND) as u
 pub(super) fn check(transaction: &mut Transaction<'_>, command: &Command) -> Result<(), Stop> {
     let Some(command::What::Tree(tree)) = &command.what else { return Ok(()) };
     let is_large = matches!(tree.what, Some(What::Batch(_) | What::CopyEntry(_)));
-    // Rejecting the commit of a file would throw away its whole upload.
+    // Never reject `PutFile`, because that would throw away the file's whole upload. Reject other
+    // commands only if they can be large, or if others are waiting.
     if matches!(tree.what, Some(What::PutFile(_))) || !(is_large || transaction.is_contended()) {
         return Ok(());
     }
@@ -28,7 +31,8 @@ pub(super) fn check(transaction: &mut Transaction<'_>, command: &Command) -> Res
     let Some(empty_at) = transaction.get(&key)? else { return Ok(()) };
     let left = empty_at.saturating_sub(transaction.clock());
     let seconds = left.saturating_sub(BURST).div_ceil(SECOND);
-    // A longer pause means that the clock has been set back.
+    // Delete the bucket if it has drained. Also delete it if the pause exceeds the maximum, which
+    // can only happen if the clock has been set back.
     if left == 0 || seconds > limits::PAUSE_SECONDS_MAX {
         transaction.delete(&key);
     } else if seconds > 0 {
@@ -51,7 +55,8 @@ pub(super) fn count(transaction: &mut Transaction<'_>) -> Result<(), StateError>
     Ok(())
 }
 
-/// Returns `None` for the cluster's own commands, and if the time is unknown.
+/// Returns the key of the bucket of the account that is charged for the command. Returns `None` for
+/// the cluster's own commands, and if the time is unknown.
 fn key_of(transaction: &Transaction<'_>) -> Option<PauseKey> {
     let account = transaction.account().filter(|_| transaction.clock() != 0)?;
     Some(PauseKey { account })

@@ -1,7 +1,8 @@
 //! Describes how a command changed rights, for the detail of its audit line.
 //!
-//! The records that the command names are described before and after it runs, and the line shows
-//! the statements that differ. No statement contains a secret.
+//! The records that the command affects are described as a set of short statements, once before the
+//! command runs and once after. The audit line shows the statements that differ. No statement
+//! contains a secret.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ use crate::wire::meta::v1::{
     Command, IdentityCommand, WorkspaceCommand, command, identity_command, workspace_command,
 };
 
-/// The number of grants or users of one command that are described.
+/// The maximum number of grants or users that are described for one command.
 const RECORDS_MAX: usize = 1_000;
 
 /// Statements about the rights that a command may change.
@@ -25,7 +26,8 @@ const RECORDS_MAX: usize = 1_000;
 pub(super) struct Statements(BTreeSet<String>);
 
 impl Statements {
-    /// Describes the present state. It reads nothing for a command that cannot change rights.
+    /// Describes the current state of the rights that `command` may change. Reads nothing if the
+    /// command cannot change rights.
     pub(super) fn of(state: &dyn ReadState, command: &Command) -> Result<Self, StateError> {
         let mut statements = Self::default();
         if let Some(command::What::Identity(IdentityCommand { what })) = &command.what {
@@ -178,7 +180,8 @@ pub(super) fn workspace_of(command: &Command) -> Option<&Bytes> {
     }
 }
 
-/// Names users by their login, because they choose their display names themselves.
+/// Returns the name of a role for the audit log. A user is named by login, because users can set
+/// their display name to anything.
 fn name_of(state: &dyn ReadState, role: RecordId) -> Result<String, StateError> {
     Ok(match people::role_holder(state, role)? {
         Some(people::RoleHolder::User(user)) => user.login,

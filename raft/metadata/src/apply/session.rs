@@ -66,8 +66,9 @@ fn forget_answered(
     if proposal.lowest_unanswered <= session.lowest_unanswered {
         return;
     }
-    // Stored outcomes exist only within the window. Delete them by key, because a scan would have
-    // to skip the tombstones of all earlier ones.
+    // Delete the outcomes that the sender has now received. At most `SESSION_WINDOW` are stored, so
+    // delete them by key. A scan would have to skip the tombstones of all outcomes that were
+    // deleted earlier.
     let last = proposal
         .lowest_unanswered
         .min(session.lowest_unanswered.saturating_add(limits::SESSION_WINDOW));

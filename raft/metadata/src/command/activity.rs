@@ -2,8 +2,8 @@
 //! resulting notices.
 //!
 //! Invariant: one write both advances the position in the change feed and stores the notices for
-//! those changes. So each change notifies each watcher exactly once, whichever node proposes and
-//! however often.
+//! those changes. Each change therefore notifies each watcher exactly once, even if the command is
+//! proposed several times or by different nodes.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -198,7 +198,7 @@ fn schedule_mail(transaction: &mut Transaction<'_>, user: RecordId, of: &mut Par
     transaction.put(&MailDueKey { due_at: Stamp(of.mail_due_at), user }, &());
 }
 
-/// Deletes one page of a deleted user's watches and notices. The user's counters go last.
+/// Deletes one page of a deleted user's watches and notices. The user's counters are deleted last.
 pub(super) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Result<Done, Stop> {
     let watches = first_keys::<WatchByUserKey>(transaction, &user)?;
     for watch in &watches {

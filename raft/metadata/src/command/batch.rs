@@ -64,8 +64,8 @@ fn holds_still(transaction: &mut Transaction<'_>, command: &HoldsStill) -> Resul
         Some(located) if command.removable => {
             lock::check_removal(transaction, located)?;
             root::check_removal(transaction, located)?;
-            // A job moves a folder by copying it and deleting the original, so any file that the
-            // user may not download would be lost.
+            // A job moves a folder by copying it and deleting the original. The copy leaves out
+            // files that the user may not download, so refuse if there are any: they would be lost.
             reach::check_below(transaction, located, bits::DOWNLOAD, "downloaded")?;
         }
         Some(located) if command.changeable => lock::check_change(transaction, located)?,

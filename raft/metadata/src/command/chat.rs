@@ -48,7 +48,7 @@ pub(super) fn apply(
     }
 }
 
-/// Returns a command's action and subject for the audit log, which never sees a message's text.
+/// Returns a command's action and subject for the audit log. They never include a message's text.
 pub(super) fn described(command: &PeopleCommand) -> Option<(&'static str, String)> {
     let object = |room: Option<&RoomId>| room.map(|room| super::hex(&room.object));
     Some(match command.what.as_ref()? {
@@ -167,8 +167,8 @@ fn delete(transaction: &mut Transaction<'_>, command: &DeleteMessage) -> Result<
     Ok(Done::default())
 }
 
-/// Moves the actor's read mark forward. It always rests on a message, so a user can wake the room's
-/// sockets only once for each message.
+/// Moves the actor's read mark forward. Each move wakes the room's WebSockets. The mark is rounded
+/// down to the stamp of a message, so a user can cause at most one wake-up per message.
 fn read_room(transaction: &mut Transaction<'_>, command: &ReadRoom) -> Result<Done, Stop> {
     let room = room_of(command.room.as_ref())?;
     let key = ReadMarkKey { room, user: activity::actor(transaction)? };
@@ -188,7 +188,8 @@ fn announce(transaction: &mut Transaction<'_>, room: Room, posted: u64) {
     transaction.put(&SignalKey::of(room.object()), &changed_at);
 }
 
-/// Deletes a page of a room's rows. The room's record goes last, so that a sweep finds the rest.
+/// Deletes a page of a room's rows. The room's own record is deleted last, so that a later sweep
+/// still finds the room if rows remain.
 fn delete_room(transaction: &mut Transaction<'_>, room: Room) -> Result<Done, Stop> {
     if let Room::Entry(entry) = room {
         for watch in first_keys::<WatchKey>(transaction, &entry)? {
@@ -224,7 +225,7 @@ pub(super) fn delete_page<K: StateKey + 'static>(
     Ok(keys.len() == limits::PAGE_MAX)
 }
 
-/// Returns the outcome of a step of bounded work.
+/// Returns the outcome of a command that does one page of work. `more` is true if work may remain.
 pub(super) fn progress(more: bool) -> Done {
     Done { cursor: if more { vec![1].into() } else { Bytes::new() }, ..Done::default() }
 }

@@ -65,12 +65,13 @@ pub(super) fn apply(
     }
 }
 
-/// Returns what takes the place of the deleted entry, if anything does.
+/// Returns the entry that will replace the deleted one, or `None` if this is a plain deletion.
 fn replacement_of(command: &DeleteEntry) -> Option<Replacement> {
     let by = EntryId::try_from(command.replaced_by.as_ref()).ok();
     if command.replaced {
-        // The command's restrictions leave out the lineages that its batch recreates, so each of
-        // the others would be lifted, even below a related folder.
+        // A later step of the batch recreates a tree here. The gateway has already removed the
+        // entries that it recreates from the command's restrictions, so any that remain would be
+        // lost. Use `Copy`, because `Successor` would skip that check for a related folder.
         return Some(by.map_or(Replacement::Unrelated, Replacement::Copy));
     }
     by.map(Replacement::Successor)

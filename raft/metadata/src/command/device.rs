@@ -44,7 +44,8 @@ pub(super) fn create(
     check_weight(device.weight)?;
     text(&device.label, "label of the device", limits::TEXT_BYTES_MAX)?;
     let number = cluster::next(transaction, |cluster| &mut cluster.next_device)?;
-    // The new id does not tell how many devices exist, because a recovery skips ids.
+    // Count the rows to enforce the limit. The new id cannot serve as the count, because the
+    // recovery of a group skips ids.
     let devices = read::rows::<DeviceKey>(transaction.state(), &[], Direction::Forward)
         .try_fold(0, |count, row| row.map(|_device| count + 1))?;
     if devices >= DEVICES_MAX {

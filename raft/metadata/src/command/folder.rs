@@ -61,7 +61,8 @@ pub(super) fn create(
 }
 
 /// Creates a detached folder, which has no parent. Repeating the command with the same id returns
-/// the same folder with a new ETag, which lets a job fence off its earlier owners.
+/// the same folder with a new ETag. A node that takes over a job uses this to fence off the job's
+/// previous owner, which only knows the old ETag.
 pub(super) fn open_hidden(
     transaction: &mut Transaction<'_>,
     command: &OpenHidden,

@@ -1,4 +1,5 @@
-//! Grants, which give a role rights in a workspace, and denials, which close entries to a role.
+//! Grants, which give a role rights in a workspace, and denials, which block a role's access to
+//! certain entries.
 //!
 //! Invariants: a grant names an existing role and workspace. A team has grants only in cells, and a
 //! link has none.
@@ -112,7 +113,8 @@ fn admin_workspace(transaction: &Transaction<'_>, id: &[u8]) -> Result<Workspace
     Ok(record)
 }
 
-/// Validates and stores a grant. The caller must call [`check_count`] and raise the revision.
+/// Validates and stores a grant. The caller must call [`check_count`] and raise the rights
+/// revision.
 pub(super) fn write(
     transaction: &mut Transaction<'_>,
     workspace: &WorkspaceRecord,
@@ -269,7 +271,7 @@ fn remove_all(transaction: &mut Transaction<'_>, grants: &[GrantKey]) -> Result<
     Ok(())
 }
 
-/// Removes a grant. The caller must raise the revision.
+/// Removes a grant. The caller must raise the rights revision.
 pub(super) fn remove(transaction: &mut Transaction<'_>, grant: &GrantKey) {
     transaction.delete(grant);
     transaction.delete(&GrantByWorkspaceKey { workspace: grant.workspace, user: grant.user });

@@ -1,8 +1,8 @@
 //! Transfers the shares, teams and external users of a departing user to another user (the *heir*),
 //! or deletes the shares.
 //!
-//! Invariant: a user who owns a share cannot be deleted. Each step takes a bounded number of
-//! records away from the user, so steps can be repeated until none is left.
+//! Invariant: a user who owns a share cannot be deleted. Each step transfers or deletes a bounded
+//! number of the user's records, and the caller repeats the step until none is left.
 
 use skep_placement::ids::RecordId;
 
@@ -59,7 +59,8 @@ fn shares_of(
     of(OwnedKind::Link).chain(of(OwnedKind::Cell)).take(limit).map(|row| Ok(row?.0.id)).collect()
 }
 
-/// Deletes shares until the step has deleted enough rows. Returns the number of shares.
+/// Deletes shares, and stops once this step has reached its limit of deleted rows. Returns the
+/// number of shares deleted.
 fn end(transaction: &mut Transaction<'_>, shares: &[RecordId]) -> Result<usize, Stop> {
     let mut grants = 0;
     for (ended, share) in shares.iter().enumerate() {

@@ -1,6 +1,6 @@
-//! History expiry. Advances the history horizon (the earliest time that can still be read), drops
-//! older feed changes together with their history rows, and reaps permanently deleted entries,
-//! which removes their remaining rows.
+//! History expiry. Advances the history horizon (the earliest time that can still be read), and
+//! drops older feed changes together with their history rows. Also *reaps* permanently deleted
+//! entries, that is, removes the rows that they still have.
 //!
 //! Invariants:
 //! - Reads before the horizon are not served, and nothing that a later read needs is dropped.

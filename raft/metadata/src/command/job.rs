@@ -19,7 +19,8 @@ use crate::wire::meta::v1::{
 const ENDED: [JobState; 3] = [JobState::Finished, JobState::Failed, JobState::Cancelled];
 
 impl JobRecord {
-    /// Returns true if the job has ended early, still has its parameters, and was not run again.
+    /// Returns true if the job can be run again: it has ended early, still has its parameters, and
+    /// has not been repeated yet.
     #[must_use]
     pub fn can_be_repeated(&self) -> bool {
         matches!(self.state(), JobState::Failed | JobState::Cancelled)
@@ -188,7 +189,8 @@ fn give_up(transaction: &Transaction<'_>, job: &mut JobRecord, next: JobState) {
     job.state = next.into();
     job.owner_node = 0;
     job.lease_until = 0;
-    // The record is kept for a long time, and each listing reads it.
+    // Drop large parameters once the job has ended, because the record is kept for a long time and
+    // every listing of jobs reads it.
     if ENDED.contains(&next) && job.parameters_json.len() > limits::ENDED_JOB_PARAMETERS_BYTES_MAX {
         job.parameters_json.clear();
     }

@@ -4,9 +4,10 @@
 //! Invariants:
 //! - Hashes are unique, and no rejection quotes one, because hashes are secret and rejections are
 //!   audited.
-//! - A hash that is no longer in use stays reserved for its last owner, because people may still
-//!   send files to that address.
-//! - A link keeps its single root, so one group counts all its downloads.
+//! - A hash that is no longer in use stays reserved for its last owner. Otherwise another user
+//!   could take over the URL and receive the files that people still upload to it.
+//! - A link has a single root, which never changes, so all its downloads are counted in the same
+//!   group.
 //! - A download is counted only while the count is below the limit.
 
 use skep_placement::ids::RecordId;

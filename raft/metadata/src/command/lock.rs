@@ -125,7 +125,9 @@ fn check_lifetime(seconds: u64) -> Result<(), Stop> {
     )))
 }
 
-/// Explains why there is no room for another lock, if so. An account always leaves room for others.
+/// Returns an error message if no further lock may be taken. Besides the datasource's limit, one
+/// account may hold only a certain multiple of the number of locks that are still free, so that it
+/// always leaves some for others.
 fn refusal_for_count(transaction: &Transaction<'_>) -> Result<Option<String>, StateError> {
     let locks = transaction.totals().locks;
     let free = u64::try_from(limits::LOCKS_MAX).unwrap_or(u64::MAX).saturating_sub(locks);

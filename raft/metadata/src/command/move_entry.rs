@@ -58,7 +58,9 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         }
         lock::check_removal(transaction, existing)?;
         reach::check(transaction, &target.folder, bits::ADD)?;
-        // If both files are shared, the shares of the one that the user keeps go on.
+        // Keep the target file and add the source to it as a new version if replacing the target
+        // would remove a restriction or end its shares. If both files are shared, the shares of the
+        // source take priority, so the target is not kept just for its shares.
         if Replacement::Successor(source.entry).lifts_restriction(transaction, existing)?
             || replacement::lacks_restricted_member(transaction, &source, existing)?
             || (!replacement::is_shared(transaction, &source)
@@ -94,8 +96,9 @@ fn bin_of(command: &MoveEntry) -> Option<Bin<'_>> {
     command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin })
 }
 
-/// Returns true if an entry still has the note of its original location, but is in no bin. The note
-/// could show a private path to those who see the entry at its new place.
+/// Returns true if an entry is no longer in a recycle bin, but still has the note that records its
+/// original location. That note could reveal a private path to people who see the entry at its new
+/// place.
 fn has_left_bin(
     transaction: &Transaction<'_>,
     target: &Target,
@@ -117,7 +120,8 @@ fn save_into(
     if Replacement::Successor(saved.entry).lifts_restriction(transaction, source)? {
         return Err(replacement::refusal());
     }
-    // The source has the same content, so it needs the same protection in the history or in a bin.
+    // The source file stays in the history or in a bin, with the same content as the target. Give
+    // it the target's notes that policies test, so that the same policies protect it.
     replacement::carry_notes(transaction, saved.entry, source.entry)?;
     transaction.as_source(|transaction| remove_saved(transaction, source, bin_of(command)))?;
     origin::add(transaction, source, &saved)?;
@@ -125,8 +129,8 @@ fn save_into(
     Ok(Done { entry: Some(shown), ..Done::default() })
 }
 
-/// Removes a file that was saved into another one. Its content lives on there, so it goes to the
-/// bin only for the sake of older versions.
+/// Removes a file whose content has just become a new version of another file. The content is safe
+/// there, so the file goes to the recycle bin only if it has older versions to preserve.
 fn remove_saved(
     transaction: &mut Transaction<'_>,
     source: &Located,
@@ -140,7 +144,8 @@ fn remove_saved(
     {
         return Ok(());
     }
-    // The command's note names the target's path, where the source would be unrestricted.
+    // Record no original location. The note in the command has the target's path, and if the source
+    // were restored to that path, the target's restrictions would not apply to it.
     replace(transaction, source, bin, "").map(|_path| ())
 }
 

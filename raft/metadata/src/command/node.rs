@@ -60,7 +60,8 @@ pub(super) fn register_boot(
         )));
     }
     // A process that joined or initialized the cluster already has its boot number, and only
-    // registers its token here.
+    // registers its token here. So the current number counts as taken only if a different process
+    // has registered a token for it.
     let is_taken = command.boot == record.boot
         && !record.boot_process.is_empty()
         && record.boot_process != command.process;

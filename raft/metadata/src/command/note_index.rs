@@ -51,7 +51,9 @@ pub(super) fn step(transaction: &mut Transaction<'_>, command: &IndexNotes) -> R
     for namespace in incomplete {
         let key = NoteIndexKey { namespace: TrailingName(namespace) };
         let record = read::expect(transaction.state(), &key)?;
-        // Another scan, with a different set of namespaces, may have started in the meantime.
+        // If indexing of this namespace was restarted after this scan began (by a scan with a
+        // different set of namespaces), this scan may have missed notes, so it must not mark the
+        // index complete.
         if record.since <= begun {
             transaction.put(&key, &NoteIndexRecord { complete: true, ..record });
         }

@@ -73,8 +73,8 @@ pub(super) fn hand_over(
             let mut user = read::expect(transaction.state(), &key)?;
             (user.owner, user.changed_at) = (owner, stamp);
             if user.policies.is_empty() {
-                // Without an owner, the default resource policies would show this user to all
-                // colleagues.
+                // Store an explicit list of resource policies. An empty list means the defaults,
+                // and for a user without an owner those would show the user to all colleagues.
                 user.policies = resource_policy::to_store(Vec::new());
             }
             transaction.put(&key, &user);

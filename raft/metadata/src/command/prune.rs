@@ -41,7 +41,7 @@ pub(super) fn wait(
 
 /// Returns the due time for a file that should be evaluated immediately.
 pub(super) fn due_now(transaction: &Transaction<'_>) -> u64 {
-    // A due time of 0 would mean that the file is not queued.
+    // Return at least 1, because a due time of 0 means that the file is not queued.
     transaction.clock().max(1)
 }
 
@@ -78,7 +78,8 @@ pub(super) fn versions(
         }
         let by_id = ByIdKey { entry: key.entry };
         let mut record = read::expect(transaction.state(), &by_id)?;
-        // A permanently deleted file keeps its last version until it is reaped.
+        // The last version of a permanently deleted file counts as current until the file is reaped
+        // (see `history`). After that, it counts as superseded at the time of the deletion.
         let ended_at = if record.reaped { record.unlinked_at } else { 0 };
         let versions = policy_versions(transaction.state(), key.entry, ended_at)?;
         let plan = rules.plan(&versions, clock);

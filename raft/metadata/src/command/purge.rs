@@ -14,8 +14,8 @@ use crate::state::{audit, content, limits, read, tree};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{AuditRecord, Done, PurgeDeleted};
 
-/// A stamp so old that any grace period since then has passed. The stamp 0 would also override
-/// readers' pins, and this one does not.
+/// A stamp so old that every grace period since then has passed. It is not 0, because a content
+/// that is queued with the stamp 0 is collected even if a reader has pinned it.
 const LONG_AGO: u64 = 1;
 
 /// Purges files in the order of their deletion. In the outcome, the count is the versions dropped,

@@ -1,9 +1,9 @@
 //! Recovers a datasource's group after it has lost its quorum. The system group cannot commit its
 //! own recovery, so the consensus layer rebuilds that group directly from a surviving replica.
 //!
-//! Invariant: each generation is unique and greater than all earlier ones, including those
-//! forgotten when the system group fell back to an older state. Using the command's stamp as the
-//! generation ensures this.
+//! Invariant: each generation is unique and greater than all earlier ones, even those that the
+//! system group no longer knows because it was itself recovered from an older state. Using the
+//! command's stamp as the generation ensures this.
 
 use skep_placement::ids::{GroupId, NodeId};
 

@@ -118,7 +118,8 @@ pub(super) fn count_silent(
     Ok(Done::default())
 }
 
-/// Rejects a command whose sender read the record before one of its copies became surplus.
+/// Rejects a command if the chunk's revision has changed since its sender read the record. The
+/// revision changes whenever a copy of one of its shards is put on the surplus list.
 pub(super) fn check_revision(record: &ChunkRecord, seen: u64) -> Result<(), Stop> {
     if record.revision == seen {
         return Ok(());

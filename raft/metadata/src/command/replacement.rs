@@ -1,8 +1,9 @@
 //! Keeps the restrictions on an entry in force when another one takes its place.
 //!
-//! Invariant: an overwrite never lifts a restriction. If it would, a file becomes a new version of
-//! the file that it was to replace, and anything else is refused. A shared file gets a new version
-//! too where that is possible, because its links and cells would end with it.
+//! Invariant: an overwrite never removes an access restriction. If a file would replace a
+//! restricted file, its content is added to that file as a new version instead. Any other overwrite
+//! that would remove a restriction is refused. Where possible, a shared file also gets a new
+//! version instead of being replaced, because replacing it would end its links and cells.
 
 use skep_placement::ids::{ContentId, EntryId};
 
@@ -18,7 +19,9 @@ use crate::state::{content, lineage, lock, reach, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{EntryKind, RejectionCode, VersionRecord};
 
-/// The entry whose properties the replacement will have.
+/// The entry that will replace an existing one, described by what it inherits. Restrictions depend
+/// on an entry's notes and on its *lineage*, the id prefix that it shares with the entries that are
+/// recreated from it.
 #[derive(Clone, Copy)]
 pub(super) enum Replacement {
     /// The replacement has the lineage and the notes of this entry.
@@ -56,13 +59,15 @@ impl Replacement {
             }
             transaction.check_size()?;
         }
-        // The files in a folder's own past get the latest notes of their originals.
+        // If a folder is replaced by a copy of its own past state, the copied files get the latest
+        // notes of their originals. No note is lost then, so the files need not be checked.
         let is_own_past =
             matches!(self, Self::Copy(of) if lineage::are_related(&of.0, &existing.entry.0));
         Ok(existing.is_folder() && !is_own_past && holds_tested_note(transaction, existing.entry)?)
     }
 
-    /// Returns true if `file` has a note that a policy tests, and the replacement's differs.
+    /// Returns true if `file` has a note that a security policy tests, and the replacement lacks
+    /// that note or has a different value.
     fn lacks_note(self, transaction: &Transaction<'_>, file: EntryId) -> Result<bool, StateError> {
         for namespace in &transaction.restrictions().namespaces {
             let note_of = |entry| {
@@ -133,8 +138,9 @@ pub(super) fn is_shared(transaction: &Transaction<'_>, file: &Located) -> bool {
     transaction.restrictions().shared.contains(&file.current.entry)
 }
 
-/// Returns true if `existing` is a shared file that can take `source` as its next version. A
-/// restricted content is never put into it.
+/// Returns true if `existing` is a shared file that can take `source` as its next version. That is
+/// not allowed if `source` has a restriction that `existing` lacks, because the share would then
+/// expose restricted content.
 pub(super) fn can_keep_share(
     transaction: &Transaction<'_>,
     source: &Located,
@@ -176,7 +182,9 @@ pub(super) fn add_as_version(
     put_file::add_version(transaction, target, existing, &mut version)
 }
 
-/// Makes sure that the notes which policies test follow a content from one file into another.
+/// Copies notes when a content moves from one file into another, so that the security policies that
+/// test those notes still apply. Rejects the command if `into` has a different value for such a
+/// note.
 pub(super) fn carry_notes(
     transaction: &mut Transaction<'_>,
     from: EntryId,

@@ -1,8 +1,8 @@
 //! Rejects commands that were authorized before the latest change of rights.
 //!
 //! A gateway authorizes a request against a snapshot, and the command is applied slightly later. If
-//! the command is rejected, the gateway authorizes the request again and retries, so only a user
-//! who really lost the right notices.
+//! the command is rejected, the gateway authorizes the request again and retries, so a user sees an
+//! error only if they have really lost the right.
 //!
 //! Invariants:
 //! - In the system group, a user's command takes effect only if no rights changed in between.
@@ -40,8 +40,8 @@ pub(super) fn check(transaction: &Transaction<'_>) -> Result<(), Stop> {
     Err(refuse(RejectionCode::RightsStale, detail))
 }
 
-/// Rejects a datasource command that was authorized at an older revision than an earlier command,
-/// and otherwise records its revision. The revision 0 is exempt.
+/// Rejects a datasource command if the group has already applied one that was authorized at a newer
+/// rights revision. Otherwise records the command's revision. The revision 0 is exempt.
 pub(super) fn advance(transaction: &mut Transaction<'_>, revision: u64) -> Result<(), Stop> {
     if revision == 0 {
         return Ok(());

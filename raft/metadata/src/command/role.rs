@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - No id is ever used for two users, user groups, roles or teams.
-//! - Deleting a role never lifts a denial.
+//! - Deleting a role never gives its members access to an entry that was denied to the role.
 
 use skep_placement::ids::RecordId;
 

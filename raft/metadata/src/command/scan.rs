@@ -1,8 +1,8 @@
 //! Records the scan that queues a datasource's chunks after the topology has changed.
 //!
 //! Invariant: when a scan is complete, every chunk that does not fit its topology is in the repair
-//! queue. The pages follow each other without a gap. A chunk that is recorded behind the scan's
-//! position is checked by [`repair_queue::put_placed`].
+//! queue. The pages follow each other without a gap. If a chunk is recorded in the range that the
+//! scan has already passed, [`repair_queue::put_placed`] checks it instead.
 
 use skep_placement::ids::ChunkId;
 

@@ -4,7 +4,8 @@
 //! - A share and its grants are written together, and its owner exists.
 //! - `shared_at` of a root is the stamp at which the root was added to the share, whatever the
 //!   command says.
-//! - Removing a person by name never leaves that person with access.
+//! - If a command that removes a user from a cell succeeds, the user has no access left, not even
+//!   through a user group, a role or a team.
 
 use std::collections::BTreeSet;
 
@@ -162,7 +163,8 @@ pub(super) fn change_members(
         }
     }
     grant::check_count(transaction, &cell)?;
-    // A new stamp makes a `PutShare` with the old member list fail.
+    // Update `changed_at`, so that a concurrent `PutShare` that still has the old member list fails
+    // its compare-and-set.
     transaction.put(&key, &WorkspaceRecord { changed_at: transaction.stamp(), ..cell });
     rights_revision::raise(transaction);
     Ok(Done { share: command.workspace.clone(), ..Done::default() })

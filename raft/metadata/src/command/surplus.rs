@@ -1,11 +1,13 @@
 //! The surplus list, which holds the old copies of shards that have moved.
 //!
-//! Invariant, as in the `shard_move` model: **no record ever depends on a copy that the list allows
-//! to be deleted**, however late the deletion arrives. Putting a copy on the list raises the
-//! revision of its chunk record to the index of the log entry. A device deletes the copy only if it
-//! was written for that revision or a lower one. The record can name the device again only through
-//! a compare-and-set that has seen the new revision, and the sender of that command has first
-//! stored the copy for a higher revision.
+//! Invariant, as in the `shard_move` model: **no chunk record ever depends on a copy that the list
+//! allows to be deleted**, however late the delete request reaches the device.
+//!
+//! Revisions ensure this. When a copy is put on the list, the revision of its chunk record is
+//! raised to the index of the log entry. The device deletes the copy only if it was written for
+//! that revision or a lower one. If the shard later moves back to the same device, the mover must
+//! have read the new revision, or its compare-and-set on the record fails. The mover first stores
+//! its copy for a higher revision, so the old delete request cannot remove that copy.
 
 use super::repair::{check_revision, record_of};
 use crate::keys::SurplusKey;
@@ -17,8 +19,8 @@ use crate::wire::meta::v1::{
     ChunkRecord, Done, ReleaseCopy, ShardCopy, SurplusDeleted, SurplusRecord,
 };
 
-/// Puts a copy that `record` does not name on the surplus list. The caller must store the changed
-/// record.
+/// Adds a copy to the surplus list, and raises the revision of `record`. The record must not refer
+/// to that copy. The caller must store the changed record.
 pub(super) fn list(
     transaction: &mut Transaction<'_>,
     record: &mut ChunkRecord,
@@ -36,8 +38,8 @@ pub(super) fn list(
     })
 }
 
-/// Puts a stray copy that the sweep has found on the surplus list. A move that is about to record
-/// this copy then fails.
+/// Puts a stray copy that the sweep has found on the surplus list. This raises the chunk's
+/// revision, so if a move was about to record this copy, that move fails.
 pub(super) fn release(
     transaction: &mut Transaction<'_>,
     command: &ReleaseCopy,

@@ -56,7 +56,8 @@ pub(super) fn add(
     let ends_control = given.kind() == TokenKind::Personal && !user.owner.is_empty();
     let begins_session = matches!(given.kind(), TokenKind::Session | TokenKind::Code);
     if begins_session {
-        // `changed_at` stays, so that a sign-in does not fail an administrator's open edit.
+        // Leave `changed_at` unchanged. Otherwise a sign-in would make the compare-and-set fail for
+        // an administrator who is editing this user.
         transaction.put(&user_key, &UserRecord { last_sign_in: transaction.stamp(), ..user });
     }
     if ends_control || begins_session {
@@ -137,8 +138,8 @@ fn make_room(
         return Err(refuse(RejectionCode::LimitReached, detail));
     }
     if kind != TokenKind::Personal && alike.len() >= limits::SESSIONS_PER_USER_MAX {
-        // Spent refresh tokens are evicted first, so that a busy client does not sign out the
-        // others.
+        // Evict spent refresh tokens first, so that a client that refreshes often does not sign out
+        // the user's other clients.
         alike.sort_by_key(|token| {
             (token.ticket.as_ref().is_none_or(|details| details.spent_at == 0), token.created_at)
         });

@@ -171,7 +171,8 @@ pub(super) fn expire(
 }
 
 /// Limits resumable uploads, because they outlive their requests and hold storage meanwhile. Other
-/// uploads do not count: the limit on an account's requests bounds them.
+/// uploads need no limit here, because they end with their request, and the number of an account's
+/// requests is already limited.
 fn check_resumable_count(transaction: &Transaction<'_>) -> Result<(), Stop> {
     let (mut all, mut of_account, mut of_user) = (0, 0, 0);
     let account = transaction.account_bytes();

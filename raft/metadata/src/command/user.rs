@@ -39,7 +39,8 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         return Ok(Done { created: true, ..Done::default() });
     };
     // The creator of an external user knew its first password or had its invitation, and may have
-    // signed in with it.
+    // signed in with it. So if the user now becomes an internal one, with more rights, remove all
+    // credentials that the creator may have.
     let is_taken_from_creator = !is_internal(&was)
         && is_internal(given)
         && (!was.owner.is_empty() || (was.must_change_password && was.first_sign_in == 0));
@@ -70,8 +71,9 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
     Ok(Done::default())
 }
 
-/// Removes every way into an account that its creator may have, so that it can be handed to its
-/// holder again. An email address is kept only if it is new.
+/// Removes all credentials that the creator of an account may know, so that only the person for
+/// whom it is meant can get access again. If the account had an owner, this also clears the email
+/// address, unless the command sets a new one.
 fn forget_credentials(
     transaction: &mut Transaction<'_>,
     user: &mut UserRecord,
@@ -211,8 +213,9 @@ pub(super) fn set_password(
     let (key, mut user) = existing(transaction, &command.user)?;
     text(&command.password_phc, "password hash", limits::TEXT_BYTES_MAX)?;
     if command.revision_was != 0 && command.revision_was != user.revision {
-        // Someone who knew the old password must not be able to undo the change that locked them
-        // out.
+        // The account has changed since the gateway checked the old password. Reject the command,
+        // or an attacker who knew that password could overwrite the new one that was set to lock
+        // them out.
         return Err(refuse(
             RejectionCode::Stale,
             "the account has changed since the old password was checked",
@@ -220,7 +223,8 @@ pub(super) fn set_password(
     }
     token::end(transaction, key.user, command.end_tokens)?;
     user.password_phc.clone_from(&command.password_phc);
-    // Only a password that the user chose counts as changed.
+    // Clear `must_change_password` only if the user chose the new password. In that case the old
+    // password was checked, so `revision_was` is set.
     user.must_change_password &= command.revision_was == 0;
     user.revision += 1;
     let number = user.revision;

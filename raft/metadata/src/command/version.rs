@@ -69,7 +69,8 @@ pub(super) fn use_again(
             put_file::new_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
         }
     };
-    // Policies can test notes, so a content that enters another file brings its notes along.
+    // Security policies can test notes. So when a content is reused in another file, copy the notes
+    // too, to keep the same policies in force.
     if let Ok(source) = EntryId::try_from(command.of_entry.as_ref()) {
         if created {
             note::copy(transaction, source, located.entry)?;

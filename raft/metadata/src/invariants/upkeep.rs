@@ -212,7 +212,7 @@ impl InvariantChecker<'_> {
     fn repeatable(&mut self, stamp: u64) -> Result<(), StateError> {
         let mut requests: BTreeMap<[u8; 32], IdempotentRecord> = BTreeMap::new();
         for (key, record) in self.all::<IdempotentKey>()? {
-            // The request sorts before its steps.
+            // The request's own row sorts before the rows of its steps, so it is always seen first.
             if key.step == REQUEST {
                 self.ensure(record.stamp <= stamp, || {
                     format!(

@@ -8,7 +8,7 @@ use crate::wire::meta::v1::{
     FeedPosition, MessageRecord, NoticeRecord, ParticipantRecord, RoomId, RoomRecord, WatchRecord,
 };
 
-/// An object that people can talk about.
+/// The subject of a conversation: an entry or a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Room {
     /// A file or folder, which has comments and watches.
@@ -94,7 +94,8 @@ state_key!(
 );
 
 state_key!(
-    /// Maps the id of a message to its stamp. It outlives the message, so that no retry revives it.
+    /// Maps the id of a message to its stamp. This row is kept after the message is deleted, so
+    /// that a retried post cannot bring the message back.
     MessageByIdKey {
         /// The cell or entry.
         room: Room,

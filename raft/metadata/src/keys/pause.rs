@@ -5,7 +5,8 @@ use skep_placement::ids::RecordId;
 use super::state_key;
 
 state_key!(
-    /// The key of the time at which an account has paid off its expensive changes.
+    /// The key of the time at which an account's leaky bucket will be empty again (see
+    /// `apply::pace`).
     PauseKey {
         /// The id of the account.
         account: RecordId,

@@ -109,7 +109,8 @@ state_key!(
 );
 
 state_key!(
-    /// Marks the id of a deleted user, user group or role, which rules may still name.
+    /// Marks the id of a deleted user, user group or role. The id must not be reused, because rules
+    /// may still refer to it.
     RetiredIdKey {
         /// The id that must not be used again.
         id: RecordId,

@@ -1,4 +1,5 @@
-//! `repair/chunk`: the repair queue. `damaged/spare/chunk`: its most urgent part, in order.
+//! `repair/chunk`: the repair queue. `damaged/spare/chunk`: the queued chunks that lack shards,
+//! with the most urgent first.
 
 use skep_placement::ids::ChunkId;
 

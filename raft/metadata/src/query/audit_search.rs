@@ -62,7 +62,7 @@ pub(super) fn search(
     Ok(Found::Audit(AuditPage { lines, more, progress: Some(progress) }))
 }
 
-/// Returns the position beyond which the search begins.
+/// Returns the position at which the search starts. The line at that position is not included.
 fn start_of(
     state: &dyn ReadState,
     query: &AuditQuery,
@@ -73,7 +73,7 @@ fn start_of(
     }
     let end = read::get(state, &AppliedIndexKey {})?.unwrap_or(0) + 1;
     let index = if search.oldest_first {
-        // The period can begin in the middle of a log entry.
+        // Start one log entry earlier, because the period can begin in the middle of an entry.
         first_index_since(state, search.since, end)?.saturating_sub(1)
     } else if search.until == 0 {
         end
@@ -132,7 +132,7 @@ fn matches(term: &AuditTerm, record: &AuditRecord) -> bool {
     }
 }
 
-/// Compares a text with a value in which each star stands for any text.
+/// Returns true if `text` matches the pattern `value`, in which each `*` matches any text.
 fn fits_stars(value: &str, text: &str) -> bool {
     let Some((start, rest)) = value.split_once('*') else { return value == text };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));

@@ -39,7 +39,8 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
                 ..Absence::default()
             }));
         };
-        // A rule on sizes or times must hold for the version that is sent, too.
+        // Security rules can test a file's size or time. Check them against the requested version
+        // too, which may differ from the current one.
         if let Some((_, name)) = &located.place {
             let (size, mtime) = (version.size, version.mtime);
             let sent = CurrentRecord { size, mtime, ..located.current.clone() };

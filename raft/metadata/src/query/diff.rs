@@ -3,8 +3,9 @@
 //!
 //! Invariant: the path is resolved separately at both times. The differences are therefore exactly
 //! what a restore must change for the path to look as it did, even if its ancestors were replaced
-//! in between. A path that did not exist at the instant is reported as absent. A name whose past is
-//! hidden from the caller is left out, so that a restore does not take it for a new one.
+//! in between. A path that did not exist at the instant is reported as absent. If the caller may
+//! not see what a name referred to in the past, that name is left out. Otherwise a restore would
+//! treat its entry as new and delete it.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -123,7 +124,7 @@ struct DiffWalk<'a> {
     moves: bool,
     shallow: bool,
     without_bin: bool,
-    /// For a restore, the lineages that restrictions name.
+    /// For a restore, the lineages (see [`lineage`]) that have access restrictions.
     restricted: Option<BTreeSet<&'a [u8]>>,
     pass: DiffPass,
     /// The entries that are to be moved back, and the folders that hold them now.
@@ -136,8 +137,8 @@ struct DiffWalk<'a> {
     former_trail: Trail,
     /// The ids that the names in `names` had at the instant.
     former_chain: Vec<Bytes>,
-    /// The former folders above the current position that are restored in place, each with the
-    /// current folder that gets its members.
+    /// The ancestors of the current position that are restored in place. Each pair is a former
+    /// folder and the current folder that receives its members.
     stand_ins: Vec<(EntryId, EntryId)>,
     /// The base of the compared path, and the folders above it.
     base_chain: Vec<EntryId>,
@@ -169,7 +170,8 @@ impl DiffWalk<'_> {
         self.page
     }
 
-    /// Compares the folders that led to the path, from its base down, with those that do now.
+    /// Lists the former ancestors of the path that have since been replaced by unrelated folders.
+    /// For a restore, only restricted ancestors are listed.
     fn note_replaced_ancestors(
         &mut self,
         former: &[EntryId],
@@ -201,7 +203,8 @@ impl DiffWalk<'_> {
         }
     }
 
-    /// Returns the folders above the current position that stand in for an unrelated one.
+    /// Returns the ancestors of the current position that have replaced an unrelated folder of the
+    /// same name (a *namesake*).
     fn namesakes(&self) -> Vec<Bytes> {
         let unrelated = self.stand_ins.iter().filter(|it| !lineage::are_related(&it.0.0, &it.1.0));
         unrelated.map(|(_, is)| bytes_of(*is)).collect()
@@ -362,8 +365,8 @@ impl DiffWalk<'_> {
         Ok(self.is_new(is)? && self.moved_to(was)?.is_none())
     }
 
-    /// Returns true if file `is` can stand for `was`. An equal file that existed elsewhere at the
-    /// instant cannot, because it may be moved back there.
+    /// Returns true if file `is` already equals `was` and needs no restoring. An equal file that
+    /// existed elsewhere at the instant does not count, because it may be moved back there.
     fn is_unchanged_file(
         &self,
         was: &CurrentRecord,

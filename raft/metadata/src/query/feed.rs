@@ -87,7 +87,8 @@ fn visible_part(
         let chain = chain.collect::<Result<Vec<EntryId>, StateError>>()?;
         let mut trail = sight.former_member(&sight.along(&chain)?, &place.name, &record, at)?;
         if trail.is_recycled() {
-            // The history lacks the origin of an entry that entered and left a bin in one command.
+            // If an entry entered and left a bin within one command, the history does not record
+            // where it was deleted from. So also require the rights at its latest location.
             let entry = read::stored_id(&record.entry, "an entry id")?;
             trail.rights &= sight.last_trail(entry)?.rights;
         }

@@ -115,8 +115,8 @@ fn count(
     Ok(total)
 }
 
-/// The number of skipped or counted members between two *marks*: names returned with a page, from
-/// which later pages can resume without skipping from the start.
+/// The interval, in members, between two *marks*. A mark is a name that is returned with a page, so
+/// that a later page can resume there instead of skipping members from the start.
 const MARK_EVERY: usize = 1_000;
 /// The maximum number of marks in one answer.
 const MARKS_MAX: usize = 1_000;

@@ -18,7 +18,7 @@ pub(super) fn one(sight: &Sight<'_>, query: &LocateQuery) -> Result<Found, State
 }
 
 pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, StateError> {
-    // The rights are checked once, when the entry is shown.
+    // Resolve the paths without checking rights, because `show` checks them for each entry.
     let unrestricted = Sight { reach: None, ..*sight };
     let mut found = Vec::new();
     for path in query.paths.iter().take(limits::PAGE_MAX) {

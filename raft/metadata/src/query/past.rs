@@ -253,8 +253,9 @@ fn base_at(state: &dyn ReadState, base: EntryId, at: u64) -> Result<Option<Locat
     }
 }
 
-/// Returns true if an entry or one of its ancestors had been permanently deleted by `at`. Following
-/// the current parents is correct, because nothing moves within a deleted subtree.
+/// Returns true if an entry or one of its ancestors had been permanently deleted by `at`. It is
+/// enough to check the current ancestors, because nothing in a permanently deleted subtree can move
+/// afterwards.
 fn deleted_by(state: &dyn ReadState, record: &ByIdRecord, at: u64) -> Result<bool, StateError> {
     let mut here = record.clone();
     loop {

@@ -1,5 +1,5 @@
-//! Reads messages, watches and notices. The answers are not filtered by rights: the gateway decides
-//! after reading what it may show.
+//! Reads messages, watches and notices. The answers are not filtered by rights: the gateway filters
+//! them before it shows them to the caller.
 
 use bytes::Bytes;
 use skep_placement::ids::{RecordId, Stamp};

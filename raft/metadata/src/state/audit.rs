@@ -36,8 +36,8 @@ impl SystemView {
     }
 }
 
-/// Sets the archive's folder. The archive's progress is kept, because archiving a day again could
-/// lose the lines that have since been dropped from the log.
+/// Sets the archive's folder. The archive's progress is kept, because a day that was archived a
+/// second time would lack the lines that have since been dropped from the log.
 pub(crate) fn put_archive(
     transaction: &mut Transaction<'_>,
     archive: &AuditArchive,
@@ -74,7 +74,7 @@ pub(crate) fn put_settings(
     Ok(Done::default())
 }
 
-/// Records what gateways did without a command: refusals and reads.
+/// Records events that gateways handled without proposing a command: refused requests and reads.
 pub(crate) fn refusals(
     transaction: &mut Transaction<'_>,
     command: &NoteRefusal,

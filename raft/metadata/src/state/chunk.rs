@@ -171,7 +171,7 @@ pub(crate) fn check_begun(
             code: RejectionCode::InstanceTooOld.into(),
             detail,
             place: u64::try_from(place).unwrap_or(u64::MAX),
-            // The writer needs the horizon if its own clock is behind it.
+            // Return the horizon, because a writer whose clock is behind it needs it to retry.
             value: horizon,
             ..v1::Rejection::default()
         }));

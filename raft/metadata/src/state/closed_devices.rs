@@ -1,9 +1,11 @@
-//! The devices that are about to be retired, on which a datasource records no further shards.
+//! Tracks *closed* devices: those that are about to be retired, and on which a datasource therefore
+//! records no further shards.
 //!
-//! Invariant: once a device is closed for a topology, no record gains a shard on it that was placed
-//! for that topology or an older one. So a search of the records that follows the closing stays
-//! true, however long a writer or a mover was paused. Cancelling the removal raises the topology,
-//! which opens the device for new writes.
+//! Invariant: once a device is closed for a topology version, the group rejects any new shard on it
+//! whose placement was chosen under that version or an older one. So if a later search finds no
+//! chunk record that uses the device, none can appear afterwards, however long a writer or a mover
+//! was paused. Cancelling the removal raises the topology version, so new writes can use the device
+//! again.
 
 use crate::keys::ClosedDevicesKey;
 use crate::state::limits;

@@ -3,8 +3,8 @@
 //!
 //! Invariants:
 //! - Replaying the feed from the start reproduces the current tree.
-//! - Each history row belongs to exactly one change, which records the row's location and stamp.
-//!   History therefore expires with the feed, as do the former names of renamed folders.
+//! - Each history row is referenced by exactly one feed record, and is deleted when that record
+//!   expires. The row that holds a renamed folder's former name is deleted in the same way.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use skep_placement::ids::{EntryId, RecordId};
@@ -103,7 +103,7 @@ fn write(transaction: &mut Transaction<'_>, change: TreeChange<'_>, namespace: &
 /// Returns an entry's location, or `None` for a root.
 pub(crate) fn place_of(located: &Located) -> Option<EntryPlace> {
     let (parent, name) = located.place.as_ref()?;
-    // All ids share one allocation.
+    // Copy all ids into one buffer, so that they need only one allocation.
     let mut ids = BytesMut::with_capacity((1 + located.chain.len()) * ID_BYTES);
     std::iter::once(parent).chain(&located.chain).for_each(|id| ids.put_slice(&id.0));
     let mut ids = ids.freeze();

@@ -118,7 +118,7 @@ fn covering_tokens(
     let mut tokens = BTreeSet::new();
     let (located, own) = match about {
         ListResource::Entry(located) => (located, Some(located.entry)),
-        // Only deep locks cover an unused name.
+        // A name that is not in use has no locks of its own, so only deep locks can cover it.
         ListResource::Free(folder) => (folder, None),
         ListResource::Nothing => return Ok(tokens),
     };

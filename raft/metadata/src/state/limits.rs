@@ -12,13 +12,15 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 /// The maximum size of the rows that a batch or a copy may write. Every replica holds them in
 /// memory.
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
-/// The maximum number of reads of a batch or a copy. The whole group waits for them.
+/// The maximum number of store reads that a batch or a copy may make. All other commands of the
+/// group wait while it runs.
 pub(crate) const READS_MAX: usize = 3_000_000;
-/// The number of reads that an account can make at once before it must pause.
+/// The number of store reads that an account's commands can make in a burst before the account must
+/// pause (see `apply::pace`).
 pub(crate) const READS_WITHOUT_PAUSE: usize = 1_000_000;
 /// The number of reads up to which a command never counts towards a pause.
 pub(crate) const READS_FREE: usize = 256;
-/// The number of further reads for which the account must pause for a second.
+/// The number of reads beyond that burst that adds one second to the account's pause.
 pub(crate) const READS_PER_SECOND: usize = 100_000;
 /// The longest such pause. Jobs retry for longer than this.
 pub(crate) const PAUSE_SECONDS_MAX: u64 = 45;
@@ -31,11 +33,13 @@ pub(crate) const READS_PER_SCAN: usize = 4;
 pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;
 /// The memory that the paths in one answer may take.
 pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
-/// The memory for paths, per requested change, after which a page of the feed is cut short.
+/// The memory that the paths in a page of the feed may take, per change requested. The page is cut
+/// short beyond that.
 pub(crate) const CHANGE_PATHS_BYTES: usize = 1 << 10;
 /// The maximum depth to which a comparison recurses.
 pub(crate) const DIFF_DEPTH_MAX: usize = 256;
-/// The maximum number of entries that a restore in steps moves back, with the folders above them.
+/// The maximum number of entries that a multi-command restore moves back, counting the folders
+/// above them too.
 pub(crate) const RESTORE_MOVES_MAX: usize = 250_000;
 /// The maximum number of entry ids in use in a datasource, including deleted entries that are still
 /// retained.
@@ -222,7 +226,7 @@ pub(crate) const ROLES_MAX: u64 = 110_000;
 pub const ROLES_PER_USER_MAX: usize = 64;
 /// The maximum number of a user's teams that have the same owner.
 pub(crate) const TEAMS_OF_ONE_OWNER_MAX: usize = ROLES_PER_USER_MAX / 2;
-/// The maximum size of the ids by which an entry remembers its former places.
+/// The maximum size of the folder ids in an entry's list of former locations.
 pub(crate) const FORMER_PLACES_BYTES_MAX: usize = 1_024;
 /// The maximum number of users who are given one role or added to one team.
 pub const ROLE_MEMBERS_MAX: usize = 10_000;
@@ -262,21 +266,22 @@ pub(crate) const GRANTS_PER_WORKSPACE_MAX: u64 = ENTRIES_TOUCHED_MAX;
 pub(crate) const GRANT_ROWS_MAX: usize = 256;
 /// The maximum number of entries that are denied to one role.
 pub(crate) const DENIALS_PER_ROLE_MAX: usize = 1_024;
-/// The number of roles, grants and rows at which a cache of rights is emptied.
+/// The number of cached roles, grants and grant rows at which the rights cache is cleared.
 pub(crate) const RIGHTS_CACHED_MAX: usize = 65_536;
 /// The maximum number of users who are examined to find out who has a right.
 pub(crate) const HOLDERS_EXAMINED_MAX: usize = 10_000;
 /// The maximum number of entries that one command inspects for rules on the properties of files.
 pub(crate) const ENTRIES_INSPECTED_MAX: u64 = 50_000;
 
-/// The number of pools at which a change of profile is refused if it needs a new pool.
+/// The maximum number of pools. Once it is reached, a profile change that needs a new pool is
+/// refused.
 pub const POOLS_MAX: u64 = 64;
 
 /// The maximum number of workers with settings.
 pub const WORKERS_MAX: usize = 64;
 
-/// The size of the versions after which a search for unreadable ones ends its page.
+/// The total size of the versions that one page of a search for unreadable versions checks.
 pub const UNREADABLE_CHECKED_BYTES_MAX: u64 = 16 << 30;
 
-/// The size of the found paths after which a search for unreadable versions ends its page.
+/// The total size of the paths after which a page of unreadable versions is cut short.
 pub const UNREADABLE_PATH_BYTES_MAX: usize = 256 << 10;

@@ -1,11 +1,12 @@
 //! Relates an entry to those that take its place after a restore or a move to another datasource.
 //!
-//! Such a successor needs its own id, because its predecessor lives on in the history or in a bin.
-//! The two ids differ only in the last group of their UUIDs. The shared part is their *lineage*.
+//! Such an entry is called a *successor*. It needs its own id, because the old entry still exists
+//! in the history or in a recycle bin. The two ids differ only in the last group of their UUIDs.
+//! The prefix that they share is their *lineage*.
 //!
-//! Invariant: a rule that takes a right away from an entry takes it from the whole lineage. No rule
-//! is copied to the successor, so the invariant also holds for a rule that is added during or after
-//! the restore or move.
+//! Invariant: a rule that removes a right on an entry removes it on all entries of the same
+//! lineage. Rules are matched by prefix instead of being copied to the successor, so this also
+//! holds for a rule that is added during or after the restore or move.
 
 use skep_placement::ids::EntryId;
 

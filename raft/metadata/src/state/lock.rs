@@ -200,7 +200,8 @@ pub(crate) fn delete_within(
     Ok(())
 }
 
-/// Reports a content lock change in the feed, because clients display content locks with the entry.
+/// Reports a change of a content lock in the feed, because clients display content locks with the
+/// entry.
 pub(crate) fn record_change(
     transaction: &mut Transaction<'_>,
     located: &Located,

@@ -3,9 +3,9 @@
 //!
 //! A writer registers each new instance with exactly one command. If that command is submitted
 //! again as a separate proposal, the first attempt may have created a record that needs the shards.
-//! Invariant: the result is then always [`RejectionCode::InstanceKnown`]. Any other rejection, or a
-//! replayed response, would make the writer delete shards that the first attempt's record still
-//! needs.
+//! Invariant: the second proposal is always rejected with [`RejectionCode::InstanceKnown`]. Any
+//! other rejection, or a replayed response, would make the writer delete shards that the first
+//! attempt's record still needs.
 
 use skep_placement::ids::ChunkId;
 

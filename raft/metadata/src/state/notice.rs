@@ -13,7 +13,8 @@ use crate::wire::meta::v1::{
 };
 
 impl NoticeRecord {
-    /// Returns true if the notice is mailed unless it is read soon. A new share has its own mail.
+    /// Returns true if the notice should be mailed when the user does not read it soon. A notice
+    /// about a new share is not, because a separate mail announces the share.
     #[must_use]
     pub fn is_mailed(&self) -> bool {
         self.kind() != NoticeKind::Shared

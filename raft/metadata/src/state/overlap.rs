@@ -2,9 +2,9 @@
 //! protection of the other.
 //!
 //! Only workspaces created by administrators are compared, because a cell shares another
-//! workspace's files on purpose. A root's ancestors are those recorded when it became a root. That
-//! is sufficient: a root can only be moved through an enclosing workspace, and the two workspaces
-//! then overlap already.
+//! workspace's files on purpose. The check uses the ancestors that a root had when it became a
+//! root, even if it has moved since. That is sufficient, because a root can only be moved through
+//! another workspace that contains it, and in that case the two workspaces already overlap.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -166,8 +166,8 @@ impl Rules {
         version.superseded_at.is_some_and(|at| at.saturating_add(self.keep_all) > now)
     }
 
-    /// Returns the age in microseconds up to which every past instant keeps all its contents, or
-    /// `None` if the policy drops no version of an existing file.
+    /// Returns how far back, in microseconds, the policy guarantees that no version has been
+    /// pruned. Returns `None` if the policy never drops a version of an existing file.
     #[must_use]
     pub fn keeps_all_micros(&self) -> Option<u64> {
         self.can_drop_versions().then_some(self.keep_all)

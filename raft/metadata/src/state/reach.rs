@@ -54,7 +54,8 @@ pub fn rights_at(reach: &Reach, chain: &[EntryId]) -> u32 {
     reach.layers.iter().fold(bits::ALL, |all, layer| all & judge(layer, chain).0)
 }
 
-/// Returns the rights that one layer leaves on an entry, and the row that decided, if any.
+/// Returns the rights that one layer allows on an entry, and the entry named by the row that
+/// determined them, if any.
 pub(crate) fn judge(layer: &Layer, chain: &[EntryId]) -> (u32, Option<EntryId>) {
     let mut inside = layer.within.is_empty();
     let mut here = (if inside { layer.rights } else { 0 }, None);
@@ -72,8 +73,9 @@ pub(crate) fn judge(layer: &Layer, chain: &[EntryId]) -> (u32, Option<EntryId>) 
             } else if named == Some(*entry) {
                 own = Some((row.rights, named));
             } else if here.0 & !row.rights != 0 {
-                // This row is for another entry of the same lineage. The two may hold different
-                // files by now, so the row can only remove rights.
+                // This row names another entry of the same lineage, such as one from which this
+                // entry was restored. The two may hold different files by now, so the row may
+                // remove rights here but never add any.
                 here = (here.0 & row.rights, named);
             }
         }

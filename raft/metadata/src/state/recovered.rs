@@ -74,8 +74,8 @@ pub fn changes(
         put(&mut changes, &HorizonKey {}, &horizon);
     }
     if kind == GroupKind::System {
-        // Datasources may have seen a rights revision from the lost log entries, and would reject
-        // every lower one.
+        // Raise the rights revision past the lost log entries. Datasources may have seen a revision
+        // from those entries, and would reject every command with a lower one.
         put(&mut changes, &RightsRevisionKey {}, &recovery.index);
         let mut cluster = read::expect(state, &ClusterKey {})?;
         for counter in [
@@ -90,7 +90,8 @@ pub fn changes(
             .next_raft_id
             .saturating_add(LOST_PLACEMENTS_MAX)
             .max(recovery.to.0.saturating_add(1));
-        // Datasources may have placed their chunks for a lost topology, so they scan again.
+        // Raise the topology version, so that datasources scan their chunks again. They may have
+        // placed chunks for a topology that only the lost log entries had.
         cluster.topology = recovery.index;
         put(&mut changes, &ClusterKey {}, &cluster);
         let key = GroupKey { group: GroupId::SYSTEM };

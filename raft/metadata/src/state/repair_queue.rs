@@ -14,7 +14,8 @@ use crate::state::transaction::{Transaction, take};
 use crate::store::StateError;
 use crate::wire::meta::v1::{ChunkRecord, GroupTotals, RepairRecord};
 
-/// Stores a record whose devices its sender has just chosen, and updates the queue.
+/// Stores a chunk record whose devices have just been chosen by a writer or mover, and updates the
+/// queue.
 pub(crate) fn put_placed(
     transaction: &mut Transaction<'_>,
     chunk: ChunkId,

@@ -60,7 +60,8 @@ pub struct Subjects {
     pub profile: UserProfile,
     /// The user's roles and teams.
     pub roles: Vec<RecordId>,
-    /// The user's request. Without one, a row with conditions applies only if it denies.
+    /// The user's request. If it is `None`, conditions cannot be evaluated, so a row with
+    /// conditions applies if it denies and is ignored if it allows.
     pub facts: Option<Facts>,
 }
 
@@ -96,7 +97,8 @@ impl Subjects {
             Some(("profile", name)) => profile_named(name).is_some_and(|low| low <= self.profile),
             Some(("user", id)) => id.parse().ok() == Some(self.user),
             Some(("role", id)) => match parse_role(id) {
-                // The root group gives external users nothing, but its denials count for all.
+                // A row that allows something to the root group does not apply to external users. A
+                // row that denies applies to everyone.
                 Some(ROOT_GROUP) => !row.allow || self.profile >= UserProfile::Standard,
                 Some(role) => self.roles.contains(&role),
                 None => false,
@@ -246,8 +248,8 @@ impl Visibility {
     }
 }
 
-/// Returns the list to store for the rows that somebody chose. It starts with a row that every
-/// object has anyway, because an empty list would stand for the default rows.
+/// Returns the list to store for the rows that a user chose. An empty stored list means "use the
+/// default rows", so the list always starts with a row that every object has anyway.
 #[must_use]
 pub fn to_store(mut chosen: Vec<ResourcePolicy>) -> Vec<ResourcePolicy> {
     chosen.insert(0, allow(ADMINISTRATORS, "WRITE"));

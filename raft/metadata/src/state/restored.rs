@@ -1,5 +1,6 @@
 //! Adjusts the state from a backup to the nodes, devices and shards that exist now. This module
-//! does no I/O. The changes of [`super::recovered`] follow, as after a lost quorum.
+//! does no I/O. Afterwards, the changes of [`super::recovered`] are applied too, as they are after
+//! a lost quorum.
 //!
 //! Invariant: the restored cluster consists of exactly the nodes and devices that were found.
 
@@ -71,7 +72,8 @@ pub fn system(state: &dyn ReadState, restored: &RestoredCluster) -> Result<Chang
         put(&mut changes, &key, &GroupRecord { generation, members, recovery: None, ..was });
         cluster.next_raft_id = cluster.next_raft_id.max(raft_id + 1);
     }
-    // Any of these tokens may have been used since the backup.
+    // Invalidate the join tokens: each works only once, and any of them may have been used since
+    // the backup.
     for row in read::rows::<JoinTokenKey>(state, &[], Direction::Forward) {
         changes.delete(JoinTokenKey::FAMILY, row?.0.to_bytes());
     }

@@ -156,8 +156,8 @@ pub enum Resource {
 pub enum Decision {
     /// The action is allowed.
     Allowed {
-        /// The rights by entry, which every command and query must carry. `None` if the action is
-        /// allowed on every entry.
+        /// The caller's rights on each entry (the *reach*), which every command and query must
+        /// carry. `None` if the action is allowed on every entry.
         reach: Option<Arc<Reach>>,
     },
     /// The action is denied.

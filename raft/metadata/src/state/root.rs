@@ -3,8 +3,8 @@
 //!
 //! Invariant: the root folder of an existing workspace is never deleted. The folder is marked
 //! before the workspace is created in the system group, and the deleting command itself checks the
-//! mark. The order in the datasource's log therefore decides a race, however stale a node's view of
-//! the workspaces is.
+//! mark. If creating the workspace races with deleting the folder, whichever comes first in the
+//! datasource's log wins, even if a node has a stale view of the workspaces.
 //!
 //! A mark is orphaned if its workspace was deleted or never created. A caller that is rejected
 //! because of such a mark releases it. A mark younger than `WORKSPACE_CREATION_SECONDS` cannot be

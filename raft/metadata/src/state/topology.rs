@@ -58,8 +58,8 @@ fn device(record: &DeviceRecord, node: NodeRecord) -> Device {
         (Active, NodeState::Active, false) => (DeviceState::Up, weight),
         (Active, NodeState::Active, true) => (DeviceState::Out, weight),
         (Active | Draining, _, false) => (DeviceState::Draining, weight),
-        // This device will take no data if it returns, so it must not count towards the `auto`
-        // profile.
+        // The device is both unresponsive and draining. It will take no data even if it returns, so
+        // give it weight 0 to keep it from counting towards the `auto` profile.
         (Active | Draining, _, true) => (DeviceState::Out, 0),
     };
     Device { id: DeviceId(record.id), node: NodeId(record.node), zone: node.zone, weight, state }

@@ -38,7 +38,8 @@ pub(crate) struct Transaction<'a> {
     context: CommandContext,
     /// The last sequence number assigned to a feed or audit row of this log entry.
     sub: u32,
-    /// True if the command has changed something that its fence's lock covers.
+    /// True if the command has changed something that is covered by the lock whose fence (fencing
+    /// token) it carries.
     fence_met: bool,
     /// The number of recycle bins that the command has created.
     bins_made: u64,
@@ -297,7 +298,8 @@ impl<'a> Transaction<'a> {
         self.account().map(|id| Bytes::copy_from_slice(&id.0)).unwrap_or_default()
     }
 
-    /// Returns true if others are waiting for the group, or this log entry has already taken long.
+    /// Returns true if others are waiting for the group, or if the earlier commands of this log
+    /// entry have already made many reads.
     pub(crate) fn is_contended(&self) -> bool {
         self.contended || self.overlay.earlier_reads > limits::READS_WITHOUT_PAUSE
     }

@@ -284,7 +284,9 @@ pub(crate) fn save_history(
         name: TerminatedName(name.to_owned()),
         until: Descending(transaction.stamp()),
     };
-    // An entry forgets its origin when it leaves a bin, but the past of the bin still needs it.
+    // Store the entry's origin (where it was deleted from) in the history row. The by-id record
+    // loses it when the entry leaves the bin, but reads of the bin's past still need it to check
+    // rights.
     let (_, ByIdRecord { recycled_from, recycled_as, .. }) =
         by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
     let (was, why) = (Some(was.clone()), why.into());
@@ -321,8 +323,9 @@ pub(crate) fn discard(
     discard_duplicate(transaction, located, why)
 }
 
-/// Like [`discard`], for a file whose content lives on in another one. Nothing is destroyed, so
-/// this is also allowed through a share. The caller checks the right to remove the file.
+/// Like [`discard`], for a file whose content has become a version of another file. Nothing is
+/// destroyed, so this is also allowed through a share. The caller checks the right to remove the
+/// file.
 pub(crate) fn discard_duplicate(
     transaction: &mut Transaction<'_>,
     located: &Located,

@@ -14,7 +14,7 @@ pub struct AbandonableState {
     interest: Weak<()>,
 }
 
-/// The guard that the task which waits for a result holds.
+/// The guard held by the task that waits for the result. Dropping it makes further reads fail.
 #[derive(Debug)]
 pub struct ReadInterest {
     _alive: Arc<()>,

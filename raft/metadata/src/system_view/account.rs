@@ -1,7 +1,7 @@
-//! Finds the account that is responsible for a caller, which all limits on load are counted for.
+//! Finds the account that a caller's work is charged to. All load limits are counted per account.
 //!
-//! A user and the external users that they created have one account. The visitors of all their
-//! links have a second one, so that strangers cannot lock the owner out.
+//! A user and the external users that they created share one account. The visitors of all that
+//! user's links share a second one, so that strangers cannot use up the user's own limits.
 
 use skep_placement::ids::RecordId;
 
@@ -21,7 +21,8 @@ impl SystemView {
         let link = self.workspace(identity.user)?;
         let owner = link.and_then(|link| RecordId::try_from(link.owner.as_ref()).ok());
         let account = self.creator_or_self(owner.unwrap_or(identity.user))?;
-        // The complement of a UUID has an invalid version, so it is no user's id.
+        // Derive the visitors' account id by inverting the bits of the owner's. The result is not a
+        // valid UUID, so it cannot collide with a user's id.
         Ok(RecordId(account.0.map(|byte| !byte)))
     }
 

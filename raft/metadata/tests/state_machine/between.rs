@@ -1,6 +1,6 @@
-//! Tests the building blocks of a move between datasources. The diff between two instants brings a
-//! copy from the first instant to the second, a source is removed only if unchanged, and a linked
-//! copy can be withdrawn.
+//! Tests the building blocks of a move between datasources. Applying the diff between two instants
+//! updates a copy made at the first instant to the second. A source is removed only if it is
+//! unchanged, and a linked copy can be withdrawn.
 
 use std::collections::BTreeMap;
 

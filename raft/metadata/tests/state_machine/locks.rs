@@ -579,7 +579,7 @@ fn at_least_one_list_of_the_if_header_must_hold() {
     };
     let list = |at: &str, tests: &[StateTest]| StateList { path: path(at), tests: tests.to_vec() };
     let nowhere = |tests: &[StateTest]| StateList { path: None, tests: tests.to_vec() };
-    // HoldsStill changes nothing, so that the lists alone decide.
+    // `HoldsStill` changes nothing, so only the state lists determine the outcome.
     let holds = |group: &mut Group, lists: Vec<StateList>| {
         let still = HoldsStill { path: path("/a/g"), ..HoldsStill::default() };
         let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(still)) }];

@@ -1,4 +1,5 @@
-//! An operator's changes, above all those that are only unsafe together.
+//! Tests an operator's changes to the cluster, especially those that are each safe but unsafe in
+//! combination.
 
 use skep_metadata::command::dry_run;
 use skep_metadata::wire::meta::v1::operator_command::What;

@@ -33,7 +33,8 @@ fn destroy(group: &mut Group, at: &str) {
     group.tree(Tree::DeleteEntry(delete)).unwrap();
 }
 
-/// Purges in the smallest steps, and collects. Returns the cursor.
+/// Runs the purge with the smallest possible steps, and then garbage collection. Returns the
+/// cursor.
 fn purge(group: &mut Group, mut after: Bytes) -> Bytes {
     loop {
         let step = PurgeDeleted { after: after.clone(), bytes: u64::MAX, limit: 1 };

@@ -57,8 +57,8 @@ fn undone(base: &str, differences: &[Difference], first: u64) -> Vec<What> {
     undo(&path(base).unwrap(), &differences.iter().collect::<Vec<_>>(), &mut draw).steps
 }
 
-/// Restores the root in steps of `limit` differences. Those that wait for each other get one larger
-/// step.
+/// Restores the root in steps of `limit` differences. Differences that depend on each other are
+/// undone together, in one larger step.
 fn restore_in_steps(group: &mut Group, at: u64, limit: u32) {
     let restore = Some(RestoreOptions { in_steps: true, ..RestoreOptions::default() });
     let asked = DiffQuery { path: path("/"), at, moves: true, restore, ..DiffQuery::default() };
@@ -76,7 +76,7 @@ fn restore_in_steps(group: &mut Group, at: u64, limit: u32) {
     panic!("the steps do not end");
 }
 
-/// Returns the paths at which the tree has an entry that it had at the instant, too.
+/// Returns the paths that have the same entry now as they had at the instant.
 fn kept_entries(group: &Group, then: &Tree) -> Vec<Place> {
     let now = walk(group, 0).unwrap().into_iter();
     now.filter(|(at, one)| then[at].entry == one.entry).map(|(at, _)| at).collect()

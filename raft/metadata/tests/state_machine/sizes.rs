@@ -123,7 +123,8 @@ fn a_log_entry_that_has_written_too_much_turns_further_commands_away() {
         let command = Some(Command { what, ..Command::default() });
         Proposal { session: opened.session, number, lowest_unanswered: 1, command }
     });
-    // The second round repeats the proposals. A refusal is final, like every other outcome.
+    // The second round retries the same proposals. They must get the same outcomes, because a
+    // refusal is stored like any other outcome.
     for _round in 0..2 {
         let outcomes = group.batch(copies.to_vec());
         let is_busy = outcomes.iter().map(|one| one.what == Some(outcome::What::Busy(true)));

@@ -18,8 +18,9 @@ use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 
-/// Returns the interval between checks: half the grace period, clamped so that checks are not too
-/// frequent and the remains of an aborted upload do not wait long.
+/// Returns the interval between checks: half the grace period, within limits. The lower limit keeps
+/// checks from being too frequent. The upper limit ensures that the chunks of an aborted upload,
+/// which get no grace period, are freed soon.
 pub(super) fn interval(grace: Duration) -> Duration {
     (grace / 2).clamp(limits::COLLECT_INTERVAL_MIN, limits::COLLECT_INTERVAL_MAX)
 }

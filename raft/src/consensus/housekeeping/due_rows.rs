@@ -1,4 +1,5 @@
-//! Counts the rows of a datasource that wait for the pruning worker, for its report.
+//! Counts the rows of a datasource that are due for pruning. The pruning worker reports this number
+//! as the length of its queue.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 
 /// Counts the files with old versions, deleted entries, expired locks and unused contents that are
-/// due. A row that cannot be read ends the count of its kind.
+/// due. If a row cannot be read, the remaining rows of that kind are not counted.
 pub(super) async fn count(context: &Context, replica: &Replica) -> usize {
     let (state, clock) = (Arc::clone(&replica.state), context.clocks.now().unwrap_or(0));
     let grace = u64::try_from(context.options.collect_after.as_micros()).unwrap_or(u64::MAX);

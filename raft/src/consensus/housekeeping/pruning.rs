@@ -113,7 +113,8 @@ fn inspect(state: &dyn ReadState, clock: u64) -> Result<DueWork, StateError> {
     .next()
     .transpose()?;
     let oldest_change = oldest.map(|(_, change)| change.stamp);
-    // Deleted entries are reaped once the change feed has moved past them.
+    // The rows of a deleted entry are removed for good (reaped) once the deletion is older than the
+    // oldest history that the group still keeps (the history horizon).
     let reap = read::rows::<ReapKey>(state, &[], Direction::Forward)
         .next()
         .transpose()?
@@ -158,8 +159,8 @@ async fn sync_quotas(
     }
 }
 
-/// Queues every file for pruning after a policy change. Each new leader restarts the scan until one
-/// finishes it.
+/// Queues every file for pruning after a policy change. If the leader changes before the scan is
+/// finished, the new leader starts it again.
 async fn queue_all(context: &Arc<Context>, replica: &Replica, changed_at: u64) {
     let mut after = Bytes::new();
     loop {

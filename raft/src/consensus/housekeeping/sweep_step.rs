@@ -20,7 +20,8 @@ pub(super) async fn propose(
 ) -> Option<Done> {
     let worker = context.workers.get(WorkerName::Pruning);
     if !applies_settings(&what) {
-        // Do not wait long for the worker, because this task also takes the replica's snapshots.
+        // If the pruning worker is paused or over its rate limit, do not wait long: this task also
+        // takes the replica's snapshots, which must not be delayed.
         if worker.is_paused() {
             return None;
         }
@@ -47,7 +48,7 @@ pub(super) async fn propose(
 }
 
 /// Returns true for the steps that put an administrator's settings into effect. They delete no
-/// data, so a pause does not hold them back.
+/// data, so they run even while the pruning worker is paused.
 fn applies_settings(what: &command::What) -> bool {
     use tree_command::What::{IndexNotes, SetDatasourceQuota};
     let command::What::Tree(TreeCommand { what }) = what else { return false };

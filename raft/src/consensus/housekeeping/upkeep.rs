@@ -36,7 +36,7 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         if let Some(failure) = replica.state.store().background_failure() {
             let cause =
                 format!("the state of group {} failed in the background: {failure}", replica.group);
-            // A single node has no peer to rebuild from.
+            // A single node has no peer from which to rebuild the replica, so the failure is fatal.
             if context.directory().nodes.len() == 1 {
                 return (context.options.on_fatal)(&cause);
             }
@@ -73,7 +73,7 @@ async fn compact(context: &Context, replica: &Replica, pinned: bool, asked_at: &
     };
     let grown = replica.state.bytes.load(Ordering::Relaxed) >= context.options.snapshot_log_bytes
         || replica.state.commands.load(Ordering::Relaxed) >= context.options.snapshot_commands;
-    // A second request for the same state would build the same snapshot.
+    // Request only one snapshot per applied index, because a second one would be identical.
     if (grown || (pinned && applied > snapshot)) && *asked_at != Some(applied) {
         *asked_at = Some(applied);
         if let Err(fatal) = replica.raft.trigger().snapshot().await {
@@ -119,7 +119,8 @@ struct Sweeps {
     uploads: Instant,
     pruning: Instant,
     collecting: Instant,
-    /// The rows that the last pruning sweep has left behind.
+    /// The number of rows that were still due after the last pruning sweep, for the worker's
+    /// report.
     queue: QueuePart,
 }
 

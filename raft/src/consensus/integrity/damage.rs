@@ -1,6 +1,6 @@
-//! The list of this node's damaged replicas, and the alarm through which a replica gets onto it.
+//! The list of this node's damaged replicas. A replica is added to the list by raising its *alarm*.
 //!
-//! The list is not stored. Damage that outlives a restart is found again.
+//! The list is not stored. If the damage is still there after a restart, it is detected again.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -59,7 +59,7 @@ impl DamageAlarm {
         }
     }
 
-    /// Forgets damage up to a severity.
+    /// Removes the replica from the list, unless its damage is more severe than `up_to`.
     pub(crate) fn clear(&self, up_to: Severity) {
         self.all.send_modify(|all| {
             all.retain(|key, damage| *key != self.key || damage.severity > up_to);

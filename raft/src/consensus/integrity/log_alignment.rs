@@ -21,13 +21,15 @@ pub(crate) fn align(log: &GroupLog, applied: Option<LogPosition>) -> io::Result<
     if purged == Some(applied) || log.position(applied.index)? == Some(applied) {
         return Ok(());
     }
-    // The entry is committed, so its leader won an election. Recording a vote for that leader is
-    // safe, because the stored vote only increases.
+    // The state's last entry may be from a later term than the stored vote, and Raft does not allow
+    // a log that is ahead of its vote. The entry is committed, so its leader won an election.
+    // Recording a vote for that leader is safe, because the stored vote only increases.
     let LogPosition { term, leader, index } = applied;
     if log.vote()?.is_none_or(|vote| (vote.term, vote.leader) < (term, leader)) {
         log.submit_vote(StoredVote { term, leader, committed: true }, unawaited())?;
     }
-    // Entries from here on contradict a committed entry, so they can never be committed.
+    // If the log has an entry at this index, it conflicts with the committed one. Neither it nor
+    // any later entry can ever be committed, so remove them.
     log.submit_truncate(index, unawaited())?;
     Ok(log.submit_purge(applied, unawaited())?)
 }

@@ -30,7 +30,9 @@ use crate::workers::WorkerName;
 /// Rebuilds damaged replicas until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
     let (mut damaged, mut stop) = (context.damaged.subscribe(), context.stop.subscribe());
-    // The pause also grows after a success, in case the same entry fails on every new state.
+    // The time of each replica's next attempt, and the pause before it. The pause doubles even
+    // after a successful rebuild, because a log entry that cannot be applied would break every new
+    // state.
     let mut retries: BTreeMap<GroupKey, (Instant, Duration)> = BTreeMap::new();
     while context.sleep_until(Instant::now() + limits::RETRY_PAUSE).await {
         tokio::select! {
@@ -77,7 +79,7 @@ pub(crate) async fn start_system(context: &Arc<Context>, id: RaftId) -> Result<(
     if context.replica(GroupId::SYSTEM).is_some() { Ok(()) } else { started }
 }
 
-/// Takes a replica out of Raft if it must not serve.
+/// Stops a replica's Raft instance if the damage is so severe that it must not serve.
 async fn halt_if_unusable(context: &Context, alarm: &DamageAlarm) {
     if alarm.is_halted()
         && let Some(replica) = context.running(alarm.key).filter(|replica| replica.is_in_raft())
@@ -114,14 +116,15 @@ async fn attempt(context: &Arc<Context>, alarm: &DamageAlarm) {
     let copy = copy.inspect_err(|error| {
         tracing::warn!(%key, %error, "a damaged replica cannot be rebuilt yet, so it is kept");
     });
-    // Without a copy, a halted replica tries its own state again: the failure may have passed.
+    // If no peer has provided a copy, restart a halted replica on its own state, because the
+    // failure may have been temporary.
     if copy.is_ok() || damage.severity == Severity::Halted {
         step_down(context, key).await;
         restart(context, alarm, copy.ok()).await;
     }
 }
 
-/// Returns the log of a placement, unless it has been removed or superseded.
+/// Returns a replica's log, unless the replica has been removed or replaced by a newer one.
 fn current_log(context: &Context, key: GroupKey) -> Option<GroupLog> {
     let newest = context.log.groups().into_iter().rfind(|other| other.group == key.group);
     context.log.existing(key.group, key.raft).filter(|_| newest == Some(key))

@@ -85,8 +85,8 @@ async fn request_placement(
     None
 }
 
-/// Records the placement, and moves the states and the log aside. The log goes last, so that a
-/// crash before that leads to another rejoin. Blocks.
+/// Records the placement, and moves the states and the log aside. The log goes last, because if the
+/// node crashes earlier, its next start must still find the damaged log and rejoin again. Blocks.
 fn move_aside(folder: &Path, placement: AdoptedPlacement) -> io::Result<()> {
     adoption::write_file(&folder.join(FLOOR_FILE), placement)?;
     adoption::write(folder, placement)?;
@@ -106,7 +106,8 @@ fn move_aside(folder: &Path, placement: AdoptedPlacement) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes one step towards a new system placement for a peer, which asks until it has one.
+/// Handles a peer's request for a new placement in the system group. Each call takes one step, so
+/// the peer repeats the request until it gets the placement.
 pub(crate) async fn serve(
     context: &Arc<Context>,
     node: NodeId,

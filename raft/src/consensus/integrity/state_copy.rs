@@ -27,7 +27,7 @@ use crate::wire::raft::v1::{CopyStateRequest, SnapshotPart};
 /// The folder in which a copy is received. A node rebuilds one replica at a time.
 const INCOMING: &str = "incoming";
 
-/// The parts of a copy, of which the first describes the others.
+/// The stream that transfers a copy. Its first part is a header that describes the rest.
 pub(crate) type StateParts = Pin<Box<dyn Stream<Item = Result<SnapshotPart, Status>> + Send>>;
 
 /// Returns the index of the first entry that a state lacks.
@@ -43,8 +43,9 @@ pub(crate) async fn serve(
 ) -> Result<StateParts, Status> {
     let replica = context.replica(caller.group).filter(|replica| replica.alarm.damage().is_none());
     let replica = replica.ok_or_else(|| Status::unavailable("it has no intact replica"))?;
-    // A damaged caller may be unable to read its generation, so check membership instead. Replicas
-    // in the same group record have the same generation.
+    // The two replicas must be of the same generation, but a damaged caller may be unable to read
+    // its own. So check that the group's record lists both: it lists only one generation's
+    // replicas.
     let are_peers = context.directory().groups.get(&caller.group).is_some_and(|entry| {
         entry.member(replica.id).is_some()
             && entry.member(caller.from).is_some_and(|member| member.node == caller.node)
@@ -88,7 +89,8 @@ pub(super) async fn fetch(
     Ok(BuiltSnapshot { meta, folder })
 }
 
-/// Returns the state before the first entry, for a replica that still has its whole log.
+/// Returns an empty state. A replica that still has its whole log can rebuild its state from that
+/// by applying the log again.
 pub(super) async fn empty(context: &Context) -> io::Result<BuiltSnapshot> {
     let folder = Arc::new(incoming(context).await?);
     let path = folder.path().to_owned();

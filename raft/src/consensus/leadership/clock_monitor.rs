@@ -51,7 +51,8 @@ pub(crate) async fn run(context: Arc<Context>) {
     }
 }
 
-/// Tries to hand a group over. The caller limits the rate, so that leadership does not circulate.
+/// Tries to hand a group over. The caller pauses between attempts, so that leadership does not keep
+/// moving from node to node.
 async fn try_hand_over(replica: &Replica, offsets: &ClockOffsets) {
     let (group, off_micros) = (replica.group, offsets.own().unwrap_or(0));
     let fit = |successor: &Successor| {

@@ -61,11 +61,11 @@ impl Clocks {
         self.time().at(self.monotonic())
     }
 
-    /// Waits until the cluster time is known. Once the process has run for a short while, this no
-    /// longer waits.
+    /// Waits until the cluster time is known, but only during the first moments after the process
+    /// has started. Later calls return at once.
     pub(crate) async fn wait_until_known(&self) {
         let mut is_known = self.is_known.subscribe();
-        // On a timeout, the leader continues from the last stamp.
+        // A timeout is harmless: the leader then derives new stamps from the last one.
         let _late = tokio::time::timeout_at(
             self.started + limits::FIRST_CLOCK_DEADLINE,
             is_known.wait_for(|known| *known),

@@ -3,10 +3,12 @@
 //!
 //! **A single wrong clock never moves it, whichever node leads.**
 //!
-//! - Small corrections are followed at once.
-//! - A large step is followed only after it has persisted, even if most clocks take it together. A
-//!   clock that is set wrong and corrected within that period has no effect.
-//! - If there is no majority, as with two clocks that disagree, the time keeps its course.
+//! - If the median changes slightly, the cluster time follows at once.
+//! - If the median jumps (a *step*), the cluster time follows only after the jump has lasted for a
+//!   while, even if most clocks jump together. A clock that is set wrong and corrected within that
+//!   period has no effect.
+//! - If there is no majority, as with two clocks that disagree, the cluster time keeps advancing
+//!   with the monotonic clock.
 //! - A node that has just started adopts the time of the running nodes.
 //! - If no node knows the time, the earlier of two clocks wins, because stamps can catch up but
 //!   never go back.
@@ -50,8 +52,9 @@ impl ClusterTime {
 
     /// Updates the estimate from a sample taken at the given monotonic time.
     pub(crate) fn follow(&mut self, monotonic: u64, seen: ClockSample) {
-        // Having no readings from peers does not confirm this node's clock: the node may have
-        // started before its peers.
+        // Adopt a first cluster time at once only if a peer has answered or there are no peers.
+        // Otherwise this node may just have started first, and nothing confirms that its clock is
+        // right.
         let is_heard = seen.alone || !seen.others.is_empty();
         let Some((earliest, latest)) = middle(seen.others.into_iter().chain([seen.own]).collect())
         else {

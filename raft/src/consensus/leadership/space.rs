@@ -144,7 +144,8 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
         | What::DeleteToken(_)
         | What::ExpireTokens(_) => true,
         What::SignIn(command) => !matches!(command.what, Some(SignIn::QueueMails(_))),
-        // Administrators must be able to take rights away, which can also add a denial.
+        // Administrators must be able to take rights away. That can mean adding a denial, so these
+        // commands are allowed although they may grow the state.
         What::PutGrants(_) | What::SetRoles(_) | What::DeleteRole(_) => true,
         What::SetMembers(change) => change.add.is_empty(),
         What::PutGrant(grant) => grant.permission() == Permission::Unspecified,

@@ -1,4 +1,5 @@
-//! Spreads the leaders of the groups over the nodes, in the reconciler's idle rounds.
+//! Spreads the leaders of the groups over the nodes, whenever the reconciler has nothing else to
+//! do.
 //!
 //! A group's leadership moves only to a node that leads at least two fewer groups than the current
 //! leader's node. Every move therefore makes the distribution more even, and moves cannot form a
@@ -28,10 +29,11 @@ struct LeaderMove {
     to: NodeId,
 }
 
-/// The recent history of moves, which keeps leadership away from unstable nodes.
+/// The recent history of moves. A move is made only after it has been possible for a while, so that
+/// an unstable node does not become leader.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderSpread {
-    /// The time since which each move has been possible in every idle round.
+    /// For each move, the time since which it has been possible without interruption.
     possible_since: BTreeMap<LeaderMove, Instant>,
     /// The time of each group's last attempted move.
     moved_at: BTreeMap<GroupId, Instant>,

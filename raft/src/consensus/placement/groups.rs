@@ -170,7 +170,8 @@ async fn sync_replicas(context: &Arc<Context>) -> bool {
     }) {
         stop(context, *group, *id).await;
     }
-    // If a later placement exists here, the earlier one is obsolete, even if a stale map lists it.
+    // If this node has two placements of a group, the one with the lower Raft id is obsolete, even
+    // if a stale map still lists it.
     let newest: BTreeMap<GroupId, RaftId> = existing.iter().copied().collect();
     for (group, id) in here
         .intersection(&existing)
@@ -182,7 +183,8 @@ async fn sync_replicas(context: &Arc<Context>) -> bool {
         let ended = |key: &Placement| is_obsolete(context, directory, here, key.0, key.1);
         existing.union(&running).copied().filter(ended).collect::<Vec<Placement>>()
     };
-    // A Raft id below `raft_id_floor` may have voted in a log that this node has abandoned.
+    // A Raft id below `raft_id_floor` may have voted in a damaged log that this node has discarded,
+    // so it must never be used again.
     let is_unused = |key: &Placement| Some(key.1) >= context.raft_id_floor;
     let to_create: Vec<_> = here.difference(&existing).copied().filter(is_unused).collect();
     if to_create.is_empty() && obsolete(&directory, &here).is_empty() {

@@ -104,7 +104,8 @@ pub(crate) fn next(seen: &LeaderView, wanted: &TargetMembership) -> MembershipSt
     }
     let voters: BTreeSet<u64> = seen.membership.voter_ids().collect();
     let members: BTreeSet<u64> = seen.membership.nodes().map(|(member, _)| *member).collect();
-    // A member without a node in the target has not started its replica yet.
+    // The target names no node for a member whose replica has not started, so it cannot be added
+    // yet.
     let mut missing =
         wanted.voters.union(&wanted.learners).filter(|member| !members.contains(member));
     if let Some((member, node)) = missing.find_map(|member| wanted.nodes.get_key_value(member)) {

@@ -33,7 +33,7 @@ pub(crate) struct ObservedGroup {
     pub(crate) settled: bool,
     /// The placements that are not yet members, because their nodes have not started them.
     pub(crate) waiting: BTreeSet<RaftId>,
-    /// The members that have been silent for longer than a voter may be.
+    /// The members that have not answered for so long that a voter should be replaced.
     pub(crate) silent: BTreeSet<RaftId>,
 }
 
@@ -54,8 +54,8 @@ pub(crate) enum ReconcileAction {
     FinishRecovery,
 }
 
-/// Returns the number of voters for a cluster size: the largest odd number within the group's
-/// limit, except that two nodes both vote.
+/// Returns the number of voters for a cluster of `nodes` nodes: the largest odd number that exceeds
+/// neither `nodes` nor the group's limit. As an exception, both nodes of a two-node cluster vote.
 #[must_use]
 pub fn voters_wanted(group: GroupId, nodes: usize) -> usize {
     let most = if group == GroupId::SYSTEM {
@@ -160,8 +160,8 @@ fn choose_voters(
         seen.alive && entry.on(*node).is_none_or(|member| member.role == MemberRole::Learner)
     };
     // Only voters can lead, so place a datasource's voters on the nodes with the fewest replicas.
-    // Replicas are counted in pairs, so that the two datasources that every cluster starts with get
-    // the same nodes.
+    // The count is halved and rounded down, so that a node with one replica ties with a node that
+    // has none. The two datasources that every cluster starts with then get the same nodes.
     let load = |node: NodeId| if group == GroupId::SYSTEM { 0 } else { nodes[&node].replicas / 2 };
     while chosen.len() < count {
         let candidates =
@@ -190,7 +190,7 @@ fn choose_voters(
     chosen
 }
 
-/// Replaces a voter, unless that would worsen the balance of the zones.
+/// Replaces a voter, unless the voters would then be spread less evenly over the zones.
 fn replace(
     avoided: NodeId,
     chosen: &mut BTreeSet<NodeId>,

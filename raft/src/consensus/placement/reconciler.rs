@@ -133,7 +133,8 @@ async fn round(
             continue;
         }
         if act(context, &target, action).await? {
-            // Only a step that changed something counts, so a stuck group cannot starve the others.
+            // End the round only after a step that changed something. Otherwise a stuck group would
+            // end every round, and the groups after it would never get a turn.
             let _counted = worker.try_admit(1);
             worker.done(1);
             contacts.stepped_at = Some(Instant::now());
@@ -158,7 +159,7 @@ async fn round(
     Ok(())
 }
 
-/// Returns the current cluster map, and the time for which a voter may be silent.
+/// Returns the current cluster map, and the time after which an unresponsive voter is replaced.
 async fn read_cluster(context: &Context) -> Result<Option<(Directory, Duration)>, String> {
     let view = context
         .system(Instant::now() + limits::DEFAULT_DEADLINE)
@@ -215,7 +216,8 @@ async fn observe_nodes(
         .nodes
         .keys()
         .filter(|node| members.is_none_or(|group| group.on(**node).is_none()));
-    // Nodes that a recovered group has not readmitted have no placement, so ask them directly.
+    // After a recovery, some nodes are not yet members of the system group again. Its leader sends
+    // them no heartbeats, so ask them directly whether they are alive.
     let asked = unplaced.map(|node| async move {
         status_of(context, *node, GroupId::SYSTEM).await.map(|_status| *node)
     });

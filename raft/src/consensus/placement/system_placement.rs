@@ -49,7 +49,8 @@ pub(crate) async fn start(context: &Arc<Context>) -> Result<(), StartError> {
         .map(|key| key.raft)
         .next_back();
     let id = match (context.options.system_raft_id, logged, adopted) {
-        // A logged placement that is newer than the adopted one comes from a recovery on this node.
+        // Take the higher id. If the log has a higher one than the adoption file, this node has
+        // itself recovered the group since it wrote that file.
         (_, _, Some(adopted)) => logged.unwrap_or_default().max(adopted.raft),
         (Some(configured), Some(found), None) if configured > found => {
             return Err(StartError::OtherSystemReplica { expected: configured.0, found: found.0 });
@@ -114,7 +115,8 @@ async fn recover(
     stop_current(context).await;
     let seed = RecoverySeed { group: GroupId::SYSTEM, from, to, generation };
     let made = seed::create(context, seed).await;
-    // The vote in the log decides which placement is current, even if seeding reported an error.
+    // The new placement exists as soon as its first vote is in the log, even if seeding then
+    // reported an error. So ask the log which placement to start.
     let exists =
         context.log.groups().iter().any(|key| key.group == GroupId::SYSTEM && key.raft == to);
     let id = if exists { to } else { from };
@@ -172,7 +174,8 @@ async fn stop_current(context: &Context) {
     }
 }
 
-/// Copies the current view into memory, because a store that is held open cannot be reopened.
+/// Copies the current view into memory. A view that reads from the store would keep it open, and
+/// the store could then not be opened again.
 fn keep_view(context: &Context) {
     match context.system_stale().copy() {
         Ok(view) => context.keep_system_view(Some(view)),

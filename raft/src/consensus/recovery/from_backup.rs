@@ -32,8 +32,8 @@ pub struct RestoredReplica {
     pub used_index: u64,
 }
 
-/// Makes the node with this metadata folder start empty, and wait for a higher generation and Raft
-/// id. Blocks.
+/// Prepares a node's metadata folder so that the node starts with an empty system replica. The node
+/// then waits until the restored leader assigns it a higher generation and Raft id. Blocks.
 ///
 /// # Errors
 /// The folder cannot be written.

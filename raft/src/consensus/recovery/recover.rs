@@ -121,7 +121,8 @@ impl Context {
         if let Some(why) = now.refusal() {
             return Err(RecoverError::Refused(why));
         }
-        // The log may have grown, because a leader without a quorum can still append locally.
+        // Accept a log that has grown since the first survey, because a leader without a quorum can
+        // still append locally.
         let is_still = |found: Choice| {
             found.node == choice.node
                 && found.raft_id == choice.raft_id

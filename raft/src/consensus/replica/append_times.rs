@@ -37,7 +37,8 @@ impl AppendTimes {
         run.map_or(Duration::ZERO, |(_, at)| now - *at)
     }
 
-    /// Merges the two neighbouring runs that are shortest in proportion to their age.
+    /// Drops one sample by merging two neighbouring runs. It picks the pair whose arrival times are
+    /// closest relative to their age, because that adds the smallest relative error to a lag.
     fn thin_out(&mut self) {
         let Some(&(_, newest)) = self.runs.last() else { return };
         let errors = self.runs.windows(2).zip(1..).filter_map(|(pair, second)| {

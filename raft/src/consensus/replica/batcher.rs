@@ -134,7 +134,9 @@ impl Packer {
                 // Yield once, so that commands that are about to arrive join this entry.
                 tokio::task::yield_now().await;
                 let (mut batch, callers) = self.pack(&mut pending);
-                // A slow entry means that the group is behind, even if only one account uses it.
+                // In a contended batch, the state machine limits each account's work more strictly.
+                // A slow entry shows that the group is overloaded, so it counts as contention even
+                // if only one account is active.
                 batch.contended = self.shares.is_contended() || !slow.is_empty();
                 in_flight.push(propose_entry(self.raft.clone(), batch, callers));
                 continue;

@@ -136,8 +136,8 @@ impl ReplicaState {
     /// snapshot and its row cache until the next change.
     pub(crate) fn shared(&self) -> Arc<CachedState> {
         let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
-        // Read the index before the state. A snapshot that is newer than its index is harmless: it
-        // is only replaced early.
+        // Read the index before the state, so that the snapshot is never older than the index it is
+        // cached under. If it is newer, it is merely replaced sooner than necessary.
         let applied = *self.applied.borrow();
         match &*shared {
             Some((of, state)) if *of == applied => Arc::clone(state),

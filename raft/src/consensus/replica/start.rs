@@ -152,8 +152,8 @@ async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
     }
 }
 
-/// Marks the replica as ready once it can serve a linearizable read, so that real readers need not
-/// wait for a new replica to catch up.
+/// Marks the replica as ready once it can serve a linearizable read. Until then, queries go to
+/// other replicas, so that they need not wait for this one to catch up.
 async fn mark_ready_when_caught_up(replica: Arc<Replica>) {
     while wait_until_fresh(&replica, Instant::now() + limits::DEFAULT_DEADLINE).await.is_err() {
         tokio::time::sleep(limits::RETRY_PAUSE).await;

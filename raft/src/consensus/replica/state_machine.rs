@@ -189,7 +189,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let meta = meta.clone();
         self.blocking("install a snapshot as the state", move |state| {
             state.install(&meta, &snapshot)?;
-            // The transfer only verified that the files match the sender's, which may be damaged.
+            // Check the new state in the background. The transfer only verified that the files
+            // match the sender's, and those may themselves be damaged.
             state.begin_check()
         })
         .await?;
@@ -279,8 +280,8 @@ pub(crate) fn apply_entry(
                 batch.proposals.len(),
                 "entry {index} must have one outcome per command"
             );
-            // The last outcome need not have the latest stamp, because a replayed outcome keeps its
-            // old one.
+            // Look at every outcome's stamp, not only the last. A retried command returns its saved
+            // outcome, which has an old stamp.
             outcomes.outcomes.iter().for_each(|outcome| state.record_stamp(outcome.stamp));
             // Only the leader has a caller to answer.
             let answer = if responder.is_some() {

@@ -49,7 +49,8 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         } else {
             heard(*member).map(|at| millis(at.elapsed()))
         };
-        // A member that has never answered lacks at least this leader's first entry.
+        // A member that has never answered has been behind since this leader was elected, so use
+        // the time since then as its lag.
         let lag = matched.map_or(leading_for, |matched| replica.timeline.lag(matched.index));
         MemberLag {
             raft_id: *member,

@@ -1,4 +1,4 @@
-//! A replica's memory of when its log grew and why it was elected.
+//! Records when a replica's log grew and why the replica was elected.
 //!
 //! Only the status reads it. No decision depends on it, and a restart empties it.
 
@@ -63,7 +63,7 @@ impl ReplicaTimeline {
         self.facts().won.filter(|(won, _)| *won == term).map(|(_, reason)| reason)
     }
 
-    /// Returns the time by which a member lags whose log ends at index `matched`.
+    /// Returns a member's lag as a duration, given that its log ends at index `matched`.
     pub(super) fn lag(&self, matched: u64) -> Duration {
         self.facts().appends.lag(matched, Instant::now())
     }

@@ -1,4 +1,6 @@
-//! The task that sends the commands queued in [`super::forward`] to their leaders.
+//! The task that sends the commands queued in [`super::forward`] to their leaders. Each leader has
+//! a *lane*, which holds the commands that wait for it and limits the number of calls in flight to
+//! it.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -57,7 +59,9 @@ pub(crate) async fn run(context: Arc<Context>) {
     }
 }
 
-/// Sends a batch in one call and answers each of its callers.
+/// Sends a batch in one call and answers each of its callers. Each command holds a permit, `room`,
+/// for its bytes in the queue's memory budget. The permit is kept until the caller is answered, so
+/// that commands in flight still count against that budget.
 async fn send_batch(
     context: Arc<Context>,
     destination: Destination,
@@ -108,6 +112,8 @@ async fn call(
         timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX),
     };
     let sent = async {
+        // A small call travels on the node's *line*, a long-lived stream that all small calls to
+        // that node share. A large call gets its own RPC, so that it does not delay them.
         if is_small {
             return context.lines.propose(node, channel, request).await;
         }

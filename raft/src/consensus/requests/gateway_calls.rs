@@ -1,8 +1,9 @@
 //! Serves the RPCs of gateways and the reconciler: proposals, read ids, queries, membership changes
 //! and status.
 //!
-//! These calls address a group, not a placement. In a reply, the status reports what happened
-//! before the command was proposed, and the outcome reports what happened after.
+//! These calls address a group, not one particular replica. The reply to a proposal has two parts:
+//! `status` says whether the command got as far as being applied, and `outcome` is the state
+//! machine's result if it did.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -63,8 +63,8 @@ impl Context {
     /// cache until the state changes.
     fn system_now(&self, replica: &Arc<Replica>) -> SystemView {
         let mut shared = self.system_shared.lock().unwrap_or_else(PoisonError::into_inner);
-        // Read the index before the state. A view that is newer than its key is harmless: it is
-        // only replaced early.
+        // Read the index before the state, so that the view is never older than the index it is
+        // cached under. If it is newer, it is merely replaced sooner than necessary.
         let key = (replica.id, *replica.state.applied().borrow());
         match &*shared {
             Some((of, view)) if *of == key => view.clone(),
@@ -175,7 +175,8 @@ impl Context {
             QueryError::unavailable(error.to_string())
         })?;
         if let Some(answer::What::Changes(page)) = &mut found.what {
-            // Never label changes from one generation with another generation.
+            // A page of the change feed names the group's generation. If a recovery changed the
+            // generation during the read, the page could name the wrong one, so fail instead.
             let known =
                 generation.filter(|generation| self.generation(replica.group) == Some(*generation));
             page.generation = known

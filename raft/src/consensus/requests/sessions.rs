@@ -2,7 +2,8 @@
 //! session per group, opened on first use.
 //!
 //! A sequence number is outstanding from its allocation until it is answered or abandoned. An
-//! abandoned number counts as answered, so the group rejects a copy of it that arrives late.
+//! abandoned number is reported to the group as answered, so the group rejects the command if it
+//! still arrives later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;

@@ -3,9 +3,9 @@
 //!
 //! This is the calling side; [`super::router`] serves incoming lines.
 //!
-//! Invariants: a call is answered once, by its reply or by the failure of its line, unless its
-//! caller has given up. A call on a line that broke may have been handled. It was certainly not
-//! handled only if the line was never established.
+//! Invariant: each call gets exactly one answer, unless its caller has given up. The answer is the
+//! peer's reply, or an error if the line breaks. After such an error, the peer may still have
+//! handled the call, unless the line was never established.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -26,8 +26,9 @@ impl StagedCopy<'_> {
     pub(super) async fn catch_up(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
         for _ in 0..ROUNDS {
             if position.until == 0 {
-                // Rights apply to the path. A lookup by id would follow the source into a workspace
-                // that the job's user may not read.
+                // Look the source up by path, because rights were checked for that path. A lookup
+                // by id would still find the source after it was moved to a workspace that the
+                // job's user may not read.
                 let path = self.endpoints.source.subject().entry();
                 let found = self.endpoints.stat_source(self.running, path).await?;
                 let Some((source, stamp)) =

@@ -1,7 +1,9 @@
-//! Checks that the copy of a move lacks nothing. A job copies only what its user may see at that
-//! moment, but it removes the whole source, so hidden entries could be lost.
+//! Checks that a move has copied everything before it removes its source. A job copies only the
+//! entries that its user may see, but removes the whole source, so entries that are hidden from the
+//! user could be lost.
 //!
-//! These checks read without the user's restrictions, and reveal only that they failed.
+//! These checks also read entries that are hidden from the user. Their error reveals nothing about
+//! those entries.
 
 use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, Query, StatQuery, answer, query};
 
@@ -16,7 +18,8 @@ impl StagedCopy<'_> {
         let (from, to) = (self.endpoints.source.subject(), self.endpoints.target.subject());
         let source = self.stat_unrestricted(from, self.source_root.clone()).await?;
         let source = source.ok_or_else(incomplete)?;
-        // A source that has changed again cannot be removed until the copy has caught up.
+        // If the source has changed again, the totals cannot be compared. Skipping the check is
+        // safe, because a changed source cannot be removed until the copy has caught up.
         if position.source_etag.as_ref() != Some(&source.etag) {
             return Ok(());
         }
@@ -25,8 +28,8 @@ impl StagedCopy<'_> {
         if copy.and_then(totals) == totals(source) { Ok(()) } else { Err(incomplete()) }
     }
 
-    /// Fails if the source has differences besides those in `seen`. The totals would not show a new
-    /// version of the same size.
+    /// Fails if the source has more differences than the `seen` ones that were visible to the user.
+    /// Comparing totals is not enough, because they would not show a new version of the same size.
     pub(super) async fn check_differences(
         &self,
         question: DiffQuery,

@@ -1,5 +1,5 @@
-//! Links a staged copy at its target. One command reveals the whole copy and removes the entry that
-//! it replaces.
+//! Links a staged copy, that is, moves it from its hidden folder to the target path. One command
+//! makes the whole copy visible and removes the entry that it replaces.
 //!
 //! An *owner* of a job is a node that holds or once held the job's lease.
 
@@ -22,8 +22,9 @@ use crate::service::tree::entry_id;
 use crate::service::{id_bytes, required};
 
 impl StagedCopy<'_> {
-    /// For a move that may overwrite, narrows the request's condition to the target's current
-    /// state. Returns `None` for any other transfer.
+    /// For a move that may overwrite, returns the request's precondition on the target, tightened
+    /// so that it holds only while the target stays as it is now. Returns `None` for any other
+    /// transfer.
     pub(super) async fn target_as_seen(&self) -> Result<Option<Precondition>, Failure> {
         if self.endpoints.removal.is_none() || !self.endpoints.overwrite {
             return Ok(None);
@@ -31,8 +32,9 @@ impl StagedCopy<'_> {
         let mut seen = self.endpoints.target_condition.clone().unwrap_or_default();
         match self.stat_target().await? {
             None => seen.must_not_exist = true,
-            // Another move of the same source may count on this copy, and remove the source after
-            // ours has been withdrawn.
+            // The target is a copy that another move of the same source has made. Do not replace
+            // it: if we later had to hide our copy again, the other move could still remove the
+            // source, and neither would be left.
             Some(there) if lineage::are_related(&there.entry, &self.source.entry) => {
                 let why = "the target is a copy that another move of this entry has made, and was \
                            kept; delete it first if you want to replace it";
@@ -123,7 +125,8 @@ impl StagedCopy<'_> {
         step(running, target, tree_command::What::OpenHidden(hidden)).await.map(|_done| ())
     }
 
-    /// Confirms the lease, and returns a step that fails once a later owner has resumed the job.
+    /// Confirms that this node holds the lease, and returns a batch step that fails if another node
+    /// has resumed the job in the meantime.
     async fn lease_guard(&self) -> Result<HoldsStill, Failure> {
         let path = EntryPath { base: id_bytes(self.hidden()), names: Vec::new() };
         let hidden = self.stat_unrestricted(self.endpoints.target.subject(), path.clone()).await?;
@@ -175,7 +178,7 @@ impl StagedCopy<'_> {
     }
 
     /// Returns the staged root's id and ETag. The id must be queried, because the state machine
-    /// chooses it for a shared file.
+    /// chooses it for a single file that shares its source's content.
     async fn built_root(&self) -> Result<(EntryId, String), Failure> {
         let question = Query {
             what: Some(query::What::Stat(StatQuery {

@@ -11,8 +11,8 @@ use crate::error_code::Failure;
 use crate::service::quota::Growth;
 use crate::service::tree::is_folder;
 
-/// The size of the entries that one attempt has set out to stage. It is a lower bound on the size
-/// of the copy, because a resumed job counts from zero.
+/// The size of the entries that this run of the job has staged or is about to stage. It is a lower
+/// bound on the size of the copy, because a resumed job counts from zero.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PlannedSize {
     bytes: u64,

@@ -17,8 +17,8 @@ use crate::state::{read, topology};
 use crate::store::Direction;
 use crate::wire::meta::v1::{Profile, RejectionCode};
 
-/// The way to treat a change that leaves the storage profile `auto` unable to protect files as
-/// before.
+/// The choice of what to do if a change would reduce the redundancy that the storage profile `auto`
+/// can provide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Redundancy {
     /// The change is refused.

@@ -1,9 +1,12 @@
 //! Removes and replaces nodes and devices.
 //!
-//! Chunk records are in other groups, so it is the proposer that checks whether a removal would
-//! lose data. Invariant: **an id is retired only if the facts behind that check still hold**. An
-//! emptied node or device must have been leaving ever since the check, under the same topology.
-//! The removal of a dead one is refused if another device was lost meanwhile.
+//! The system group cannot tell whether a removal would lose data, because the chunk records are in
+//! other groups. The proposer checks that beforehand.
+//!
+//! Invariant: **an id is retired only if nothing has happened that would invalidate the proposer's
+//! check**. For a node or device that was drained, the removal must not have been cancelled since
+//! the check, and the topology must be unchanged. For a dead one, no other device may have been
+//! lost since the check.
 
 use skep_placement::ids::NodeId;
 
@@ -38,7 +41,8 @@ pub(super) fn remove_node(
     Ok(())
 }
 
-/// Hides a removed node. The record is kept, because it is what refuses the node's certificate.
+/// Hides a removed node. The record is kept, because the cluster needs it to refuse the node's
+/// certificate.
 pub(super) fn forget_node(transaction: &mut Transaction<'_>, node: NodeId) -> Result<(), Stop> {
     let key = NodeKey { node };
     let removed = transaction.get(&key)?.filter(|record| record.state() == NodeState::Removed);
@@ -122,7 +126,8 @@ fn check(
             if lost.count() as u64 != removal.lost_devices_was {
                 return Err(refuse(RejectionCode::Stale, "another device was removed meanwhile"));
             }
-            // Dead hardware protects nothing, so keeping it would save no redundancy.
+            // Allow the redundancy to drop. The hardware is already dead, so refusing to remove it
+            // would not protect any data.
             Ok(Some(Redundancy::MayEnd))
         }
     }

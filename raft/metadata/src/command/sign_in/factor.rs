@@ -1,7 +1,8 @@
 //! Second factors. Gateways compare the codes, and the group records each attempt.
 //!
 //! Invariants: the one-time code of each time step works only once, and so does each recovery code.
-//! Right and wrong attempts are applied in one order, so guesses at several nodes share one limit.
+//! The group applies all attempts in a single order, so an attacker gains no extra guesses by using
+//! several nodes.
 
 use skep_placement::ids::RecordId;
 
@@ -68,8 +69,9 @@ pub(super) fn attempt(
         }
     } else {
         use_up(&mut record, command).ok_or_else(|| refuse(RejectionCode::TokenUsed, ""))?;
-        // A right code makes up for one typing error. If it cleared the count, each sign-in of the
-        // owner would give a new round of guesses to someone who knows the password.
+        // A correct code lowers the count of wrong codes by one, which forgives a typing error. It
+        // must not reset the count: an attacker who knows the password would then get a full set of
+        // new guesses whenever the owner signs in.
         (record.wrong_codes, record.closed_until) = (record.wrong_codes.saturating_sub(1), 0);
         // Reset the back-off only after both a password change and a correct code. A password
         // change alone is not enough, because an attacker may be able to reset the password.
@@ -90,7 +92,7 @@ impl FactorsRecord {
     }
 }
 
-/// Returns `None` if the code has already been used.
+/// Marks the code in `command` as used. Returns `None` if it has already been used.
 fn use_up(record: &mut FactorsRecord, command: &UseFactor) -> Option<()> {
     if command.factor.is_empty() {
         let codes = &mut record.recovery_sha256;
@@ -102,7 +104,7 @@ fn use_up(record: &mut FactorsRecord, command: &UseFactor) -> Option<()> {
     (command.step > factor.last_step).then(|| factor.last_step = command.step)
 }
 
-/// Deletes one or all factors. The recovery codes go with the last one.
+/// Deletes one or all factors. Deleting the last factor also deletes the recovery codes.
 pub(super) fn delete(
     transaction: &mut Transaction<'_>,
     command: &DeleteFactor,

@@ -15,8 +15,8 @@ use crate::wire::meta::v1::{
     Done, IssuedToken, MailCount, MailRecord, MailSettings, QueueMails, QueuedMail, RejectionCode,
 };
 
-/// Replaces the SMTP settings. Waiting mails become due, because the old settings may be the reason
-/// why they wait.
+/// Replaces the SMTP settings. Mails that are waiting for a retry become due at once, because they
+/// may have failed only because of the old settings.
 pub(super) fn put_settings(
     transaction: &mut Transaction<'_>,
     settings: &MailSettings,

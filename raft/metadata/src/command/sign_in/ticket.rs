@@ -2,8 +2,8 @@
 //! refresh token or a password reset.
 //!
 //! Invariants: one write spends a ticket and stores the tokens that it is exchanged for (its
-//! *successors*). A ticket works once, except that a refresh token works a little longer, for a
-//! client that lost the answer.
+//! *successors*). A ticket can be spent only once. The exception is a refresh token, which keeps
+//! working for a short time so that a client can retry if the response was lost.
 
 use skep_placement::ids::RecordId;
 
@@ -38,7 +38,8 @@ pub(super) fn spend(
     }
     let mut user_revision = account.revision;
     if !command.password_phc.is_empty() {
-        // Someone else may have known the old password, so personal tokens end as well.
+        // Revoke personal tokens as well, because someone who knew the old password may have
+        // created one.
         let set = SetPassword {
             user: account.id,
             password_phc: command.password_phc.clone(),
@@ -64,8 +65,9 @@ fn is_spent(ticket: &TokenRecord) -> bool {
     ticket.ticket.as_ref().is_some_and(|details| details.spent_at != 0)
 }
 
-/// Marks all refresh tokens of a session as spent. There are several after a retry, and if only
-/// one were spent, a thief could keep using another without ever being noticed.
+/// Marks all refresh tokens of a session as spent. A session has several if a refresh was retried.
+/// If only the presented token were spent, a thief could keep using one of the others without being
+/// noticed.
 fn spend_family(
     transaction: &mut Transaction<'_>,
     user: RecordId,

@@ -1,9 +1,10 @@
-//! Keeps the resumable uploads into one folder from exceeding its quota together. An upload's
-//! *claim* describes the space that its file will need, and the quotas that apply.
+//! Prevents concurrent resumable uploads into one folder from exceeding its quota between them. An
+//! upload's *claim* describes the space that its file will need, and the quotas that apply.
 //!
-//! Invariant: an upload stores a part only if its whole file fits beside the folder's files and the
-//! parts that other uploads have stored. An upload without parts therefore reserves no space, and
-//! if two uploads do not fit together, one can finish.
+//! Invariant: an upload stores a part only if the quota has room for its whole file, in addition to
+//! the folder's files and the parts that other uploads have already stored. An upload that has
+//! stored nothing therefore reserves no space. If there is room for only one of two uploads, one of
+//! them can still finish.
 
 use skep_placement::ids::ContentId;
 

@@ -61,8 +61,9 @@ impl DiffWalk<'_> {
         };
         for entry in around.into_iter().filter(is_left) {
             let record = read::get(self.sight.state, &ByIdKey { entry })?.unwrap_or_default();
-            // An earlier step can move this folder back, and take the entry along. The answer must
-            // not depend on that.
+            // If this ancestor has itself moved since the instant, an earlier step of the restore
+            // may move it back, with the entry inside. Return true in that case, so that the result
+            // does not depend on which steps have already run.
             let has_moved = record.former_places.iter().any(|place| place.left_at > self.at);
             if has_moved || restricted.contains(lineage::of(&entry.0)) {
                 return Ok(true);
@@ -71,7 +72,8 @@ impl DiffWalk<'_> {
         Ok(false)
     }
 
-    /// Returns an entry and the folders that it is in, or was deleted from, below the compared one.
+    /// Returns an entry, its ancestors below the compared folder, and the folders that any of them
+    /// was deleted from if it is in a recycle bin.
     fn folders_around(&self, located: &Located) -> Result<BTreeSet<EntryId>, StateError> {
         let mut around = BTreeSet::new();
         for entry in self.below_root(&located.chain_with_self()) {

@@ -1,4 +1,6 @@
-//! Finds the entries that a restore must spare, because their past is hidden from its user.
+//! Finds the entries that a restore must not delete (must *spare*). If the user may not see what a
+//! name referred to in the past, the restore cannot tell whether the entry is new, so it leaves the
+//! entry alone.
 
 use skep_placement::ids::EntryId;
 
@@ -9,8 +11,9 @@ use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;
 
 impl DiffWalk<'_> {
-    /// Spares `is`, which has the name of the hidden entry `was` now. Also spares what has become
-    /// of `was` and its former descendants elsewhere.
+    /// Handles a name whose former entry `was` is hidden from the caller. Spares `is`, the entry
+    /// that has the name now. Also spares `was` and its former descendants wherever they are now,
+    /// and any entries that were recreated from them.
     pub(super) fn spare(
         &mut self,
         was: &CurrentRecord,
@@ -35,8 +38,9 @@ impl DiffWalk<'_> {
         Ok(())
     }
 
-    /// Spares the visible relatives of `was` outside `kept`, and the folders above them. Returns
-    /// the id of `was` if it is a folder whose members must be examined too.
+    /// Spares the visible entries outside `kept` that are `was` or have its [`lineage`], and the
+    /// folders above them. Returns the id of `was` if it is a folder whose members must be examined
+    /// too.
     fn spare_lineage(
         &mut self,
         was: &CurrentRecord,

@@ -1,9 +1,12 @@
 //! Chooses the differences that a restore undoes next, if they do not all fit into one command.
 //!
-//! Invariant: a step does only what a restore in one command would do too. The differences are
-//! independent, apart from two cases. Members need their folder, which is listed before them. And
-//! an entry must not be deleted or overwritten while it, or something in it, is still to be moved
-//! back. Such an entry is *in the way*, and its name waits for a later step.
+//! Each such command is a *step*. Invariant: a step makes only changes that a restore in a single
+//! command would also make.
+//!
+//! Differences can be undone in any order, with two exceptions. A folder must be restored before
+//! its members, so it is listed first. And an entry must not be deleted or overwritten while it, or
+//! something in it, still has to be moved back. Such an entry is *in the way*, and the difference
+//! at its current name is postponed to a later step.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +23,7 @@ use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery};
 /// The purpose of one walk through the subtree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DiffPass {
-    /// Lists any difference, and finds the entries that are in the way.
+    /// Lists differences without postponing any, and finds the entries that are in the way.
     Survey,
     /// Lists the differences that need not wait.
     Ready,
@@ -28,8 +31,9 @@ pub(super) enum DiffPass {
     Rest,
 }
 
-/// Returns all differences if they fit into the page, and otherwise a step if the query asks for
-/// one. There is no step if too many entries were moved, or wait for each other.
+/// Returns all differences if they fit into the page. Otherwise, if the query asks for steps,
+/// returns the differences for the next step. No step is returned if too many entries were moved,
+/// or if too many differences wait for each other.
 pub(in crate::query) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateError> {
     let in_steps = query.restore.as_ref().is_some_and(|restore| restore.in_steps);
     let mut in_the_way = BTreeSet::new();

@@ -164,7 +164,8 @@ pub(crate) fn check_move(
     if is_detached(source) {
         return Ok(());
     }
-    // Outside the share, a member could read all old versions, and delete them permanently.
+    // Refuse to move an entry out of a share. In their own workspace, a member could read all its
+    // old versions, and delete them permanently.
     if EntryId::try_from(reach.share_root.as_ref()).is_ok_and(|root| !folder.is_within(root)) {
         return Err(forbidden("entries cannot be moved out of a share; copy them instead"));
     }
@@ -190,7 +191,7 @@ pub(crate) fn check_move(
     })
 }
 
-/// Removes the totals from a command's result if they could include hidden entries.
+/// Removes the folder totals from a command's result if they could include hidden entries.
 pub(crate) fn hide_totals(transaction: &Transaction<'_>, mut done: Done) -> Done {
     if let Some(entry) = &mut done.entry {
         transaction.sight().hide_totals(entry);

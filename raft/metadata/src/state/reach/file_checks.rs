@@ -78,7 +78,8 @@ pub(super) fn is_denied_below(
     Ok(false)
 }
 
-/// Returns false if every rule on these rights is about another part of the tree.
+/// Returns false if no rule that removes one of these rights can apply below the folder, because
+/// they all concern other parts of the tree.
 fn may_apply_below(
     sight: &Sight<'_>,
     folder: EntryId,
@@ -87,7 +88,7 @@ fn may_apply_below(
 ) -> Result<bool, StateError> {
     let rules = sight.reach.into_iter().flat_map(|reach| &reach.entry_rules);
     for rule in rules.filter(|rule| rule.denied & needs != 0) {
-        // A bin can hold files from anywhere.
+        // Any rule may apply in a recycle bin, because a bin can hold files from anywhere.
         if trail.is_within(&rule.within) || trail.is_bin() {
             return Ok(true);
         }

@@ -1,7 +1,8 @@
 //! Applies the security rules that test a file's name, path, size, time or notes.
 //!
-//! Invariant: a recycled file that was saved into another file is also tested as that file, because
-//! the two had the same content.
+//! Invariant: if a move added a file's content to another file as a new version, and put the source
+//! file in a recycle bin, then the rules that match the other file also apply to the recycled one.
+//! Otherwise the same content could be read from the bin.
 
 use super::{Sight, Trail};
 use crate::keys::ByIdKey;
@@ -24,7 +25,8 @@ impl Sight<'_> {
         if !may_be_saved || !self.has_entry_rule_on(bits::ALL) {
             return Ok(denied);
         }
-        // The only files in an origin are those that the entry was saved into.
+        // The entry's origin (see `origin`) normally lists only folders. A file in it is one that
+        // received the entry's content as a new version, so apply that file's rules too.
         for &entry in trail.judged_chain().iter().rev().skip(1) {
             let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
             if record.kind() == EntryKind::File {

@@ -1,8 +1,9 @@
 //! Remembers where entries were before they were moved.
 //!
-//! Invariant: a share shows no history from a time when its root was in a location that its members
-//! may not access. It shows no history of an entry from a time when that was outside the share.
-//! Locations that no longer fit into the record count as inaccessible.
+//! Invariant: a share hides the history of any period in which its root was in a location that its
+//! members may not access. It also hides an entry's history from before the entry was moved into
+//! the share. An entry's record has room for only a limited number of former locations, and those
+//! that were dropped are treated as inaccessible.
 
 use skep_placement::ids::EntryId;
 

@@ -1,8 +1,8 @@
 //! Records the *origin* of an entry in a recycle bin: the folders that it was deleted from, whose
 //! access restrictions still apply to it.
 //!
-//! Invariant: it makes no difference whether the entry was deleted into the bin, moved or renamed
-//! there, or recreated there by a restore.
+//! Invariant: these restrictions apply however the entry got into the bin: by being deleted, moved
+//! or renamed, or by being recreated there in a restore.
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
@@ -22,7 +22,8 @@ pub(crate) struct BinOrigin {
     folders: Vec<Bytes>,
     /// The path that it had before it entered any bin.
     path: String,
-    /// The stamp of its or its predecessor's deletion, or 0 if neither was deleted.
+    /// The stamp at which the entry, or the one that it was restored from, was deleted. It is 0 if
+    /// neither was deleted.
     deleted_at: u64,
     /// The stamp from which its time in the bin counts, or 0 if it never expires.
     recycled_at: u64,
@@ -99,8 +100,9 @@ fn original_path(transaction: &Transaction<'_>, entry: EntryId) -> Result<String
     Ok(names.join("/"))
 }
 
-/// Extends the restrictions on `file` to `deleted`, which was at that place and has just been
-/// deleted.
+/// Adds `file` and its ancestors to the origin of `deleted`, so that their restrictions also apply
+/// to it. This is needed when `deleted` has just been removed because its content became a new
+/// version of `file`.
 pub(crate) fn add(
     transaction: &mut Transaction<'_>,
     deleted: &Located,
@@ -121,7 +123,8 @@ pub(crate) fn may_be_bin(folder: &Located) -> bool {
     name.is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
 }
 
-/// Gives a new member of a bin the origin of its latest predecessor, if it has one.
+/// Gives an entry that was recreated in a bin the origin of its predecessor: the newest other entry
+/// of the same [`lineage`]. Does nothing if there is none.
 pub(crate) fn inherit(
     transaction: &mut Transaction<'_>,
     folder: &Located,

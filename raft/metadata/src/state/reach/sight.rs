@@ -1,6 +1,6 @@
 //! The tree as one caller may see it. The caller's *reach* describes the caller's rights on every
-//! entry. If the caller has no reach, nothing is restricted, and nothing here reads or allocates
-//! anything beyond the plain lookup.
+//! entry. If there is no reach, the caller is unrestricted, and the functions here cost no more
+//! than a plain lookup.
 //!
 //! Invariant: deleting an entry never reveals it. In a recycle bin its rights are also evaluated as
 //! if it were still below the folders that it was deleted from.
@@ -40,7 +40,7 @@ pub(crate) struct Trail {
     /// The instant at which the entry is viewed, or 0 for the present.
     pub(super) at: u64,
     is_bin: bool,
-    /// True if the entry was deleted before the caller's view of the past begins.
+    /// True if the entry was deleted before the earliest time that the caller may see.
     is_too_old: bool,
 }
 
@@ -116,8 +116,9 @@ impl<'a> Sight<'a> {
         Ok(self.since().max(former_places::entered_at(self.state, root, (*entry, above))?))
     }
 
-    /// Returns true if one layer withholds the right to download at `from`, but not at `to`. Other
-    /// layers do not make up for it, because they may hold only for this request.
+    /// Returns true if any single layer of the reach forbids downloading at `from` but allows it at
+    /// `to`. This counts even if another layer still forbids it at `to`, because that layer may
+    /// apply only to this request.
     pub(super) fn lifts_download_ban(&self, from: &Trail, to: &Trail) -> bool {
         self.reach.into_iter().flat_map(|reach| &reach.layers).any(|layer| {
             let allows = |trail: &Trail| {
@@ -184,7 +185,8 @@ impl<'a> Sight<'a> {
         let mut trail = Trail { chain: vec![EntryId::ROOT], ..Trail::UNRESTRICTED };
         for entry in below {
             let record = read::get(self.state, &ByIdKey { entry: *entry })?.unwrap_or_default();
-            // The bin may have been renamed since the entry was deleted from it.
+            // A permanently deleted entry that has an origin was in a recycle bin. Treat its parent
+            // as a bin even if that folder has been renamed since.
             trail.is_bin |= record.unlinked_at != 0 && !record.recycled_from.is_empty();
             self.extend(&mut trail, *entry, &record.name, 0)?;
             trail.is_too_old |= (1..self.since()).contains(&record.unlinked_at);
@@ -251,8 +253,8 @@ impl<'a> Sight<'a> {
         self.former_member(folder, name, current, 0)
     }
 
-    /// Computes the rights on a member by the place that it had at the instant `at`, which is 0 for
-    /// the present.
+    /// Computes the rights on a member from the location that it had at the instant `at`, which is
+    /// 0 for the present.
     pub(crate) fn former_member(
         &self,
         folder: &Trail,
@@ -279,7 +281,8 @@ impl<'a> Sight<'a> {
         at: u64,
     ) -> Result<Trail, StateError> {
         let mut trail = self.former_member(folder, name, current, at)?;
-        // Use `changed_at`, because an entry that has since left the recycle bin no longer records
+        // Hide entries that were recycled before the earliest time that the caller may see. Use
+        // `changed_at` for this, because an entry that has since left the bin no longer records
         // when it was recycled.
         if at != 0 && folder.is_bin && (1..self.since()).contains(&current.changed_at) {
             (trail.is_too_old, trail.rights) = (true, 0);
@@ -446,8 +449,8 @@ impl<'a> Sight<'a> {
             && read::get(self.state, &CurrentKey::new(*parent, BIN))?.is_some())
     }
 
-    /// Returns true if a version of a file was still current at the start of the caller's view of
-    /// the past. If the next version has been pruned, there is no way to tell, so the version is
+    /// Returns true if a version of a file was still current at the earliest time that the caller
+    /// may see. If the next version has been pruned, there is no way to tell, so the version is
     /// hidden.
     pub(crate) fn shows_version(
         &self,

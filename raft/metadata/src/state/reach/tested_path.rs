@@ -1,7 +1,8 @@
 //! Builds the names and paths that a rule's condition tests.
 //!
-//! Invariant: no later rename lifts a rule. A recycled entry is also tested with the name and the
-//! path that it was deleted with, and an entry in the past with its path at that instant.
+//! Invariant: a rule that matched an entry when it was deleted, or at a past instant, still matches
+//! after later renames. A recycled entry is therefore also tested with the name and path that it
+//! had when it was deleted, and a past entry with the path that it had at that instant.
 
 use skep_placement::ids::EntryId;
 
@@ -19,8 +20,9 @@ impl Trail {
 }
 
 impl Sight<'_> {
-    /// Returns the paths that the entry `name` may have in its datasource. There are none if one of
-    /// them is unknown.
+    /// Returns all paths against which rules must test the entry `name`: its current path, and its
+    /// path when it was deleted or at the viewed instant. Returns an empty list if any of them is
+    /// unknown.
     pub(super) fn tested_paths(
         &self,
         trail: &Trail,
@@ -47,7 +49,7 @@ impl Sight<'_> {
     }
 
     /// Returns a folder's name at the instant `at`, which is 0 for the present. Returns `None` if
-    /// the folder has been forgotten, or renamed too often since.
+    /// the folder's record no longer exists, or if it has been renamed too often since.
     fn name_at(&self, folder: EntryId, at: u64) -> Result<Option<String>, StateError> {
         let mut name = read::get(self.state, &ByIdKey { entry: folder })?.map(|record| record.name);
         if at == 0 {

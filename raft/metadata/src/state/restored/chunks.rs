@@ -95,8 +95,8 @@ pub(super) fn spare(record: &ChunkRecord) -> Option<u32> {
     record.code?.parity.checked_sub(record.missing.count_ones())
 }
 
-/// Returns the record for the instance that can lose the most shards. In a tie, the recorded
-/// instance stays.
+/// Returns the record for the instance that can lose the most shards. In a tie, prefers the
+/// instance that the backup records.
 fn best_record(was: &ChunkRecord, mut found: Vec<FoundShard>) -> ChunkRecord {
     found.sort_by_key(|copy| (copy.instance, Reverse(copy.revision)));
     let mut best = on_devices(was.clone(), &[]);

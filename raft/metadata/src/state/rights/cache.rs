@@ -123,7 +123,8 @@ fn weight(grants: &[GrantRecord]) -> usize {
     1 + grants.iter().map(|grant| 1 + grant.at.len()).sum::<usize>()
 }
 
-/// A map with the total weight of its values. It is emptied when that exceeds the limit.
+/// A map that tracks the total weight of its values, and is cleared when that weight exceeds the
+/// limit.
 struct BoundedMap<K, V>(RwLock<(HashMap<K, Arc<V>>, usize)>);
 
 impl<K, V> Default for BoundedMap<K, V> {

@@ -93,7 +93,8 @@ pub(super) fn covers_folders(tests: &[EntryTest]) -> bool {
 }
 
 impl TestedFile<'_> {
-    /// An invalid test counts as passed. That is the safe result, because tests only deny access.
+    /// Returns true if the file passes a test. An invalid test counts as passed. That is the safe
+    /// result, because these tests select the files to which access is denied.
     fn passes(&self, test: &EntryTest) -> bool {
         let Ok(pattern) = Pattern::cached(&test.pattern) else { return true };
         let range = test.from..test.until;

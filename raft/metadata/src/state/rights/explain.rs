@@ -49,7 +49,7 @@ pub struct Finding {
     pub cause: Cause,
     /// The entry that it names, or `None` if it applies to the whole workspace.
     pub entry: Option<EntryId>,
-    /// The rights that it leaves.
+    /// The rights that it allows.
     pub rights: u32,
     /// True if it decided the result: it withholds a needed right, or it grants the rights that
     /// allow access.

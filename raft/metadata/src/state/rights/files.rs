@@ -108,8 +108,8 @@ pub(super) fn decide(
     Ok(Decision::Denied { reason })
 }
 
-/// Returns the rights that can allow an action. One of them is enough here, and the datasource's
-/// group later checks the exact one.
+/// Returns the rights that can allow an action. The gateway only requires one of them. The
+/// datasource's group later checks the specific right that the command or query needs.
 fn needs(action: Action) -> Option<(u32, ReadPurpose)> {
     const NEEDS: [(Action, u32, ReadPurpose); 6] = [
         (Action::SeeWorkspace, bits::ALL, ReadPurpose::Unspecified),
@@ -122,7 +122,8 @@ fn needs(action: Action) -> Option<(u32, ReadPurpose)> {
     NEEDS.into_iter().find_map(|(of, any_of, purpose)| (of == action).then_some((any_of, purpose)))
 }
 
-/// Returns the rights that layers may allow somewhere below a root, wherever their rows are.
+/// Returns an upper bound on the rights that the layers allow anywhere below a root. It counts
+/// every row of a layer, without checking whether the row's entry is below that root.
 fn upper_bound(layers: &[Layer], root: &WorkspaceRoot) -> u32 {
     let closes_root = |row: &EntryRights| {
         row.rights == 0 && (row.entry == root.entry || row.entry == EntryId::ROOT.0.as_slice())
@@ -135,7 +136,7 @@ fn upper_bound(layers: &[Layer], root: &WorkspaceRoot) -> u32 {
 }
 
 impl Evaluation<'_> {
-    /// Returns the roots of a workspace through which the principal has a path to an entry.
+    /// Returns the roots of a workspace through which the principal can get to an entry.
     pub(super) fn roots_above<'w>(
         &self,
         workspace: &'w WorkspaceRecord,
@@ -245,7 +246,7 @@ pub fn is_denied(
 }
 
 /// Returns true if a grant, a denial or a security policy can withhold a right on one of these
-/// entries by naming its lineage.
+/// entries, because it names that entry or another of the same lineage (see `state::lineage`).
 ///
 /// # Errors
 /// [`StateError`] if the state cannot be read.
@@ -290,8 +291,8 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     Ok(Restrictions { entries, namespaces: rules.tested_namespaces(), ..Restrictions::default() })
 }
 
-/// Returns true if every restriction on the lineage of the file `source` certainly applies to the
-/// file `target` too.
+/// Returns true if every restriction that names the file `source`, or another entry of its lineage,
+/// is certain to apply to the file `target` too.
 ///
 /// # Errors
 /// [`StateError`] if the state cannot be read.

@@ -41,7 +41,8 @@ use rule::Rule;
 pub struct Asking<'a> {
     /// The subjects that rules can name.
     pub person: &'a Person,
-    /// The request. With `None`, every condition on it is taken in the person's favour.
+    /// The request. If it is `None`, each condition on the request is assumed to have the result
+    /// that gives the person more access.
     pub facts: Option<&'a Facts>,
 }
 
@@ -116,7 +117,7 @@ impl Rules {
             };
             list.extend(group.rules.iter().filter_map(|rule| Rule::compile(group, rule)));
         }
-        // With the denials in front, the first rule that applies decides.
+        // Sort the denying rules first, so that evaluation can stop at the first rule that applies.
         rules.calls.sort_by_key(|rule| rule.allows);
         rules.sign_ins.sort_by_key(|rule| rule.allows);
         rules.names_roles = rules.calls.iter().chain(&rules.sign_ins).any(|rule| rule.names_roles);

@@ -1,7 +1,9 @@
-//! Finds the cells that can pass to an heir without giving their members more.
+//! Finds the cells that can be transferred to an heir (the user who takes over from a departing
+//! owner) without giving their members more rights.
 //!
-//! Invariant: the answer errs on the side of caution. A cell qualifies only if each limit on its
-//! present owner, under any condition, is also a limit on the heir.
+//! A cell's members never have more rights than its owner. Invariant: a cell qualifies only if
+//! every restriction on its current owner, even a conditional one, also applies to the heir. In
+//! case of doubt, the cell does not qualify.
 
 use skep_placement::ids::RecordId;
 

@@ -1,5 +1,6 @@
-//! Builds the layers of a decision about one root of a workspace: the caller's own rights, those of
-//! a share's owner, the file rules, and the token's scopes.
+//! Builds the layers of a decision about one root of a workspace. A *layer* is a set of rights, and
+//! the caller gets only the rights that all layers allow. There are layers for the caller's own
+//! rights, those of a share's owner, the file rules, and the token's scopes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,8 @@ pub(super) struct Evaluation<'a> {
     pub(super) view: &'a SystemView,
     pub(super) principal: &'a Principal,
     pub(super) scopes: &'a [String],
-    /// `None` if there is no request. Conditions are then taken in the principal's favour.
+    /// `None` if there is no request. Each condition is then assumed to have the result that gives
+    /// the principal more access.
     pub(super) facts: Option<&'a Facts>,
     pub(super) now_micros: u64,
     pub(super) rules: Arc<Rules>,

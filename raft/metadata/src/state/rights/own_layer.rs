@@ -79,7 +79,8 @@ impl Evaluation<'_> {
         let grants = cache::grants(self.view, user, workspace)?;
         let last = grants.iter().rposition(|grant| bits::of_grant(grant).is_some());
         for (place, grant) in grants.iter().enumerate() {
-            // The conditions of a grant that is completely overridden have no effect.
+            // If a later grant overrides this one completely, its conditions have no effect, so
+            // collect them in a throwaway `Layers`.
             let limit = if Some(place) == last || !grant.at.is_empty() {
                 self.limit(layers, grant)?
             } else {
@@ -96,9 +97,10 @@ impl Evaluation<'_> {
         Ok(())
     }
 
-    /// Returns the rights that a grant's policy group leaves. If it leaves none, the grant still
-    /// overrides those of earlier roles. Otherwise a grant that is limited to office hours could
-    /// uncover an earlier role's greater rights in the evening.
+    /// Returns the rights that a grant's policy group allows for this request. Even if it allows
+    /// none, the grant still overrides those of earlier roles. Otherwise, a user whose grant is
+    /// limited to office hours would fall back to an earlier role in the evening, and could get
+    /// more rights.
     fn limit(&self, layers: &mut Layers, grant: &GrantRecord) -> Result<u32, StateError> {
         if grant.policy_group.is_empty() {
             return Ok(bits::ALL);

@@ -42,7 +42,7 @@ impl Pattern {
     /// Compiles a regular expression that may match anywhere in a text.
     pub(super) fn search(expression: &str) -> Result<Self, InvalidRule> {
         at_most(expression.len(), limits::PATTERN_BYTES_MAX, "bytes in a pattern")?;
-        // A line break in a name must not let it slip past `.*`.
+        // Let `.` match line breaks, or a name that contains one would escape a rule with `.*`.
         RegexBuilder::new(expression)
             .dot_matches_new_line(true)
             .size_limit(limits::PATTERN_COMPILED_BYTES_MAX)

@@ -1,7 +1,8 @@
 //! Finds everyone who has a right on an entry.
 //!
-//! Invariant: the users and links listed are exactly those that a decision would allow. All access
-//! comes through a workspace with a root above the entry, and each candidate is really evaluated.
+//! Invariant: the users and links listed are exactly those that a decision would allow. The
+//! candidates are found through the workspaces that have a root above the entry, because there is
+//! no other way to access it. The full decision is then run for each candidate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +22,7 @@ pub struct Holders {
     /// One line per holder.
     pub lines: Vec<HolderLine>,
     /// True if there were too many users to examine. Some lines then name the roles that were
-    /// granted the right, although not all of their members need have it.
+    /// granted the right, although some of their members may not have it.
     pub groups_only: bool,
 }
 
@@ -48,7 +49,8 @@ pub enum Holder {
     Link(RecordId),
 }
 
-/// Lists the holders of a right. Conditions on requests are taken in their favour.
+/// Lists the holders of a right. Conditions on requests are assumed to have the result that gives
+/// more access.
 ///
 /// # Errors
 /// [`StateError`] if the state cannot be read.

@@ -65,7 +65,8 @@ pub(crate) fn target(
     let Some((name, way)) = names.split_last() else {
         return base_as_target(transaction, base);
     };
-    // A caller can have rights on an entry without any on its folder.
+    // A caller can have rights on an entry without any on its folder. So if the caller may read the
+    // entry, look up the folder without checking rights.
     let sight = transaction.sight();
     if sight.reach.is_some()
         && let Lookup::Found(existing) = sight.look_up(base, names, bits::READ)?
@@ -126,7 +127,8 @@ fn folder_of_target(
     Ok(folder)
 }
 
-/// Returns the base of a path as the destination. This is how a file that is a root is written.
+/// Returns the path's base entry as the destination. This is needed to write to a file that is
+/// itself the root of a workspace or share.
 fn base_as_target(transaction: &Transaction<'_>, base: EntryId) -> Result<Target, Stop> {
     if let Some(file) = path::locate(transaction.state(), base)?.filter(|base| !base.is_folder())
         && let Some((parent, name)) = file.place.clone()

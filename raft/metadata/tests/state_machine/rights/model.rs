@@ -347,7 +347,8 @@ impl WorldPair {
 
     fn move_entry(&mut self) {
         let (entry, folder) = (self.any_entry(0), self.any_entry(0));
-        // A direct member of a bin also keeps its origin's rights, which the reference leaves out.
+        // A direct member of a recycle bin is also restricted by the folder that it was deleted
+        // from. The reference does not model that, so skip this case.
         if folder != BIN && !self.model.upwards(folder).contains(&entry) {
             let from = self.path(entry);
             self.model.entries.insert(entry, folder);

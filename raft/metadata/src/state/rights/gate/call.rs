@@ -35,7 +35,8 @@ impl<'a> Call<'a> {
         let ignores_time = if person.is_admin() {
             signs_in() || path.starts_with("/a/policy")
         } else {
-            // Until the password is checked, any anonymous caller may be an administrator.
+            // Ignore time conditions for anonymous sign-ins too, because we cannot know whether the
+            // caller is an administrator until the password has been checked.
             person.is_stranger() && signs_in()
         };
         let method = if method == "HEAD" { "GET" } else { method };

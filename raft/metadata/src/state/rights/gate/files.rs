@@ -55,7 +55,7 @@ impl FileRule {
     }
 }
 
-/// The most that a grant can give under its policy group.
+/// The maximum rights that a grant can give, according to the policy group that it names.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GrantLimit {
     /// The rights bits that the policy group allows.

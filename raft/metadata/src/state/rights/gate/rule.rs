@@ -29,7 +29,7 @@ pub(super) struct Rule {
     pub(super) names_roles: bool,
     pub(super) names_people: bool,
     pub(super) tests_cookies: bool,
-    /// True if the rule is about the grants that name its group.
+    /// True if the rule applies to the grants that name its policy group.
     pub(super) names_grants: bool,
     pub(super) folders: Vec<EntryId>,
     pub(super) entry_tests: Vec<EntryTest>,
@@ -92,7 +92,8 @@ impl Rule {
         any_matches(&self.actions, action)
     }
 
-    /// Evaluates the conditions on the request. Without facts they favour the caller.
+    /// Evaluates the conditions on the request. If `facts` is `None`, assumes the result that gives
+    /// the caller more access.
     pub(super) fn holds(&self, facts: Option<&Facts>) -> bool {
         self.request_tests.iter().all(|test| facts.map_or(self.allows, |facts| test.holds(facts)))
     }
@@ -186,7 +187,7 @@ fn check_resource(kind: ResourceGroup, rule: &PolicyRule, text: &str) -> Result<
                 || (folder_of(text).is_some() && !rule.allow && !names_grants(rule)),
             "acl or, in a rule that denies something to people, acl:UUID with the id of a folder",
         ),
-        // The hash of a link is a secret, so rules see a star in its place.
+        // The hash of a link is a secret, so it is replaced with `*` before rules are matched.
         ResourceGroup::Rest if text.starts_with("public:/") => (
             text.starts_with("public:/*") || text.starts_with("public:/<"),
             "public:<.*>; to name one link, use the subject link:UUID",
