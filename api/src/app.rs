@@ -21,6 +21,7 @@ use crate::auth::authenticator::{
 };
 use crate::auth::credentials::Credentials;
 use crate::auth::gate;
+use crate::auth::sign_in_queue::SignInQueues;
 use crate::budget::{Budget, BudgetPermit};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -32,6 +33,7 @@ use crate::search::Search;
 use crate::service::{Service, ServiceParts};
 use crate::slots::{Slot, Slots};
 use crate::thumbnails::Thumbnails;
+use crate::upload_buffers::UploadBuffers;
 use crate::ws::presence::ChatPresence;
 
 mod caller;
@@ -106,6 +108,9 @@ struct AppState {
     draining: CancellationToken,
     /// Bytes of buffered request bodies, per account.
     bodies: Budget<RecordId>,
+    upload_buffers: UploadBuffers,
+    /// The visitors of links who have no session yet, per address.
+    arrivals: SignInQueues,
     /// Bytes of unread responses, per account.
     responses: Budget<RecordId>,
     /// Open change streams, sockets and long polls, per account.
@@ -134,6 +139,10 @@ impl App {
             authenticator,
             draining: CancellationToken::new(),
             bodies: Budget::new(options.bodies_bytes, options.json_body_bytes),
+            upload_buffers: UploadBuffers::new(
+                options.bodies_bytes.saturating_mul(limits::UPLOAD_BUFFERS_FACTOR),
+            ),
+            arrivals: SignInQueues::default(),
             responses: Budget::new(limits::RESPONSES_BYTES, 0),
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST),
             anonymous_sockets: Slots::new(
@@ -198,6 +207,14 @@ impl App {
     /// Returns the memory budget for buffered request bodies.
     pub(crate) fn bodies(&self) -> &Budget<RecordId> {
         &self.inner.bodies
+    }
+
+    pub(crate) fn upload_buffers(&self) -> &UploadBuffers {
+        &self.inner.upload_buffers
+    }
+
+    pub(crate) fn arrivals(&self) -> &SignInQueues {
+        &self.inner.arrivals
     }
 
     /// Reserves a slot for a change stream, socket or long poll until the permit is dropped.
@@ -322,8 +339,7 @@ impl App {
         context.asked_by(who.actor());
         if !who.is_operator() {
             let account = view.account_of(who.identity())?;
-            fair_share::admit(account)
-                .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))?;
+            account::admit(account)?;
             fair_share::pause().await;
             // Anybody can visit a link, so a visitor's connection still counts as a stranger's.
             if let Some(connection) = context.connection.as_ref().filter(|_| !who.identity().link) {

@@ -12,7 +12,7 @@ pub mod password;
 pub mod remembered;
 pub mod rights;
 pub mod secret;
-mod sign_in_queue;
+pub(crate) mod sign_in_queue;
 pub(crate) mod steps;
 pub(crate) mod ticket;
 pub mod token;

@@ -1,10 +1,11 @@
 //! Multipart form uploads. Each file is streamed to storage as it arrives.
 //!
-//! Invariant: the multipart parser buffers at most [`AHEAD_BYTES`] plus one piece, for any input.
-//! Without this limit it would read all available data, and field headers of any length.
+//! Invariant: the multipart parser gets a piece only if it can do nothing with what it has, so it
+//! buffers little more than [`AHEAD_BYTES`] for any input. Left alone, it would read all available
+//! data for each field, however short, and field headers of any length.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Poll, ready};
 
 use axum::body::Body;
@@ -21,8 +22,8 @@ use crate::auth::rights::WriteContent;
 use crate::auth::secret::Secret;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::ports::{BodyError, ByteStream};
-use crate::rest::body::{Leftover, streamed};
 use crate::service::content::PutRequest;
 use crate::service::user_path::UserPath;
 
@@ -32,50 +33,57 @@ const PIECES_WAITING: usize = 2;
 const FILES: usize = 1_000;
 
 /// The maximum number of bytes that the parser may consume without producing a field or data.
-const AHEAD_BYTES: usize = 128 * 1024;
+const AHEAD_BYTES: usize = 16 * 1024;
+/// The maximum length of a piece that the parser gets, in bytes.
+const PIECE_BYTES: usize = 16 * 1024;
 /// The maximum length of the `proof` field, in bytes.
 const PROOF_BYTES: usize = 1_024;
 
 /// A file field whose file name is percent-encoded. A plain form cannot carry every name.
 const ENCODED_FILE: &str = "encoded-file";
 
-/// The number of bytes that the parser has consumed since it last produced output.
+/// The input that the parser has consumed since it last produced output. Clones share it.
 #[derive(Clone, Default)]
-struct ReadAhead(Arc<AtomicUsize>);
+struct ReadAhead {
+    bytes: Arc<AtomicUsize>,
+    /// True if the parser has looked at all that it has, and found nothing.
+    needs_more: Arc<AtomicBool>,
+}
 
 impl ReadAhead {
     /// Resets the counter, because the parser has produced output. Returns `answer` unchanged.
     fn found<T>(&self, answer: T) -> T {
-        self.0.store(0, Ordering::Relaxed);
+        self.bytes.store(0, Ordering::Relaxed);
+        self.needs_more.store(false, Ordering::Relaxed);
         answer
     }
 
-    /// Wraps the parser's input. At the limit, the stream pauses once to let the parser process its
-    /// buffer, and fails if the parser still produces nothing.
+    /// Wraps the parser's input. The stream pauses before each piece to let the parser process its
+    /// buffer, and fails if the parser reaches the limit without producing anything.
     fn limit(
         &self,
         mut body: ByteStream,
     ) -> impl Stream<Item = Result<Bytes, BodyError>> + Send + use<> {
-        let ahead = Arc::clone(&self.0);
-        let mut was_paused = false;
+        let (ahead, mut rest) = (self.clone(), Bytes::new());
         stream::poll_fn(move |context| {
-            if ahead.load(Ordering::Relaxed) >= AHEAD_BYTES {
-                if was_paused {
-                    return Poll::Ready(Some(Err(BodyError::TooLong {
-                        limit: u64::try_from(AHEAD_BYTES).expect("it is small"),
-                    })));
-                }
-                was_paused = true;
+            if !ahead.needs_more.swap(true, Ordering::Relaxed) {
                 context.waker().wake_by_ref();
                 return Poll::Pending;
             }
-            was_paused = false;
-            let piece = ready!(body.poll_next_unpin(context));
-            ahead.fetch_add(
-                piece.as_ref().and_then(|piece| piece.as_ref().ok()).map_or(0, Bytes::len),
-                Ordering::Relaxed,
-            );
-            Poll::Ready(piece)
+            if ahead.bytes.load(Ordering::Relaxed) > AHEAD_BYTES {
+                let limit = u64::try_from(AHEAD_BYTES).expect("it is small");
+                return Poll::Ready(Some(Err(BodyError::TooLong { limit })));
+            }
+            if rest.is_empty() {
+                match ready!(body.poll_next_unpin(context)) {
+                    Some(Ok(piece)) => rest = piece,
+                    end => return Poll::Ready(end),
+                }
+            }
+            let piece = rest.split_to(rest.len().min(PIECE_BYTES));
+            ahead.bytes.fetch_add(piece.len(), Ordering::Relaxed);
+            ahead.needs_more.store(false, Ordering::Relaxed);
+            Poll::Ready(Some(Ok(piece)))
         })
     }
 }
@@ -89,7 +97,8 @@ pub(crate) async fn store_files(
     session: Option<&Secret>,
 ) -> Result<usize, Failure> {
     let (parts, body) = request.into_parts();
-    let (body, leftover) = Leftover::split(streamed(body));
+    let (body, leftover) =
+        caller.app().upload_buffers().open(body, limits::FORM_BUFFER_BYTES).await?;
     let ahead = ReadAhead::default();
     let request = Request::from_parts(parts, Body::from_stream(ahead.limit(body)));
     let stored = store_all(caller, session, folder, request, &ahead).await;
@@ -229,11 +238,7 @@ fn bad(why: &str) -> Failure {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-    use futures_util::{StreamExt, stream};
-
-    use super::{AHEAD_BYTES, ReadAhead, file_name};
-    use crate::ports::BodyError;
+    use super::*;
 
     #[tokio::test]
     async fn read_ahead_is_limited() {
@@ -245,9 +250,31 @@ mod tests {
             assert!(matches!(limited.next().await, Some(Ok(_))));
             ahead.found(());
         }
-        assert!(matches!(limited.next().await, Some(Ok(_))));
-        assert!(matches!(limited.next().await, Some(Ok(_))));
+        for _ in 0..3 {
+            assert!(matches!(limited.next().await, Some(Ok(_))));
+        }
         assert!(matches!(limited.next().await, Some(Err(BodyError::TooLong { .. }))));
+    }
+
+    #[tokio::test]
+    async fn short_fields_do_not_fill_the_parser() {
+        let field = "--b\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n\r\n";
+        let (piece, pieces) = (Bytes::from(field.repeat(200)), Arc::new(AtomicUsize::new(0)));
+        let read = Arc::clone(&pieces);
+        let endless = stream::repeat_with(move || {
+            read.fetch_add(1, Ordering::Relaxed);
+            Ok(piece.clone())
+        });
+        let ahead = ReadAhead::default();
+        let body = Body::from_stream(ahead.limit(Box::pin(endless)));
+        let request = Request::builder().header("content-type", "multipart/form-data; boundary=b");
+        let request = request.body(body).expect("a request");
+        let mut form = Multipart::from_request(request, &()).await.expect("a form");
+        for _ in 0..1_000 {
+            let mut field = ahead.found(form.next_field().await).expect("valid").expect("endless");
+            while ahead.found(field.chunk().await).expect("valid").is_some() {}
+        }
+        assert!(pieces.load(Ordering::Relaxed) <= 6, "{pieces:?} pieces were read");
     }
 
     #[test]

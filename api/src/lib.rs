@@ -55,5 +55,6 @@ mod slots;
 mod thumbnails;
 pub mod tolerance;
 mod turns;
+mod upload_buffers;
 pub mod web;
 pub(crate) mod ws;

@@ -34,6 +34,12 @@ pub const BODY_MEMORY_WAIT: Duration = Duration::from_secs(4);
 pub const ANONYMOUS_BODY_BYTES: usize = 8 * 1024;
 /// The default limit on the total size of all buffered bodies.
 pub const BODIES_BYTES: usize = 32 * 1024 * 1024;
+/// The memory for the buffers of all uploads, as a multiple of the limit on buffered bodies.
+pub const UPLOAD_BUFFERS_FACTOR: usize = 4;
+/// The estimated buffers of one upload: the connection's own, and two pieces read from it.
+pub const UPLOAD_BUFFER_BYTES: usize = 3 * HEAD_BYTES;
+/// The estimated buffers of an upload in a form, including those of its parser.
+pub const FORM_BUFFER_BYTES: usize = 512 * 1024;
 /// The timeout for a TLS handshake.
 pub const HANDSHAKE_WAIT: Duration = Duration::from_secs(10);
 /// The maximum wait for a connection's first request during shutdown.
@@ -129,6 +135,9 @@ pub const PASSWORD_CHECKS: usize = 2;
 pub const PASSWORD_CHANGES: usize = 1;
 /// The maximum number of queued password checks per node.
 pub const PASSWORD_CHECKS_WAITING: usize = 128;
+/// The number of failed sign-ins within [`ATTEMPT_WINDOW`] after which an address, or its IPv6 /48,
+/// queues behind all others.
+pub const ATTEMPTS_UNSUSPECTED: u32 = 3;
 /// The maximum number of queued password sign-ins per address.
 pub const SIGN_INS_WAITING: usize = 128;
 /// The retry delay reported when an address's sign-in queue is full.

@@ -309,14 +309,14 @@ fn count_response(protocol: &ProtocolMeter, response: &Response) {
 /// which is known only after the handler has authenticated the request.
 async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) -> Response {
     let (shares, method) = (app.service().metadata().shares(), request.method().clone());
-    let meter = Meter::new(shares);
+    let network = match network_of(remote) {
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
+    };
+    let meter = Meter::of_network(shares, RecordId(network.octets()));
     let response = meter.clone().run(std::pin::pin!(next.run(request))).await;
     let Some(account) = meter.account() else {
-        let network = match network_of(remote) {
-            IpAddr::V4(address) => address.to_ipv6_mapped(),
-            IpAddr::V6(address) => address,
-        };
-        meter.settle_as_stranger(RecordId(network.octets())).await;
+        meter.settle_as_stranger().await;
         return response;
     };
     response_budget::charge(app.responses(), (shares, account), &method, response)

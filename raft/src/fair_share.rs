@@ -46,6 +46,8 @@ pub struct Meter(Arc<MeterState>);
 struct MeterState {
     shares: FairShares,
     share: OnceLock<Arc<AccountShare>>,
+    /// The client's network, which pays for the work if no account is ever named.
+    network: Option<RecordId>,
     /// The work that was done before the account was known.
     uncharged_nanos: AtomicU64,
     is_in_flight: AtomicBool,
@@ -60,9 +62,21 @@ impl Meter {
     /// Creates the meter of a request whose account is not known yet.
     #[must_use]
     pub fn new(shares: &FairShares) -> Self {
+        Self::with_network(shares, None)
+    }
+
+    /// Like [`Meter::new`], but the network pays if the request ends or is cancelled without an
+    /// account. Users in the same network are not slowed down.
+    #[must_use]
+    pub fn of_network(shares: &FairShares, network: RecordId) -> Self {
+        Self::with_network(shares, Some(network))
+    }
+
+    fn with_network(shares: &FairShares, network: Option<RecordId>) -> Self {
         Self(Arc::new(MeterState {
             shares: shares.clone(),
             share: OnceLock::new(),
+            network,
             uncharged_nanos: AtomicU64::new(0),
             is_in_flight: AtomicBool::new(false),
         }))
@@ -106,15 +120,12 @@ impl Meter {
         polled
     }
 
-    /// Charges the work of an unauthenticated request to the client's network, which stands in for
-    /// an account. Pauses if that network has used more than its share. Signed-in users in the same
-    /// network are not slowed down, because they have their own accounts.
-    pub async fn settle_as_stranger(&self, network: RecordId) {
-        let MeterState { shares, uncharged_nanos, .. } = &*self.0;
-        let share = shares.of(network);
-        let started = shares.now().saturating_sub(uncharged_nanos.swap(0, Relaxed));
-        shares.charge(&share, started, WorkKind::Stranger);
-        shares.pause(&share, Instant::now() + limits::ACCOUNT_PAUSE_MAX).await;
+    /// Charges a request that has no account to its network, and pauses if that has used more than
+    /// its share.
+    pub async fn settle_as_stranger(&self) {
+        if let Some(share) = self.0.charge_network() {
+            self.0.shares.pause(&share, Instant::now() + limits::ACCOUNT_PAUSE_MAX).await;
+        }
     }
 
     fn is_in_debt(&self) -> bool {
@@ -122,8 +133,21 @@ impl Meter {
     }
 }
 
+impl MeterState {
+    /// Charges the work so far to the network and returns its share, unless there is an account.
+    fn charge_network(&self) -> Option<Arc<AccountShare>> {
+        let share = self.shares.of(self.network.filter(|_| self.share.get().is_none())?);
+        let started = self.shares.now().saturating_sub(self.uncharged_nanos.swap(0, Relaxed));
+        self.shares.charge(&share, started, WorkKind::Stranger);
+        Some(share)
+    }
+}
+
 impl Drop for MeterState {
     fn drop(&mut self) {
+        if *self.uncharged_nanos.get_mut() > 0 {
+            self.charge_network();
+        }
         if let Some(share) = self.share.get().filter(|_| self.is_in_flight.load(Relaxed)) {
             share.requests.fetch_sub(1, Relaxed);
         }
@@ -180,6 +204,14 @@ pub fn inherit<F: Future>(work: F) -> impl Future<Output = F::Output> {
 /// Waits briefly if the current account has used more than its share.
 pub async fn pause() {
     pause_within(None).await;
+}
+
+/// Waits if the network of the current request has used more than its share. Call this before work
+/// for a client that is known to be a stranger, because it can hang up instead of pausing later.
+pub async fn pause_as_stranger() {
+    if let Ok(meter) = METER.try_with(Meter::clone) {
+        meter.settle_as_stranger().await;
+    }
 }
 
 /// Like [`pause`], but leaves time for the rest of a request.

@@ -19,6 +19,8 @@ use crate::limits;
 enum AttemptKey {
     Login(IpAddr, String),
     Address(IpAddr),
+    /// An IPv6 /48, which one client can control.
+    Site([u16; 3]),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -52,6 +54,15 @@ pub enum Pace {
     AfterPause,
 }
 
+/// The rank of an address in the queue of password checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// Few sign-ins from the address have failed recently.
+    Good,
+    /// The address may be guessing, so it queues behind all others.
+    Suspect,
+}
+
 impl Attempts {
     /// Refuses an attempt if the login is blocked for this address.
     ///
@@ -71,8 +82,18 @@ impl Attempts {
         let mut rows = self.rows();
         check_not_blocked(&rows, login, address, now)?;
         count(&mut rows, login_key(login, address), now);
+        if let Some(site) = of_site(address) {
+            count(&mut rows, site, now);
+        }
         let of_address = count(&mut rows, of_address(address), now);
         Ok(if of_address > limits::ATTEMPTS_PER_ADDRESS { Pace::AfterPause } else { Pace::AtOnce })
+    }
+
+    /// Returns the standing of an address whose attempt has just begun, and is counted as failed.
+    pub fn standing(&self, address: IpAddr) -> Standing {
+        let widest = of_site(address).unwrap_or_else(|| of_address(address));
+        let count = self.rows().get(&widest).map_or(0, |failures| failures.count);
+        if count > limits::ATTEMPTS_UNSUSPECTED { Standing::Suspect } else { Standing::Good }
     }
 
     /// Records that no account has the login of an attempt that has begun.
@@ -90,8 +111,10 @@ impl Attempts {
     pub fn succeeded(&self, login: &str, address: IpAddr) {
         let mut rows = self.rows();
         rows.remove(&login_key(login, address));
-        if let Some(failures) = rows.get_mut(&of_address(address)) {
-            failures.count = failures.count.saturating_sub(1);
+        for row in of_site(address).into_iter().chain([of_address(address)]) {
+            if let Some(failures) = rows.get_mut(&row) {
+                failures.count = failures.count.saturating_sub(1);
+            }
         }
     }
 }
@@ -145,6 +168,12 @@ fn of_address(address: IpAddr) -> AttemptKey {
     AttemptKey::Address(network(address))
 }
 
+fn of_site(address: IpAddr) -> Option<AttemptKey> {
+    let IpAddr::V6(six) = address.to_canonical() else { return None };
+    let [a, b, c, ..] = six.segments();
+    Some(AttemptKey::Site([a, b, c]))
+}
+
 /// Returns the rate-limiting key of an address. For IPv6 this is the /64, which usually belongs to
 /// one customer.
 pub(crate) fn network(address: IpAddr) -> IpAddr {
@@ -163,7 +192,7 @@ mod tests {
 
     use tokio::time::Instant;
 
-    use super::{Attempts, Pace};
+    use super::{Attempts, Pace, Standing};
     use crate::limits;
 
     fn address(text: &str) -> IpAddr {
@@ -182,6 +211,18 @@ mod tests {
         assert!(attempts.begin("bob", here, now).is_ok());
         assert!(attempts.begin("alice", there, now).is_ok());
         assert!(attempts.begin("alice", here, now + limits::ATTEMPT_WINDOW).is_ok());
+    }
+
+    #[test]
+    fn failures_make_a_whole_site_suspect() {
+        let attempts = Attempts::default();
+        for number in 0..=limits::ATTEMPTS_UNSUSPECTED {
+            let from = address(&format!("2001:db8:1:{number:x}::1"));
+            assert_eq!(attempts.standing(from), Standing::Good);
+            attempts.begin("nobody", from, Instant::now()).expect("not blocked");
+        }
+        assert_eq!(attempts.standing(address("2001:db8:1:ff::1")), Standing::Suspect);
+        assert_eq!(attempts.standing(address("2001:db8:2::1")), Standing::Good);
     }
 
     #[test]

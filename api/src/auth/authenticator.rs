@@ -303,7 +303,8 @@ impl Authenticator {
             tokio::time::sleep(limits::ATTEMPT_PAUSE).await;
         }
         let phc = user.as_ref().map(|user| user.password_phc.clone()).filter(|phc| !phc.is_empty());
-        let right = self.passwords.verify(password.clone(), phc).await?;
+        let standing = self.attempts.standing(context.remote);
+        let right = self.passwords.verify_guess(password.clone(), phc, standing).await?;
         metrics::sign_in("password", right);
         let Some(user) = user.filter(|user| right && !user.disabled) else {
             return Err(Failure::new(

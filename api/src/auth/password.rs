@@ -7,8 +7,9 @@ use argon2::password_hash::PasswordHasher;
 use argon2::password_hash::phc::{Output, PasswordHash};
 use argon2::{Argon2, Block, Params};
 use skep_placement::ids::RecordId;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::auth::attempts::Standing;
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::Random;
@@ -27,6 +28,8 @@ static SPARE_BUFFERS: Mutex<Vec<Vec<Block>>> = Mutex::new(Vec::new());
 #[derive(Clone, Debug)]
 pub struct Passwords {
     sign_ins: PasswordQueue,
+    /// Lets suspect addresses into the queue of sign-ins one at a time, so they cannot fill it.
+    suspects: PasswordQueue,
     /// A separate queue for hashing new passwords. These requests are not limited per address, so
     /// they could otherwise fill the queue of sign-ins.
     changes: PasswordQueue,
@@ -48,6 +51,7 @@ impl Default for Passwords {
         };
         Self {
             sign_ins: queue(limits::PASSWORD_CHECKS),
+            suspects: queue(1),
             changes: queue(limits::PASSWORD_CHANGES),
             changers: Arc::new(Turns::new(Semaphore::MAX_PERMITS)),
         }
@@ -65,6 +69,20 @@ impl Passwords {
     /// Once started, a check runs to completion and keeps its permit until then.
     pub async fn verify(&self, password: Secret, phc: Option<String>) -> Result<bool, Failure> {
         self.sign_ins.blocking(move || verify_password(&password, phc.as_deref())).await
+    }
+
+    /// Like [`Passwords::verify`], for a client that has not authenticated.
+    pub(crate) async fn verify_guess(
+        &self,
+        password: Secret,
+        phc: Option<String>,
+        standing: Standing,
+    ) -> Result<bool, Failure> {
+        let _turn = match standing {
+            Standing::Good => None,
+            Standing::Suspect => Some(self.suspects.enter().await?),
+        };
+        self.verify(password, phc).await
     }
 
     /// Hashes a new password for storage.
@@ -87,20 +105,22 @@ impl Passwords {
 }
 
 impl PasswordQueue {
-    async fn blocking<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
-    ) -> Result<T, Failure> {
-        let waiting = self.waiting.try_acquire().map_err(|_none_left| {
+    async fn enter(&self) -> Result<OwnedSemaphorePermit, Failure> {
+        let _waiting = self.waiting.try_acquire().map_err(|_none_left| {
             Failure::new(
                 ErrorCode::TooBusy,
                 "too many password checks are queued on this node; try again later or use \
                  another node",
             )
         })?;
-        let permit =
-            Arc::clone(&self.running).acquire_owned().await.expect("the semaphore is never closed");
-        drop(waiting);
+        Ok(Arc::clone(&self.running).acquire_owned().await.expect("the semaphore is never closed"))
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let permit = self.enter().await?;
         let joined = tokio::task::spawn_blocking(move || {
             let result = work();
             drop(permit);
@@ -179,7 +199,7 @@ mod tests {
     use skep_raft::fair_share::{FairShares, Meter};
     use tokio::task::unconstrained;
 
-    use super::{DUMMY_HASH, Passwords, RecordId, hash_like, hash_password, limits};
+    use super::{DUMMY_HASH, Passwords, RecordId, Standing, hash_like, hash_password, limits};
     use crate::auth::secret::Secret;
 
     fn secret(text: &str) -> Secret {
@@ -224,6 +244,23 @@ mod tests {
             std::iter::from_fn(|| passwords.changes.waiting.try_acquire().ok()).collect();
         passwords.is_unchanged(secret("new"), DUMMY_HASH.to_owned()).await.expect_err("full");
         assert!(!passwords.verify(secret("anything"), None).await.expect("checked"));
+    }
+
+    #[tokio::test]
+    async fn suspect_addresses_cannot_fill_the_queue_of_sign_ins() {
+        let passwords = Passwords::default();
+        let guess = |standing| Box::pin(passwords.verify_guess(secret("guess"), None, standing));
+        let running: Vec<_> =
+            std::iter::from_fn(|| passwords.sign_ins.running.try_acquire().ok()).collect();
+        let mut flood: Vec<_> =
+            (0..=limits::PASSWORD_CHECKS_WAITING).map(|_| guess(Standing::Suspect)).collect();
+        for queued in &mut flood {
+            assert!(unconstrained(queued).now_or_never().is_none());
+        }
+        let mut other = guess(Standing::Good);
+        assert!(unconstrained(&mut other).now_or_never().is_none(), "it was not queued");
+        drop(running);
+        other.await.expect("it is checked while the flood still waits");
     }
 
     #[test]

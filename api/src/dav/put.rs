@@ -13,7 +13,6 @@ use crate::app::Caller;
 use crate::auth::rights::WriteContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::rest::body::{Leftover, streamed};
 use crate::service::content::PutRequest;
 use crate::service::user_path::UserPath;
 
@@ -37,8 +36,10 @@ pub(super) async fn put(
     let request = request_of(&parts.headers)?;
     let has_mtime = request.mtime != 0;
     let proof = caller.at::<WriteContent>(path)?;
-    let (body, leftover) = Leftover::split(streamed(body));
-    let put = match caller.service().put_file(proof, request, body, &context(caller)).await {
+    let (body, leftover) =
+        caller.app().upload_buffers().open(body, limits::UPLOAD_BUFFER_BYTES).await?;
+    let context = context(caller).continued();
+    let put = match caller.service().put_file(proof, request, body, &context).await {
         Ok(put) => put,
         Err(failure) => {
             leftover.discard().await;

@@ -3,6 +3,10 @@
 //! Invariant: the answer is the same whether a link is unknown, not yet open, expired, out of
 //! downloads, only for other recipients, or has lost its target. It is given before any password is
 //! asked for.
+//!
+//! Invariant: a link's target is looked up at the expense of the link's account. Visitors without a
+//! session first wait for their address, which has one lookup at a time. They do not count as the
+//! account's requests in flight, or else the address of an ended link could close all the others.
 
 use std::sync::Arc;
 
@@ -11,17 +15,21 @@ use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{LinkRecord, WorkspaceRecord, WorkspaceRoot};
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_raft::fair_share::{self, Meter};
+use tokio::time::timeout_at;
 
 use crate::app::{App, Caller};
 use crate::auth::authenticator::{LinkSession, SignedIn};
 use crate::auth::secret::Secret;
+use crate::auth::sign_in_queue::Turn;
+use crate::budget::network_of;
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::identity::record_id;
 use crate::service::place::RECYCLE_BIN;
 use crate::service::sharing::{link_ended, recipients};
 use crate::service::user_path::UserPath;
+use crate::{account, limits};
 
 /// The unverified parts of a request with which a visitor arrives.
 #[derive(Clone, Copy, Default)]
@@ -79,29 +87,37 @@ impl Visit {
         context: &RequestContext,
     ) -> Result<Self, Failure> {
         let service = app.service();
+        let turn = wait_if_new(app, arrival, context).await?;
+        let context = &context.continued();
         let view = service.metadata().system(context.deadline()).await?;
-        let found = view.link_by_hash(recipients::hash_of(arrival.hash))?;
-        let known = LinkSession::of_token(arrival.token, service, &view)?.filter(|session| {
-            found.iter().any(|share| {
-                record_id(&share.id) == session.link
-                    && recipient_at(share, arrival.hash) == session.recipient
-            })
-        });
-        // Apply the rate limit even if the link exists. Otherwise a blocked client could keep
-        // guessing, and would recognize a correct guess because it is not refused.
+        let known = session_of(app, &view, arrival)?;
+        // The rate limit also applies to existing links, or else it would reveal which guesses are
+        // wrong.
         if known.is_none() {
             service.visitors().misses.check(context.remote)?;
         }
-        let mut link = match found {
-            Some(share) => open(app, &view, share, arrival.hash, context).await?,
-            None => None,
-        };
-        let may_resume = known.is_some() && arrival.wants_content;
-        if let Some(open) = link.as_ref().filter(|link| link.is_limited() && !may_resume)
-            && service.downloads_of(&open.share, context).await? >= open.settings.downloads_max
-        {
-            link = None;
+        let mut link = None;
+        if let Some(share) = view.link_by_hash(recipients::hash_of(arrival.hash))? {
+            let payer = view.account_of(&Identity::of_link(record_id(&share.id), 0))?;
+            let may_resume = known.is_some() && arrival.wants_content;
+            let opening = Box::pin(async {
+                let link = open(app, &view, share, arrival.hash, context).await?;
+                if let Some(open) = link.as_ref().filter(|link| link.is_limited() && !may_resume)
+                    && service.downloads_of(&open.share, context).await?
+                        >= open.settings.downloads_max
+                {
+                    return Ok(None);
+                }
+                Ok::<_, Failure>(link)
+            });
+            link = if known.is_some() {
+                account::admit(payer)?;
+                opening.await?
+            } else {
+                Meter::of_account(service.metadata().shares(), payer).run(opening).await?
+            };
         }
+        drop(turn);
         let Some(link) = link else {
             service.visitors().misses.count(context.remote);
             return Err(link_ended());
@@ -129,6 +145,42 @@ impl Visit {
         }
         self.path(below)
     }
+}
+
+/// Returns the session of a visitor who has a valid token for this address of the link.
+fn session_of(
+    app: &App,
+    view: &SystemView,
+    arrival: Arrival<'_>,
+) -> Result<Option<LinkSession>, Failure> {
+    let Some(session) = LinkSession::of_token(arrival.token, app.service(), view)? else {
+        return Ok(None);
+    };
+    let found = view.link_by_hash(recipients::hash_of(arrival.hash))?;
+    let is_for_it = found.is_some_and(|share| {
+        record_id(&share.id) == session.link
+            && recipient_at(&share, arrival.hash) == session.recipient
+    });
+    Ok(is_for_it.then_some(session))
+}
+
+/// Makes a visitor without a session wait for their address. This decides no rights, so a stale
+/// view is enough.
+async fn wait_if_new(
+    app: &App,
+    arrival: Arrival<'_>,
+    context: &RequestContext,
+) -> Result<Option<Turn>, Failure> {
+    if let Ok(Some(_)) = session_of(app, &app.service().metadata().system_stale(), arrival) {
+        return Ok(None);
+    }
+    fair_share::pause_as_stranger().await;
+    let turn = app.arrivals().turn(network_of(context.remote));
+    let busy = |_elapsed| {
+        let why = "too many visits from your address are in progress; try again";
+        Failure::new(ErrorCode::TooBusy, why)
+    };
+    timeout_at(context.continued().deadline(), turn).await.map_err(busy)?.map(Some)
 }
 
 async fn open(

@@ -1,13 +1,23 @@
 //! Tests that limits are counted for the responsible account, whichever protocol it uses.
 
-use futures_util::SinkExt;
+use std::convert::Infallible;
+
+use axum::body::Body;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use futures_util::{FutureExt, SinkExt, StreamExt, stream};
+use http::Request;
 use serde_json::{Value, json};
+use skep_api::app::AppOptions;
+use skep_api::limits;
 use skep_api::server::{ServerOptions, serve};
 use skep_placement::ids::RecordId;
 use skep_raft::consensus::limits::ACCOUNT_REQUESTS_MAX;
 use skep_raft::fair_share::{Meter, admit};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::oneshot;
+use tokio::task::unconstrained;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_util::sync::CancellationToken;
 
@@ -70,6 +80,75 @@ async fn the_visitors_of_all_links_share_an_account_that_is_not_the_owners() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_address_has_a_bounded_queue_of_visitors_without_a_session() {
+    let node = Node::start().await;
+    node.mkdir("common-files/a").await;
+    let link = node.create_link(&node.token().await, "common-files/a", &["Preview"]).await;
+    let visit = || Box::pin(node.visit("GET", &link.url, &[], ""));
+    let mut waiting = Vec::new();
+    // A visit that is not polled keeps its place.
+    let refused = loop {
+        assert!(waiting.len() <= 2 * limits::SIGN_INS_WAITING, "all are let in at once");
+        let mut next = visit();
+        match unconstrained(&mut next).now_or_never() {
+            Some(answer) if answer.status != 200 => break answer,
+            Some(_served) => {}
+            None => waiting.push(next),
+        }
+    };
+    assert_eq!(refused.status, 429);
+    drop(waiting);
+    assert_eq!(visit().await.status, 200);
+    node.stop().await;
+}
+
+/// Returns a request whose body stalls after `start`, and a receiver that tells when it has.
+fn stalling(head: http::request::Builder, start: &str) -> (Request<Body>, oneshot::Receiver<()>) {
+    let (stall, stalled) = oneshot::channel();
+    let rest = stream::once(async move {
+        let _unwatched = stall.send(());
+        std::future::pending::<Result<Bytes, Infallible>>().await
+    });
+    let body = Body::from_stream(stream::iter([Ok(Bytes::from(start.to_owned()))]).chain(rest));
+    (head.header("host", "here").body(body).expect("a request"), stalled)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stalled_uploads_of_any_kind_are_charged_to_their_account() {
+    // The budget has no room, so each account has only its own upload.
+    let node =
+        Node::start_with(AppOptions { bodies_bytes: 1 << 10, ..AppOptions::default() }).await;
+    let (eve, bob) = (node.person("eve").await, node.person("bob").await);
+    node.mkdir("common-files/box").await;
+    let link = node.create_link(&node.token().await, "common-files/box", &["Upload"]).await;
+    let form = || {
+        let head = Request::post(format!("{}/upload", link.url));
+        let field = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\na";
+        stalling(head.header("content-type", "multipart/form-data; boundary=b"), field)
+    };
+    let put = |path: &str| {
+        stalling(Request::put(path).header("authorization", format!("Bearer {}", eve.token)), "a")
+    };
+    let mut open = Vec::new();
+    for (request, stalled) in [form(), put("/dav/personal-files/a")] {
+        let mut upload = Box::pin(node.send(request));
+        tokio::select! {
+            answer = &mut upload => panic!("it ended: {}", answer.text()),
+            _stalled = stalled => open.push(upload),
+        }
+    }
+    let more = [form(), put("/dav/personal-files/b"), put("/a/skep/files/personal-files/c")];
+    for answer in join_all(more.map(|(request, _stalled)| node.send(request))).await {
+        assert_eq!(answer.status, 503, "{}", answer.text());
+    }
+    let text = json!("x".repeat(100_000));
+    assert_eq!(node.rest(&bob.token, "PUT", "/dav/personal-files/a", &text).await.status, 201);
+    drop(open);
+    assert_eq!(node.rest(&eve.token, "PUT", "/dav/personal-files/a", &text).await.status, 201);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_overlong_text_does_not_enter_the_log() {
     let node = Node::start().await;
     let eve = node.person("eve").await;
@@ -124,9 +203,9 @@ async fn a_signed_in_client_cannot_send_without_end_beside_an_open_body() {
     let mut sent = 0;
     while stream.write_all(&junk).await.is_ok() {
         sent += junk.len();
-        assert!(sent < skep_api::limits::STREAMS_BYTES, "the connection stays open");
+        assert!(sent < limits::STREAMS_BYTES, "the connection stays open");
     }
-    assert!(sent > skep_api::limits::STREAMS_BYTES / 4, "it was closed after only {sent} bytes");
+    assert!(sent > limits::STREAMS_BYTES / 4, "it was closed after only {sent} bytes");
     stop.cancel();
     server.await.expect("the server stops");
     node.stop().await;

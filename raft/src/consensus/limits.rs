@@ -5,6 +5,9 @@ use std::time::Duration;
 /// The maximum size of a request or reply between nodes.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// The number of lookups and scans after which a query moves to a blocking thread.
+pub const INLINE_READS_MAX: usize = 128;
+
 /// The maximum number of requests that one account has in flight on a node.
 pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
 

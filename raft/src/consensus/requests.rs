@@ -4,6 +4,7 @@
 //! [`forward`]. A read starts in [`read`] and waits for a [`read_id`]. [`gateway_calls`] serves
 //! both for other nodes.
 
+mod brief_state;
 pub(crate) mod forward;
 pub(crate) mod forwarder;
 pub(crate) mod gateway_calls;

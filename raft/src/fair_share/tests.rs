@@ -59,6 +59,17 @@ fn polls_are_charged_even_before_the_account_is_known() {
     assert!(meter.is_in_debt());
 }
 
+#[tokio::test]
+async fn a_stranger_who_hangs_up_delays_the_next_one_from_that_network() {
+    let shares = FairShares::for_processors(1, HOUR);
+    let cancelled = Meter::of_network(&shares, EVE);
+    cancelled.0.uncharged_nanos.store(HOUR / 2, Relaxed);
+    drop(cancelled);
+    let next = |network| Meter::of_network(&shares, network).run(pause_as_stranger());
+    assert!(next(EVE).now_or_never().is_none());
+    assert!(next(BOB).now_or_never().is_some());
+}
+
 #[test]
 fn requests_in_flight_are_limited_for_each_account() {
     let shares = FairShares::default();

@@ -126,7 +126,8 @@ impl Authenticator {
         if self.attempts.begin(&login, remote, Instant::now())? == Pace::AfterPause {
             tokio::time::sleep(limits::ATTEMPT_PAUSE).await;
         }
-        if !self.passwords.verify(password.clone(), Some(link.password_phc.clone())).await? {
+        let (phc, standing) = (link.password_phc.clone(), self.attempts.standing(remote));
+        if !self.passwords.verify_guess(password.clone(), Some(phc), standing).await? {
             return Err(Failure::new(ErrorCode::Unauthorized, "The password is wrong."));
         }
         self.attempts.succeeded(&login, remote);

@@ -19,6 +19,7 @@ use skep_metadata::wire::meta::v1::{Answer, Query, answer};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::Instant;
 
+use super::brief_state::BriefState;
 use crate::consensus::context::Context;
 use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
@@ -260,16 +261,14 @@ fn is_cheap_query(query: &Query) -> bool {
     )
 }
 
-/// Answers a query without disk I/O, or fails with [`StateError::NotInMemory`].
+/// Answers a query with few reads and no disk I/O, or fails with [`StateError::NotInMemory`].
 fn from_memory(
     state: &dyn ReadState,
     kind: GroupKind,
     query: &Query,
 ) -> Result<Answer, StateError> {
-    match state.in_memory() {
-        Some(in_memory) => query::answer(in_memory.as_ref(), kind, query),
-        None => query::answer(state, kind, query),
-    }
+    let in_memory = state.in_memory();
+    query::answer(&BriefState::over(in_memory.as_deref().unwrap_or(state)), kind, query)
 }
 
 /// Waits until a replica has applied every write that was acknowledged before this call.

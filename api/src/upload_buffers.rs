@@ -1,0 +1,68 @@
+//! Charges an upload for the buffers between its connection and the chunk that it fills. The chunk
+//! itself is charged by the node.
+//!
+//! Invariants:
+//! - No byte of a file is read before its upload has been charged.
+//! - Each account can run one upload outside the budget, so stalled uploads of others cannot stop
+//!   it.
+
+use axum::body::{Body, HttpBody};
+use futures_util::StreamExt;
+use skep_placement::ids::RecordId;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use crate::budget::Budget;
+use crate::error_code::{ErrorCode, Failure};
+use crate::ports::ByteStream;
+use crate::rest::body::{Leftover, streamed};
+use crate::turns::Turns;
+use crate::{account, limits};
+
+/// The most memory that the buffers of a short upload take for each byte of its body.
+const COPIES: usize = 4;
+
+/// The memory for the buffers of all uploads on a node.
+#[derive(Debug)]
+pub(crate) struct UploadBuffers {
+    shared: Budget<RecordId>,
+    own: Turns<RecordId>,
+}
+
+impl UploadBuffers {
+    pub(crate) fn new(total_bytes: usize) -> Self {
+        Self { shared: Budget::new(total_bytes, 0), own: Turns::new(Semaphore::MAX_PERMITS) }
+    }
+
+    /// Charges the current account up to `bytes_max` bytes, until both results are dropped. This
+    /// may wait, so the caller needs a fresh deadline afterwards.
+    ///
+    /// # Errors
+    /// [`ErrorCode::TooBusy`] if no room comes free in time.
+    pub(crate) async fn open(
+        &self,
+        body: Body,
+        bytes_max: usize,
+    ) -> Result<(ByteStream, Leftover), Failure> {
+        let length = body.size_hint().upper().and_then(|length| usize::try_from(length).ok());
+        let bytes = length.unwrap_or(usize::MAX).saturating_mul(COPIES).min(bytes_max);
+        let (account, wait) = (account::id(), limits::BODY_MEMORY_WAIT);
+        let room = async {
+            tokio::select! {
+                biased;
+                Some(permit) = self.shared.take(&account, bytes, wait) => (Some(permit), None),
+                turn = self.own.wait(account) => (None, Some(turn)),
+            }
+        };
+        let Ok(room) = Box::pin(timeout(wait, room)).await else {
+            let (_unread, leftover) = Leftover::split(streamed(body));
+            leftover.discard().await;
+            let why = "too many uploads are in progress; try again";
+            return Err(Failure::new(ErrorCode::TooBusy, why));
+        };
+        let charged = streamed(body).inspect(move |_piece| {
+            let _held = &room;
+        });
+        Ok(Leftover::split(Box::pin(charged)))
+    }
+}
