@@ -176,14 +176,14 @@ pub const COPY_NAMES: u32 = 100;
 /// The maximum number of concurrent jobs per node.
 pub const JOBS_AT_ONCE: usize = 8;
 /// The threshold for sharing job slots: once a node runs this many jobs, it starts new ones only
-/// for users who have no job running there.
+/// for accounts that have no job running there.
 pub const JOBS_WITHOUT_SHARING: usize = 2;
-/// The maximum number of unfinished copy, move and restore jobs per user.
+/// The maximum number of unfinished copy, move and restore jobs per account.
 pub const JOBS_PER_USER: usize = 100;
 /// The size of parameters above which a job counts as large.
 pub(crate) const LARGE_JOB_BYTES: usize = 4 << 10;
-/// The total size of parameters that a user's unfinished jobs may reach before further large jobs
-/// are refused.
+/// The total size of parameters that an account's unfinished jobs may reach before further large
+/// jobs are refused.
 pub(crate) const JOB_BYTES_PER_USER: usize = 1 << 20;
 /// The length at which a job's message is cut off.
 pub const JOB_MESSAGE_BYTES: usize = 4 << 10;

@@ -221,7 +221,7 @@ pub(super) const SECTIONS: &[Section] = &[
                 "budget_mib",
                 "192",
                 "Memory for uploads and downloads in progress, in MiB (32 to 65536).\n\
-                 Requests wait when it is exhausted.",
+                 Requests wait when it is exhausted. Network buffers can take half as much again.",
             ),
             optional(
                 "block_cache_mib",
