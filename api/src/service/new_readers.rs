@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skep_metadata::state::{lineage, rights};
-use skep_metadata::wire::meta::v1::{DiffQuery, EntryPath, answer, query};
+use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, answer, query};
 use skep_placement::ids::EntryId;
 
 use super::Service;
@@ -43,12 +43,7 @@ impl Service {
         former: &[Bytes],
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        let EntryPath { base, names } = place.entry();
-        let paths: Vec<EntryPath> = (1..=former.len())
-            .map(|depth| names.iter().take(depth).cloned().collect())
-            .map(|names| EntryPath { base: base.clone(), names })
-            .collect();
-        let current = self.entries_at(place, &paths, &context.continued()).await?;
+        let current = self.folders_above(place, former.len(), context).await?;
         let (replaced, namesakes): (Vec<Bytes>, BTreeSet<Bytes>) = former
             .iter()
             .zip(current)
@@ -57,6 +52,21 @@ impl Service {
             .unzip();
         self.refuse_exposure(place, &replaced, context).await?;
         self.refuse_publication(place, &namesakes, context).await
+    }
+
+    /// Returns the current entries at the first `count` names of the path to `place`.
+    pub(super) async fn folders_above(
+        &self,
+        place: &Place,
+        count: usize,
+        context: &RequestContext,
+    ) -> Result<Vec<Option<Entry>>, Failure> {
+        let EntryPath { base, names } = place.entry();
+        let paths: Vec<EntryPath> = (1..=count)
+            .map(|depth| names.iter().take(depth).cloned().collect())
+            .map(|names| EntryPath { base: base.clone(), names })
+            .collect();
+        self.entries_at(place, &paths, &context.continued()).await
     }
 
     /// Fails if one of the entries that namesakes have `replaced` has restricted access. Its old

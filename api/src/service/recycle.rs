@@ -1,6 +1,7 @@
 //! Restores entries from the recycle bin.
 
 use bytes::Bytes;
+use skep_metadata::state::{lineage, rights};
 use skep_metadata::undo::recreate_parents;
 use skep_metadata::wire::meta::v1::{
     BatchStep, Entry, EntryPath, LocateQuery, MoveEntry, TreeBatch, answer, batch_step, query,
@@ -12,7 +13,7 @@ use super::{Service, required};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
-use crate::service::place::Place;
+use crate::service::place::{Place, RECYCLE_BIN};
 use crate::service::tree::{StatRequest, check_same_entry};
 use crate::service::user_path::UserPath;
 
@@ -141,7 +142,7 @@ impl Service {
     }
 
     /// Returns the ids that the folders above `place` had when the entry was deleted. An id that is
-    /// not known is empty.
+    /// not known is empty. Fails if the entry would leave a restricted folder behind.
     async fn former_parents(
         &self,
         recycled: &mut Authorized<WriteTree, Place>,
@@ -149,17 +150,35 @@ impl Service {
         place: &Place,
         context: &RequestContext,
     ) -> Result<Vec<Bytes>, Failure> {
-        if place.below().len() <= 1 {
-            return Ok(Vec::new());
-        }
         let question = query::What::Locate(LocateQuery { entry: entry.clone() });
-        let mut former = match self.ask(recycled, question, context).await? {
+        let deleted_from = match self.ask(recycled, question, context).await? {
             answer::What::Locate(found) => found.recycled_from,
             _ => Vec::new(),
         };
+        let mut former: Vec<Bytes> = deleted_from.iter().rev().cloned().collect();
+        former.resize(place.entry().names.len().saturating_sub(1), Bytes::new());
         former.reverse();
-        former.resize(place.entry().names.len() - 1, Bytes::new());
-        former.reverse();
+        // The ids need not line up with the path: a restore records the path that it gave to the
+        // entry's folder, and an entry may have passed through several bins.
+        let is_among = |id: &[u8], all: &[Bytes]| all.iter().any(|it| lineage::are_related(it, id));
+        let current = self.folders_above(place, former.len(), context).await?;
+        for (was, is) in former.iter_mut().zip(current) {
+            if let Some(is) = is.filter(|is| is_among(&is.entry, &deleted_from)) {
+                *was = is.entry;
+            }
+        }
+        let left: Vec<Bytes> =
+            deleted_from.into_iter().filter(|folder| !is_among(folder, &former)).collect();
+        // An entry that returns to an inner bin keeps the protection of those folders.
+        if left.is_empty() || place.below().iter().any(|name| name == RECYCLE_BIN) {
+            return Ok(former);
+        }
+        let view = self.metadata().system(context.continued().deadline()).await?;
+        if rights::restricts_any(&view, &left)? {
+            let why = "it was deleted from a folder with restricted access that is no longer on \
+                       its path; move it to where it belongs instead";
+            return Err(Failure::new(ErrorCode::Conflict, why).at(&place.path().to_string()));
+        }
         Ok(former)
     }
 }

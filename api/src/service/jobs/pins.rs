@@ -1,8 +1,9 @@
-//! Records the ids of the sources and of the target folder when a copy or move is queued.
+//! Records which folders the paths of a copy or move name when it is queued.
 //!
-//! Invariant: a job transfers only those entries, and only into that folder, even if it is run
-//! again much later. By then the same path may lead to a different folder, which other people may
-//! be able to read.
+//! Invariant: a job transfers only those source folders, and only into that target folder, even if
+//! it is run again much later. Another folder that has taken the name may have other readers. A
+//! file is tied to its id only if the client sends one, because many programs save a file by
+//! renaming a new one over it.
 
 use std::sync::Arc;
 
@@ -12,12 +13,11 @@ use crate::error_code::Failure;
 use crate::request_context::RequestContext;
 use crate::service::Service;
 use crate::service::place::Place;
-use crate::service::tree::{StatRequest, entry_id};
+use crate::service::tree::{StatRequest, entry_id, is_folder};
 
 impl Service {
-    /// Adds the ids of the sources and of the target's folder to `parameters`. Ids that the client
-    /// has sent are kept. A path that does not exist yet gets no id, since an earlier job may
-    /// create it.
+    /// Adds the ids of the source folders and of the target's folder to `parameters`, and keeps
+    /// those that the client has sent. A missing path gets none, as an earlier job may create it.
     pub(super) async fn pin_entries(
         &self,
         target: &Authorized<WriteTree, Place>,
@@ -60,7 +60,7 @@ impl Service {
         Ok(())
     }
 
-    /// Returns the id of the entry at a place, or an empty string if there is none.
+    /// Returns the id of the folder at a place, or an empty string if there is none.
     async fn id_at<A: Action>(
         &self,
         mut proof: Authorized<A, Place>,
@@ -68,6 +68,6 @@ impl Service {
     ) -> Result<String, Failure> {
         let context = context.continued();
         let found = self.stat_if_exists(&mut proof, StatRequest::default(), &context).await?;
-        Ok(found.map(|entry| entry_id(&entry).to_string()).unwrap_or_default())
+        Ok(found.filter(is_folder).map(|entry| entry_id(&entry).to_string()).unwrap_or_default())
     }
 }

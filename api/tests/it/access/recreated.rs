@@ -53,3 +53,22 @@ async fn a_folder_is_not_restored_below_the_replacement_of_its_denied_parent() {
     office.play(bob, "GET ~/hr/d/pay.txt 404").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_that_a_restore_has_recycled_returns_only_into_its_denied_folder() {
+    let office = Office::with(&["common-files/hr/d", "common-files/hr/x"]).await;
+    let (_jobs, Office { node, ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    let then = now();
+    office.play(ana, "MOVE ~/hr/d ~/hr/x/d 201\nPUT ~/hr/x/d/pay.txt secret 201").await;
+    office.restore("common-files", &then, "Finished").await;
+    let recycled = json!({"Nodes": [{"Path": "common-files/recycle_bin/pay.txt"}]});
+    for (script, status) in [("MOVE ~/hr ~/people 201", 409), ("MOVE ~/people ~/hr 201", 200)] {
+        office.play(ana, script).await;
+        let answer = node.rest(&ana.token, "POST", "/a/tree/restore", &recycled).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+        office.play(bob, "GET ~/hr/d/pay.txt 404").await;
+    }
+    office.play(ana, "GET ~/hr/d/pay.txt 200").await;
+    office.node.stop().await;
+}

@@ -154,3 +154,20 @@ async fn a_repeated_job_refuses_entries_that_have_only_taken_the_names() {
     worker.stop().await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_waiting_job_copies_a_file_that_was_saved_by_rename() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.write("common-files/a", "old").await;
+    node.write("common-files/part", "new").await;
+    let copy = json!({"nodes": ["common-files/a"], "target": "common-files/b"});
+    let job = begin(&node, &token, "copy", &copy).await;
+    let to = [("destination", "/dav/common-files/a")];
+    assert_eq!(node.dav("MOVE", "/dav/common-files/part", &to, "").await.status, 204);
+    let worker = node.start_worker();
+    assert_eq!(end_of(&node, &token, &job).await["Status"], "Finished");
+    assert_eq!(node.dav("GET", "/dav/common-files/b", &[], "").await.text(), "new");
+    worker.stop().await;
+    node.stop().await;
+}
