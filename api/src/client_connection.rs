@@ -1,4 +1,5 @@
-//! A handle to a client's connection, through which slots and budgets take back what it holds.
+//! A handle to a client's connection. The node uses it to close the connection when another client
+//! needs its slot or its memory.
 
 use std::sync::{Arc, OnceLock};
 

@@ -7,8 +7,9 @@
 //!   slow client's connection or a slow device's queue.
 //! - A write that waits for more memory releases what it holds after [`SHORT_WAIT_MAX`], so writes
 //!   cannot deadlock.
-//! - Small requests, reads and writes each have a reserved share, and no user can exhaust a share.
-//! - The memory of a download is lent to its connection, and is reclaimed for a user who starves.
+//! - There are three kinds of request: small ones, large reads and large writes. Each kind has a
+//!   reserved share, which no single user can exhaust.
+//! - If a user waits too long for memory, the node closes a stalled download to free what it holds.
 
 use std::time::Duration;
 

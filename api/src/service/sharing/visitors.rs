@@ -25,7 +25,7 @@ pub(crate) struct Visitors {
 }
 
 impl Visitors {
-    /// Returns true if the group has recently confirmed this download to this node.
+    /// Returns true if this node has recently learned that the group has counted this download.
     pub(super) fn was_counted(&self, key: &Bytes) -> bool {
         self.counted.get(key) > 0
     }
