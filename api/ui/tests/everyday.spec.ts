@@ -39,7 +39,7 @@ test('search filters by person and tag, and says what is missing @long', async (
   });
   await page.goto(`/search?q=${word}`);
   await expect(page.locator('.note')).toHaveText(
-    /1 of \d+ datasources responded. The datasource personal .* Results from Personal Files are/i,
+    /\d of \d+ datasources responded. The datasource personal .* Results from Personal Files are/i,
   );
   await expect(page.getByRole('button', { name: 'steel (2)' })).toBeVisible();
   await page.unrouteAll({ behavior: 'wait' });

@@ -65,19 +65,17 @@
         bind:value={() => filter.search, (search) => show({ search })}
       />
     </label>
-    {#if filter.after || page.value?.Next}
-      <div class="line wrap alphabet" role="group" aria-label={t`Jump to a name`}>
-        {#each 'abcdefghijklmnopqrstuvwxyz' as letter (letter)}
-          <button
-            class="btn-icon btn-icon-s small"
-            aria-pressed={filter.after === letter}
-            onclick={() => show({ after: letter })}
-          >
-            {letter.toUpperCase()}
-          </button>
-        {/each}
-      </div>
-    {/if}
+    <div class="line wrap alphabet" role="group" aria-label={t`Jump to a name`}>
+      {#each 'abcdefghijklmnopqrstuvwxyz' as letter (letter)}
+        <button
+          class="btn-icon btn-icon-s small"
+          aria-pressed={filter.after === letter}
+          onclick={() => show({ after: letter })}
+        >
+          {letter.toUpperCase()}
+        </button>
+      {/each}
+    </div>
     <Loaded resource={page}>
       {#snippet children({ Contacts, Next, Externals })}
         <Table
