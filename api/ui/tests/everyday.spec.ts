@@ -95,6 +95,8 @@ test('a chat is read in all browsers, and tells of changes and members @long', a
   });
   await signIn(page, ana, `/f/${cell.Slug}/In`);
   await say(page, 'Hello');
+  // Only a message that has been stored can be deleted.
+  await expect(page.getByRole('button', { name: 'Delete message' })).toBeAttached();
   const cleo = await admin.createUser('Cleo');
   await ana.call('PATCH', `/a/skep/share/cell/${cell.Uuid}/members`, { Add: [member(cleo.uuid)] });
   await ana.put(`${folder}/Out/c`, '');

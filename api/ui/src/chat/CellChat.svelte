@@ -36,7 +36,7 @@
       type="WORKSPACE"
       {id}
       changes={recent.value?.Changes}
-      members={Object.values(card.value?.ACLs ?? {})}
+      members={Object.values(card.value?.ACLs ?? {}).sort((a, b) => a.GrantedAt - b.GrantedAt)}
       prompt={t`Message ${workspace.label}`}
       empty={t`Say hello. Write @ and a username to notify somebody.`}
       onattach={folder ? (files) => attach(files, { cell: id, folder }) : undefined}

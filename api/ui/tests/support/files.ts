@@ -1,4 +1,5 @@
 // Shortcuts for the tests of the file screens.
+import { randomUUID } from 'node:crypto';
 import type { Page } from '@playwright/test';
 import { unique, type Client } from './fixture';
 
@@ -17,7 +18,7 @@ export async function folderWith(client: Client, files: Record<string, string> =
       'POST',
       '/a/tree/batch',
       { Operations: steps.splice(0, 500) },
-      { 'idempotency-key': unique('batch') },
+      { 'idempotency-key': randomUUID() },
     );
   return folder;
 }
